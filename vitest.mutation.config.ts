@@ -15,6 +15,11 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     'test/properties/**/*.test.ts',
     'test/scenarios/**/*.test.ts',
   ],
+  protect: [
+    'test/agent/decide/eviction/protect/*.test.ts',
+    'test/agent/run/eviction/*.test.ts',
+    'test/scenarios/protect-*.test.ts',
+  ],
 };
 
 export default defineConfig({

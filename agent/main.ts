@@ -9,8 +9,12 @@ export async function main(): Promise<void> {
   if (process.argv[2] === 'run') {
     // A signal has to wait until the agent knows whether an earlier one has left a pod frozen.
     io.signals?.catch();
-    // Before the agent's code is loaded, which would grow the heap and start the compilers.
-    if (!process.argv.includes('--once')) (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
+    if (!process.argv.includes('--once')) {
+      // Until the configuration is read, there is nothing to reload.
+      process.on('SIGHUP', () => undefined);
+      // Before the agent's code is loaded, which would grow the heap and start the compilers.
+      (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
+    }
   }
   const status = await runProgram(process.argv.slice(2), io);
   // Set early, since the deadline after a signal may expire while output is being flushed.

@@ -53,6 +53,9 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
     // People read from the top; scripts and log viewers take the last line for the error.
     if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
+      // An agent that fails to start again and again must not keep a pod frozen.
+      if (argv[0] === 'run' && error.status === EXIT.usage)
+        await (await import('./assembly/limits/thaw.ts')).thawDespiteUsage(argv, io);
       printDiagnostic(io, `nodeqos: ${error.message}`);
       return error.status;
     }

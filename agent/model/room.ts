@@ -18,6 +18,8 @@ export interface RoomVictim {
   readonly key: string;
   /** Absent in what 0.6.0 has stored. */
   readonly priority?: number;
-  /** It held less than the cause had gained, so it went as one of several small pods. */
+  /** Its memory that reclaim could not take, when it was asked. */
+  readonly heldBytes: bigint;
+  /** That was less than the cause had gained, so it went as one of several small pods. */
   readonly isSmall: boolean;
 }

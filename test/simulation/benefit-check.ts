@@ -140,6 +140,10 @@ export class BenefitCheck {
   #isOver({ cause }: EvictionOrder, moment: Moment): boolean {
     if (moment.seen.isStopped || moment.settings.evictions !== 'on') return true;
     if (cause.kind !== 'threshold' || cause.expectedGrowthBytes !== undefined) return false;
+    // Under `protect`, the page cache that pods are using counts as used, as it does for the kubelet.
+    const truth = moment.seen.signals.at(-1)?.truth.get(cause.threshold.signal);
+    if (cause.cacheInUseBytes !== undefined && truth !== undefined)
+      return truth.kubelet >= amountIn(cause.threshold.value, truth.capacity);
     return this.#isShort(cause.threshold, moment) === false;
   }
 

@@ -1,11 +1,19 @@
-// Mutation tests, room by room (`npm run mutation [config|cgroup|decide]`), and one score over all that was run.
+// Mutation tests, room by room (`npm run mutation [config|cgroup|decide|protect]`), and one score over all that was run.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
+/** Its tests play the agent's loop. */
+const PROTECT = ['agent/decide/eviction/protect/*.ts', 'agent/decide/eviction/enforcement/*.ts'];
 const ROOMS = {
   config: ['config/**/*.ts', '!config/watch.ts'],
   cgroup: ['cgroup/**/*.ts'],
-  decide: ['agent/decide/**/*.ts', 'agent/**/rules/**/*.ts', 'agent/**/*.rules.ts'],
+  decide: [
+    'agent/decide/**/*.ts',
+    'agent/**/rules/**/*.ts',
+    'agent/**/*.rules.ts',
+    ...PROTECT.map((one) => `!${one}`),
+  ],
+  protect: PROTECT,
 };
 const AIM_PERCENT = 85;
 

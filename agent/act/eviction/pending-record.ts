@@ -77,7 +77,9 @@ const ROOM = z.object({
   since: z.object({ atMs: z.number(), bytes: integer }),
   lastEvictionAtMs: z.number(),
   bytesPerMs: z.number(),
-  victims: z.array(z.object({ key: z.string(), priority: lenient(z.number()), isSmall: flag })),
+  victims: z.array(
+    z.object({ key: z.string(), priority: lenient(z.number()), heldBytes: integer, isSmall: flag }),
+  ),
 });
 
 const frozenTime = { frozenMs: z.number(), frozenSinceMs: lenient(z.number()) };

@@ -19,6 +19,7 @@ import { pruneJournal } from '#cgroup/write/journal.ts';
 import { throttleRecords } from '#cgroup/write/temporary.ts';
 import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
 import { derivesThresholds } from '#config/policy.ts';
+import { thawLeftFrozen } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
 import { type AgentEnvironment, type AgentInputs, currentEvictionMode } from './inputs.ts';
@@ -41,7 +42,11 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
   return async () => {
     await checkMachine();
     if (daemon.awaited.some(({ path }) => !isMissing(path))) reload.request();
+    const modeBefore = agent.config.mode;
     const isReloaded = await reload.applyIfRequested();
+    // Dry-run has only named the pods that it found frozen.
+    if (modeBefore === 'dry-run' && agent.config.mode === 'enforce')
+      await thawLeftFrozen(daemon.env, daemon.inputs.settings);
     if (isReloaded) await daemon.reportConfiguration();
     if (evictions.pending.length === 0) daemon.closeFormerClients();
     await readChangedFiles(daemon);

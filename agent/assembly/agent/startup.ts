@@ -9,7 +9,6 @@ import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { salvagedForUndo } from '#agent/inputs/configuration.ts';
 import { type NodeSetup, profileWarnings } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { namedPodFile } from '#agent/inputs/pods.ts';
@@ -40,7 +39,7 @@ import {
 import type { Signal } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
 import { chooseLimitWriter, type LimitWriterChoice } from '../limits/limit-writer.ts';
-import { findLeftFrozen, type LeftFrozen, thawLeftFrozen } from '../limits/thaw.ts';
+import { findLeftFrozen, type LeftFrozen, thawWithoutSettings } from '../limits/thaw.ts';
 import { takeBackLeftLoans } from '../memory-qos/left-loans.ts';
 import { Daemon } from './daemon.ts';
 import { reportedEvictionMode } from './eviction-mode.ts';
@@ -116,16 +115,8 @@ async function readSettingsOrThaw(
     await takeBackLeftLoans(env);
     return readSettings(env);
   };
-  const thaw = async (): Promise<void> => {
-    try {
-      const { mode, stateDir } = await withQuickInputsOnly(() => salvagedForUndo(env.params.files, env.root));
-      await thawLeftFrozen(env, { mode: env.params.mode ?? mode, stateDir });
-    } catch (error) {
-      if (!(error instanceof Failure || error instanceof SlowInput)) throw error;
-    }
-  };
   const settings = await withQuickInputsOnly(read).catch(async (error: unknown) => {
-    await thawAndRelease(thaw, env.io);
+    await thawAndRelease(() => thawWithoutSettings(env.params, env.io), env.io);
     if (error instanceof SlowInput) return await read();
     throw error;
   });

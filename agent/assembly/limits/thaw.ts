@@ -1,10 +1,16 @@
+import { parseArgs } from 'node:util';
 import { FrozenRecords, type LeftRecord } from '#agent/act/eviction/frozen-records.ts';
 import { PendingFile } from '#agent/act/eviction/pending-file.ts';
 import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
 import { childController } from '#agent/deadline.ts';
 import { MAX_FREEZE_MS } from '#agent/decide/eviction/enforcement/ledger.ts';
+import { Failure } from '#agent/exit.ts';
+import { salvagedForUndo } from '#agent/inputs/configuration.ts';
+import type { RunParams } from '#agent/inputs/params.ts';
+import { loadRoot } from '#agent/inputs/root.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { Room } from '#agent/model/room.ts';
+import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
@@ -55,9 +61,41 @@ export function findLeftFrozen(env: Starting, settings: Settings): LeftFrozen {
 }
 
 /** Dry-run only names the pods. */
-export async function thawLeftFrozen({ root, io }: Starting, { mode, stateDir }: Settings): Promise<void> {
+export async function thawLeftFrozen(
+  { root, io }: Pick<Starting, 'root' | 'io'>,
+  { mode, stateDir }: Settings,
+): Promise<void> {
   const { warnings } = await thawLeftovers(root, writablePaths(root, stateDir), mode !== 'enforce');
   reportWarnings(io, warnings);
+}
+
+/** For a start that cannot read all its settings. It reads only what it needs of them, and gives up where that could block. */
+export async function thawWithoutSettings(
+  { location, files, mode }: Pick<RunParams, 'location' | 'files' | 'mode'>,
+  io: Io,
+): Promise<void> {
+  try {
+    const root = await loadRoot(location);
+    const salvaged = await withQuickInputsOnly(() => salvagedForUndo(files, root));
+    await thawLeftFrozen({ root, io }, { ...salvaged, mode: mode ?? salvaged.mode });
+  } catch (error) {
+    if (!(error instanceof Failure || error instanceof SlowInput)) throw error;
+  }
+}
+
+/** The same for `run` with a mistake in these arguments. */
+export async function thawDespiteUsage(args: readonly string[], io: Io): Promise<void> {
+  const options = {
+    root: { type: 'string' },
+    'cgroup-root': { type: 'string' },
+    config: { type: 'string' },
+  } as const;
+  const { values } = parseArgs({ args: [...args], options, strict: false });
+  const [root = '/', cgroupRoot, nodeqos] = Object.keys(options).map((name) =>
+    name in values ? String(values[name]) : undefined,
+  );
+  const mode = args.includes('--dry-run') ? 'dry-run' : args.includes('--enforce') ? 'enforce' : undefined;
+  await thawWithoutSettings({ location: { root, cgroupRoot }, files: { nodeqos }, mode }, io);
 }
 
 /** A warning for each pod that was found frozen. */

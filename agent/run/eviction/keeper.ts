@@ -75,8 +75,10 @@ export class Keeper {
     for (const hold of this.#holds) hold.abort();
   }
 
-  hasFailed(pod: Pod, { order }: Victim): boolean {
-    return this.#deeds.get(order)?.frozen.get(podKey(pod))?.hasFailed === true;
+  whyNotFrozen(pod: Pod, { order }: Victim): 'failed' | 'unwritten' | undefined {
+    const { hasFailed, hold, frozenSinceMs } = this.#deeds.get(order)?.frozen.get(podKey(pod)) ?? {};
+    if (hasFailed === true) return 'failed';
+    return hold?.signal.aborted === false && frozenSinceMs === undefined ? 'unwritten' : undefined;
   }
 
   /** Whether the containers of a victim have exited that was killed, or that pods were frozen for. */

@@ -281,7 +281,7 @@ export class EvictionStep {
     this.#state = enforce(this.#contextOf(tick), {
       isAllowed: mayKill && before.victims.length > 0 && this.#deps.stopFile?.() === undefined,
       isShort: tick.isShort,
-      hasFailed: (pod, victim) => keeper.hasFailed(pod, victim),
+      whyNotFrozen: (pod, victim) => keeper.whyNotFrozen(pod, victim),
     });
     await keeper.match(this.#state.victims, tick.reader);
     return frozenIn(before) !== frozenIn(this.#state);

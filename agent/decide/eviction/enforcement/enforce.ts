@@ -44,8 +44,8 @@ export interface Circumstances {
   readonly isAllowed: boolean;
   /** Memory is below a hard threshold. */
   readonly isShort: boolean;
-  /** Whether freezing this pod for this victim was tried, and has failed. */
-  hasFailed(pod: Pod, victim: Victim): boolean;
+  /** Why a pod that was to be frozen for this victim is not: that has `failed`, or its record is `unwritten` so far. */
+  whyNotFrozen(pod: Pod, victim: Victim): 'failed' | 'unwritten' | undefined;
 }
 
 /** The state after one more tick, with each victim's `freeze` and `kill`. */
@@ -76,7 +76,9 @@ function freezeFor(victim: Victim, context: Context, circumstances: Circumstance
   const { atMs } = observation;
   const { order, stage, freeze } = victim;
   const leftMs = (pod: Pod): number =>
-    circumstances.hasFailed(pod, victim) ? 0 : freezeLeftMs(state.freezes, accountFor(pod, victim), atMs);
+    circumstances.whyNotFrozen(pod, victim) === 'failed'
+      ? 0
+      : freezeLeftMs(state.freezes, accountFor(pod, victim), atMs);
   const cause = order.roomFor?.pod ?? order.pod;
   if (
     leftMs(cause) <= LAST_TICKS_MS ||
@@ -154,17 +156,25 @@ function killOf(
   context: Context,
   circumstances: Circumstances,
 ): Victim['kill'] {
-  const { order, stage, acceptedAtMs, cutsGrace, kill } = victim;
+  const { stage, acceptedAtMs, cutsGrace, kill } = victim;
   const { atMs } = context.observation;
   if (acceptedAtMs === undefined || stage === 'ended') return undefined;
   if (kill !== undefined) return kill;
+  const isInEffect = (pod: Pod): boolean => circumstances.whyNotFrozen(pod, victim) === undefined;
   // A frozen pod cannot handle SIGTERM.
-  const wasFrozen = victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn) === true;
-  if (wasFrozen && !circumstances.hasFailed(order.pod, victim))
+  if (victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn && isInEffect(pod)) === true)
     return { because: 'running-out', graceMs: 0, atMs };
   const graceMs = atMs - acceptedAtMs;
   const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim);
-  if (isFreezeEnding || keepsRunningOut(victim, freeze, graceMs, context.state.history.trend))
+  if (
+    isFreezeEnding ||
+    keepsRunningOut(
+      victim,
+      freeze?.pods.every(isInEffect) === true ? freeze : undefined,
+      graceMs,
+      context.state.history.trend,
+    )
+  )
     return { because: 'running-out', graceMs, atMs };
   if (graceMs < (cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS)) return undefined;
   return { because: cutsGrace ? 'grace-cut' : 'overdue', graceMs, atMs };

@@ -82,7 +82,7 @@ describe('pending evictions on disk', () => {
   it('keep the room that is being made for a cause, and how long it was frozen', async () => {
     const stored = {
       pending: [BARE],
-      rooms: [{ ...ROOM, victims: [{ key: 'batch', isSmall: true, priority: -10 }] }],
+      rooms: [{ ...ROOM, victims: [{ key: 'batch', heldBytes: 100n << 20n, isSmall: true, priority: -10 }] }],
       freezes: { accounts: [ACCOUNT], refused: ['held'], evictingAtMs: 950, shortAtMs: 960 },
     };
     await new PendingFile(folder, 'boot-1').save(stored);
@@ -104,7 +104,7 @@ describe('pending evictions on disk', () => {
       ),
     ).toEqual({
       pending: [],
-      rooms: [{ ...ROOM, victims: [{ key: 'batch', isSmall: true }] }],
+      rooms: [{ ...ROOM, victims: [{ key: 'batch', heldBytes: 100n << 20n, isSmall: true }] }],
       freezes: { accounts: [ACCOUNT], refused: [], evictingAtMs: 900, shortAtMs: 900 },
     });
   });

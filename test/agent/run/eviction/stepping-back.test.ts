@@ -40,6 +40,18 @@ describe.each(FAILURES)('if %s', (_, answer) => {
     expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['report'], true]);
   });
 
+  it('for one pod, that is not asked again while others can make room', async () => {
+    const node = protect(400, [
+      db(100, { peakMib: 2600 }),
+      steady('batch', 3000),
+      steady('report', 1200),
+      steady('third', 2500, { priority: 1 }),
+    ]);
+    node.webhooks.set('batch', [Math.min(answer[0], 10_000), answer[1]]);
+    await node.runFor(30_000);
+    expect([node.evicted, node.leastLeftMib > 50], node.story).toEqual([['report', 'third'], true]);
+  });
+
   it('the cause goes once it has outgrown that pod', async () => {
     const node = protect(260, [db(10, { growsFromMs: 40_000 }), steady('batch', 190)]);
     node.webhooks.set('batch', answer);
@@ -107,6 +119,27 @@ describe('a request that is open for 3.5 s', () => {
       'freeze db, POST batch, thaw db, kill batch/app',
       true,
     ]);
+  });
+
+  it('is followed by only one more while both are unanswered', async () => {
+    const node = protect(260, [
+      db(10, { peakMib: 700 }),
+      ...['a', 'b', 'c', 'd'].map((name) => steady(name, 1000)),
+    ]);
+    node.answerMs = 12_000;
+    await node.runFor(50_000);
+    expect(node.evicted).toEqual(['a', 'b']);
+  });
+
+  it('does not count as accepted for the agent that takes over', async () => {
+    const node = protect(260, [db(10, { growsFromMs: 40_000 }), steady('batch', 190)]);
+    node.webhooks.set('batch', HANGING);
+    await untilAsked(node);
+    await node.runFor(3600);
+    node.restart('SIGTERM', 100);
+    node.webhooks.set('batch', [20, BUDGET]);
+    await node.runUntil(() => node.evicted.length > 0);
+    expect([node.evicted, node.leastLeftMib > 20]).toEqual([['db'], true]);
   });
 
   it('blocks no other leak', async () => {

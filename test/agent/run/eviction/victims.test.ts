@@ -44,6 +44,12 @@ describe('a victim that is terminating', () => {
     expect(node.done).toContain('kill batch/app');
   });
 
+  it('is killed at once if the freeze of a fast cause still waits for its record', async () => {
+    const node = Object.assign(protect(900, [db(400), BATCH]), { recordMs: 2000 });
+    await node.runUntil(() => node.done.includes('kill batch/app'));
+    expect(node.timeOf('kill batch/app')).toBe(node.timeOf('accept batch'));
+  });
+
   it('is killed by the agent that takes over', async () => {
     const node = Object.assign(protect(600, [db(100), BATCH]), { kubeletMs: 60_000 });
     await node.runUntil(() => node.evicted.length > 0);

@@ -80,6 +80,30 @@ describe('a pod that a killed agent left frozen', () => {
     expect(said).toContain('was left frozen by a run that was killed');
   });
 
+  it.each([
+    [['--enforce', '--bogus'], '0'],
+    [['--enforce', '--interval', '1ms'], '0'],
+    [['--dry-run', '--bogus'], '1'],
+  ])('is not forgotten by a start with a mistake in %j', async (args, freeze) => {
+    const { status, said } = await run('run', '--root', node.root, ...args);
+    expect([status, freezeOf(BURSTABLE_POD)]).toEqual([64, freeze]);
+    expect(said).toContain('was left frozen by a run that was killed');
+  });
+
+  it('is thawed when an agent in dry-run is reloaded to enforce', async () => {
+    const settings = (mode: string) => ({
+      'etc/nodeqos/nodeqos.yaml': `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nmode: ${mode}\n`,
+    });
+    node.write(settings('dry-run'));
+    const agent = new RunningNodeqos(['run', '--listen', 'none', ...argumentsFor(node)]);
+    onTestFinished(() => void agent.child.kill('SIGKILL'));
+    await agent.says('starts (dry-run');
+    node.write(settings('enforce'));
+    agent.child.kill('SIGHUP');
+    await agent.says('it is thawed now');
+    expect(freezeOf(BURSTABLE_POD)).toBe('0');
+  });
+
   it.each<[string, number, () => void]>([
     [
       'the journal is damaged',

@@ -10,7 +10,8 @@ const low = (name: string, holds: number, priority = -1) => memoryPod(name, hold
 const small = (count: number, holds: number) =>
   Array.from({ length: count }, (_, at) => low(`small-${at}`, holds));
 const after = (count: number, isSmall: boolean) => ({
-  evictedFor: () => new Array(count).fill({ key: 'gone', isSmall, priority: -1 }),
+  evictedFor: () =>
+    new Array(count).fill({ key: 'gone', isSmall, priority: -1, heldBytes: mi(isSmall ? 100 : 300) }),
 });
 const peer = (name: string, holds: number) => memoryPod(name, holds, { priority: 100 });
 
@@ -50,6 +51,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     podsBytesPerMs: bytesPerMs,
     isStalled: false,
     evictedFor: () => [],
+    wasRefused: ({ name }) => name === 'budgeted' || name === 'failed',
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
@@ -121,6 +123,29 @@ describe('the rule of protect', () => {
     ['the others are too small', [low('budgeted', 2000), ...small(2, 30)], {}, 'nobody: held'],
     ['another is large enough', [low('budgeted', 2000), low('batch', 300)], {}, 'batch: lower-priority'],
     ['the cause has outgrown the held pod', [low('budgeted', 299)], {}, 'db: growth'],
+    ['the first has failed before', [low('failed', 2000), low('batch', 300)], {}, 'batch: lower-priority'],
+    ['no other can make room', [low('failed', 2000), low('batch', 299, 0)], {}, 'failed: lower-priority'],
+    ['a budget holds the rest of a group', [low('budgeted', 200)], after(1, true), 'nobody: held'],
+    ['the cause has outgrown that whole group', [low('budgeted', 199)], after(1, true), 'db: growth'],
+    [
+      'it has outgrown it, and the rest has failed before',
+      [low('failed', 199)],
+      after(1, true),
+      'db: growth',
+    ],
+    [
+      'a still lower pod appears after a group has begun',
+      [low('new', 10, -9), ...small(1, 50)],
+      after(1, true),
+      'small-0: lower-priority',
+    ],
+    ['only a higher priority is left of a group', [low('middle', 20, 0)], after(1, true), 'db: growth'],
+    [
+      'a large pod has gone, and a group of a higher priority is left',
+      [low('a', 150, 0), low('b', 150, 0)],
+      after(1, false),
+      'db: growth',
+    ],
     ['the cause may not be evicted', [low('batch', 900)], { evictable: [] }, 'nobody: no-cause'],
   ])('names the victim if %s', (_, others, scene, expected) => {
     const { victim, reason } = assessed(others, scene);
