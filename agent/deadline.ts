@@ -40,7 +40,7 @@ interface Deadline {
 }
 
 /** A child controller that also aborts after `ms`. */
-export function timedController({ clock, ms, parent }: Deadline): AbortController {
+function timedController({ clock, ms, parent }: Deadline): AbortController {
   const child = childController(parent);
   void clock.sleep(Math.max(0, ms), child.signal).then(() => {
     child.abort();

@@ -5,7 +5,7 @@ import { type Racer, RacingNode } from './racing-node.ts';
 
 const NODE = { hasKubelet: true, capacityBytes: 8n << 30n };
 /** An eviction is due at 132Mi, and without a threshold of the kubelet at about 50Mi. */
-export const KUBEADM = derivedThresholds([hard('memory.available', '100Mi')], NODE, 'kubelet');
+const KUBEADM = derivedThresholds([hard('memory.available', '100Mi')], NODE, 'kubelet');
 export const K3S = derivedThresholds([], NODE, 'kubelet');
 
 /** It starts at its request of 500Mi. */

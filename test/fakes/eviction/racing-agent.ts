@@ -1,12 +1,14 @@
 // One process of the agent on a RacingNode: the real start, loop, evictor and freezer. Its files are kept in memory, as text.
 import { setMaxListeners } from 'node:events';
-import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
 import { parseStored, printStored } from '#agent/act/eviction/pending-file.ts';
 import { parseRoom, printRoom } from '#agent/act/eviction/pending-record.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { roomOf } from '#agent/decide/eviction/state/state.ts';
-import type { TimedEvent } from '#agent/model/agent-event.ts';
-import type { Clock } from '#agent/ports.ts';
+import type { OomKill, TimedEvent } from '#agent/model/agent-event.ts';
+import type { ApiClient } from '#agent/peers/api/api-client.ts';
+import type { Clock, NodeReader } from '#agent/ports.ts';
 import { auditRecord } from '#agent/report/audit/audit-record.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { serviceManager } from '#agent/report/sd-notify.ts';
@@ -15,14 +17,37 @@ import { EventReporter } from '#agent/run/event-reporter.ts';
 import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { runLoop } from '#agent/run/loop.ts';
 import { Wakeup } from '#agent/run/wakeup.ts';
+import type { FakeKernel } from '../kernel/fake-kernel.ts';
 import { evictionStep, processStatus } from './agent-wiring.ts';
-import type { RacingNode } from './racing-node.ts';
 
 const NEVER = new Promise<never>(() => undefined);
 
+/** What the agent needs of a RacingNode. */
+interface Host
+  extends Pick<ActiveConfiguration, 'intervals'>,
+    Pick<ApiEvictorOptions, 'clock' | 'budgetRefused'> {
+  readonly kernel: FakeKernel;
+  readonly reader: NodeReader;
+  readonly policy: EvictionPolicy;
+  readonly evictions: 'on' | 'dry';
+  readonly mayKill: boolean;
+  readonly stopFile: string | undefined;
+  readonly oomKills: OomKill[];
+  readonly diskMs: number;
+  readonly recordMs: number;
+  readonly recordFailure: string | undefined;
+  readonly onRecord: Map<string, object | undefined>;
+  readonly records: object[];
+  readonly lines: string[];
+  pendingText: string;
+  client(clock: Clock): ApiClient;
+  note(what: string): void;
+  thawLeftFrozen(): void;
+}
+
 export class RacingAgent {
   readonly step: EvictionStep;
-  readonly #node: RacingNode;
+  readonly #node: Host;
   readonly #stopping = new AbortController();
   readonly #reporter: EventReporter;
   readonly #wakeup: Wakeup;
@@ -32,7 +57,7 @@ export class RacingAgent {
   #isHanging = false;
   #isReloadRequested = false;
 
-  constructor(node: RacingNode) {
+  constructor(node: Host) {
     this.#node = node;
     const { signal } = this.#stopping;
     setMaxListeners(0, signal);

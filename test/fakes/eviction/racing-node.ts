@@ -208,14 +208,8 @@ export class RacingNode {
       await clock.sleep(answerMs, signal);
       if (signal.aborted) throw noAnswer('it was broken off');
       if (method === 'PATCH') return TOLD;
-      if (method === 'POST' && this.protectedPods.has(racer.name)) return BUDGET;
-      const fault = (method === 'POST' ? ofWebhook : undefined) ?? this.faults.shift();
-      if (fault instanceof Error) throw fault;
-      if (fault !== undefined) return fault;
-      if (this.dryRunPods.has(racer.name)) return TOLD;
-      this.note(`accept ${cgroup}`);
-      racer.endsAtMs ??= this.clock.nowMs() + (racer.kubeletMs ?? this.kubeletMs);
-      return TOLD;
+      const refusal = this.protectedPods.has(racer.name) ? BUDGET : ofWebhook;
+      return (method === 'POST' ? refusal : undefined) ?? this.#delete(racer);
     };
     return {
       name: 'the API server',
@@ -223,6 +217,16 @@ export class RacingNode {
       request,
       watch: () => Promise.resolve({ kind: 'closed' }),
     };
+  }
+
+  #delete(racer: Racer): ApiAnswer {
+    const fault = this.faults.shift();
+    if (fault instanceof Error) throw fault;
+    if (fault !== undefined) return fault;
+    if (this.dryRunPods.has(racer.name)) return TOLD;
+    this.note(`accept ${racer.name}`);
+    racer.endsAtMs ??= this.clock.nowMs() + (racer.kubeletMs ?? this.kubeletMs);
+    return TOLD;
   }
 
   #live({ racer, cgroup }: Placed): void {

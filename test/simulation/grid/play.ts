@@ -61,19 +61,20 @@ class Play {
       letHappen(this.#scene, node);
     }
     if (node.leftMib <= 0) this.broken ??= this.#ofNoMemory();
-    if (
-      this.#causes.some(({ racer }) => isGrowing(racer)) ||
-      node.leftMib < dueMibOf(this.#scene) ||
-      deeds.length > 0
-    )
+    if (deeds.length > 0) this.#busyAtMs = nowMs;
+    return this.broken !== undefined || this.#isOver(nowMs);
+  }
+
+  /** A scene never ends while a pod is frozen. */
+  #isOver(nowMs: number): boolean {
+    const { node } = this;
+    if (this.#causes.some(({ racer }) => isGrowing(racer)) || node.leftMib < dueMibOf(this.#scene))
       this.#busyAtMs = nowMs;
     const isOver =
       node.leftMib <= 0 ||
       nowMs > Math.min(this.#firstRequestMs, PLAYED_MS) + PLAYED_MS ||
       nowMs > this.#busyAtMs + MAX_FROZEN_MS;
-    return (
-      this.broken !== undefined || (isOver && !this.#fates.some(({ racer }) => node.isFrozen(racer.name)))
-    );
+    return isOver && !this.#fates.some(({ racer }) => node.isFrozen(racer.name));
   }
 
   #ofDeed(verb: string, fate: Fate, together: readonly string[][]): string | undefined {
