@@ -47,6 +47,12 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   const { threshold, expectedGrowthBytes = 0n } = cause;
   const reading = observation.readings.get(threshold.signal);
   if (reading === undefined || hasCauseGone(order, context)) return false;
+  // Another pod may have gone in its place while the request was open.
+  const pending = state.pending.filter(
+    (one) => podKey(one) !== podKey(pod) && isTerminating(podKey(one), observation.pods),
+  );
+  const others = outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } });
+  if (roomFor !== undefined && !isEarly(cause) && beingFreed(others) !== undefined) return false;
   const { samples, stalled } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;

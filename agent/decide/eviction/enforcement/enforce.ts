@@ -15,6 +15,7 @@ import { podUnreclaimableBytes } from '../history/samples.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
+import { exceedsRequest, isBlocked } from '../verdict/pod-checks.ts';
 import {
   accountFor,
   carriedOver,
@@ -119,20 +120,28 @@ function mayBeGrowing(pod: Pod, { state, policy }: Context): boolean {
   );
 }
 
-/** The other fast growers among the pods that were next in line: those that may be evicted, and exceed their requests. */
-function growingAlongside(victim: Victim, cause: Pod, { state, observation }: Context): readonly Pod[] {
-  const inLine = new Set(
-    victim.order.candidates.flatMap(({ uid, evictable, overRequest }) =>
-      evictable && (overRequest ?? 0n) > 0n ? uid : [],
-    ),
-  );
-  const otherVictims = state.victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod)));
-  for (const key of [podKey(cause), ...otherVictims, ...state.freezes.refused]) inLine.delete(key);
+/** The fast growers in line, other than the cause. */
+function growingAlongside(victim: Victim, cause: Pod, context: Context): readonly Pod[] {
+  const { trend, samples } = context.state.history;
   // However little is left, a pod that moves by no more than noise in a second is not frozen.
-  const leftBytes = greatest(8n * NOISE_BYTES, bytesLeft(state.history.trend, victim.signal) ?? 0n);
-  const isFast = (pod: Pod): boolean =>
-    recentBytesPerMs(pod, state.history.samples) * ALONGSIDE_MS > Number(leftBytes);
-  return observation.pods.filter((pod) => inLine.has(podKey(pod)) && (isFrozen(pod, state) || isFast(pod)));
+  const leftBytes = Number(greatest(8n * NOISE_BYTES, bytesLeft(trend, victim.signal) ?? 0n));
+  return inLine(victim, context).filter(
+    (pod) =>
+      podKey(pod) !== podKey(cause) &&
+      (isFrozen(pod, context.state) || recentBytesPerMs(pod, samples) * ALONGSIDE_MS > leftBytes),
+  );
+}
+
+/** The pods that may be evicted and exceed their requests, except for other victims. */
+function inLine(victim: Victim, context: Context): readonly Pod[] {
+  const { victims, freezes } = context.state;
+  const taken = [
+    ...victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod))),
+    ...freezes.refused,
+  ];
+  return context.observation.pods.filter(
+    (pod) => !taken.includes(podKey(pod)) && exceedsRequest(pod, context) && !isBlocked(pod, context),
+  );
 }
 
 /** Whether memory would run out before the kubelet has ended the victim, by its recent fall or by the cause's known pace. */
@@ -165,7 +174,7 @@ function killOf(
   if (victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn && isInEffect(pod)) === true)
     return { because: 'running-out', graceMs: 0, atMs };
   const graceMs = atMs - acceptedAtMs;
-  const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim);
+  const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim, context);
   if (
     isFreezeEnding ||
     keepsRunningOut(
@@ -180,10 +189,11 @@ function killOf(
   return { because: cutsGrace ? 'grace-cut' : 'overdue', graceMs, atMs };
 }
 
-/** How long before the end of a freeze the victim is killed. A small pod with a volume leaves the next one as much time. */
-function releaseMs({ order }: Victim): number {
-  if (!hasMemoryVolume(order.pod)) return EXIT_WITHIN_MS;
-  return (EXIT_WITHIN_MS + UNMOUNT_MS) * (order.room?.victims[0]?.isSmall === true ? 2 : 1);
+/** How long before the end of a freeze the victim is killed. That leaves time for the next one's volume too. */
+function releaseMs(victim: Victim, context: Context): number {
+  const { pod, room } = victim.order;
+  if (![pod, ...inLine(victim, context)].some(hasMemoryVolume)) return EXIT_WITHIN_MS;
+  return (EXIT_WITHIN_MS + UNMOUNT_MS) * (hasMemoryVolume(pod) && room?.victims[0]?.isSmall === true ? 2 : 1);
 }
 
 /** While the pod that the victim makes room for is frozen, only the fall since then counts. */

@@ -89,8 +89,15 @@ export function evictionEnded(
 /** Removes an eviction that was cancelled before it affected the pod, and stops counting it towards eviction.limits. */
 export function evictionWithdrawn(state: EvictionState, { pod, cause }: EvictionOrder): EvictionState {
   const recent = cause.kind === 'taint' ? state.recent : uncounted(state.recent, pod);
-  const failures = new Map([...state.failures].filter(([key]) => key !== podKey(pod)));
-  return { ...state, pending: others(state, pod), recent, failures };
+  const without = <T>(byKey: ReadonlyMap<string, T>): ReadonlyMap<string, T> =>
+    new Map([...byKey].filter(([key]) => key !== podKey(pod)));
+  return {
+    ...state,
+    pending: others(state, pod),
+    recent,
+    failures: without(state.failures),
+    backOffUntilMs: without(state.backOffUntilMs),
+  };
 }
 
 /** A successful threshold eviction stays pending a little longer, because the kernel's node-wide counters lag. */

@@ -1,26 +1,30 @@
 // Which pods are causing a memory shortage.
 
+import { rankingPriority } from '#agent/decide/pods/group-priority.ts';
 import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
+import { isFrozen } from '../enforcement/ledger.ts';
 import {
   fastestBytesPerMs,
   GAIN_WINDOWS,
   type Gain,
   type GainWindow,
   gainIn,
+  isGrowing,
   outsideHistory,
   podHistory,
   SHORT_WINDOWS,
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { untilLimitBytes } from '../history/samples.ts';
-import { roomOf, usageOf } from '../state/state.ts';
+import { podKey, roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isBlocked } from '../verdict/pod-checks.ts';
+import { hasFailed } from './room.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;
@@ -65,11 +69,16 @@ export function growthOf(
   { minBytes, windows } = { minBytes: MIN_GAIN_BYTES, windows: GAIN_WINDOWS },
 ): Growth {
   const outside = outsideHistory(context.state.history.samples, signal);
+  const pods = suspects(context);
   let shortest: Growth | undefined;
   let withinRequest: Pod | undefined;
   let blockedBytes = 0n;
   for (const window of windows) {
-    const growth = growthIn(window, { minBytes, outsideBytes: gainIn(outside, window).gainedBytes }, context);
+    const growth = growthIn(
+      window,
+      { pods, minBytes, outsideBytes: gainIn(outside, window).gainedBytes },
+      context,
+    );
     withinRequest ??= growth.withinRequest;
     if (!isSubstantial(growth)) continue;
     const blocked = growth.causes.filter(({ pod }) => isBlocked(pod, context));
@@ -99,14 +108,28 @@ export function beforeGain({ pod, gainedBytes, overMs }: PodGain, samples: reado
   return { atMs: atMs - overMs, bytes: bytes - gainedBytes };
 }
 
+/** The pods that can be causes. If a cause's eviction has failed, a more important pod is one only while it grows. */
+function suspects({ state, observation: { pods }, policy }: Context): readonly Pod[] {
+  const refused = pods.filter((pod) => hasFailed(podKey(pod), state) && roomOf(pod, state) !== undefined);
+  const lowest = Math.min(...refused.map((pod) => rankingPriority(pod, policy)));
+  return pods.filter(
+    (pod) =>
+      rankingPriority(pod, policy) <= lowest || isGrowing(pod, state.history.samples) || isFrozen(pod, state),
+  );
+}
+
 function isSubstantial({ causes, isOutside }: Growth): boolean {
   return causes.length > 0 || isOutside;
 }
 
 function growthIn(
   window: GainWindow,
-  { minBytes, outsideBytes }: { readonly minBytes: bigint; readonly outsideBytes: bigint },
-  { state, observation: { pods, usage } }: Context,
+  {
+    pods,
+    minBytes,
+    outsideBytes,
+  }: { readonly pods: readonly Pod[]; readonly minBytes: bigint; readonly outsideBytes: bigint },
+  { state, observation: { usage } }: Context,
 ): Growth {
   const gains = pods.map((pod) => {
     const { excessBytes, gainOver } = withKnownGain(measured(state.history.samples, pod), roomOf(pod, state));

@@ -77,12 +77,14 @@ export function lastAttemptFailed(
 ): SkipReason | undefined {
   const failure = state.failures.get(podKey(pod));
   if (failure === undefined) return undefined;
+  // No request is needed any more, and `protect` may have to kill the pod.
+  if (pod.terminating && failure.outlived === undefined && policy.evictsCause === true) return undefined;
   const { kind, why, retryAtMs } = failure;
   if (kind === 'unreachable' || kind === 'unanswered') {
     const isHeld =
       kind === 'unanswered' ||
       (wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0));
-    return isHeld && !pod.terminating ? { kind: 'refused', pod: failure.pod, why } : undefined;
+    return isHeld ? { kind: 'refused', pod: failure.pod, why } : undefined;
   }
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
     return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
@@ -140,10 +142,14 @@ export function notCarriedOut(
   // The kubelet may also be fine, and the evicted pod merely stuck. So a pod that is leaking memory stays evictable.
   if (context.ranking?.some((one) => one.pod === pod && isCause(one)) === true) return undefined;
   const isForMemory = MEMORY_SIGNALS.some((one) => one === context.signal);
-  const usedBytes = countedMemoryBytes(usageIn(context, pod) ?? {}, context.policy.accounting) ?? 0n;
-  const exceeds = usedBytes > (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n);
-  if (isForMemory && exceeds && growing?.has(pod.cgroupUid ?? '') === true) return undefined;
+  if (isForMemory && exceedsRequest(pod, context) && growing?.has(pod.cgroupUid ?? '') === true)
+    return undefined;
   return { kind: 'not-carried-out', pod: podName(running) };
+}
+
+export function exceedsRequest(pod: Pod, context: Context): boolean {
+  const usedBytes = countedMemoryBytes(usageIn(context, pod) ?? {}, context.policy.accounting) ?? 0n;
+  return usedBytes > (requestFor(pod, 'memory.available', 'nodeqos') ?? 0n);
 }
 
 export function backlogOf(context: Context): Backlog {

@@ -52,6 +52,24 @@ describe.each(FAILURES)('if %s', (_, answer) => {
     expect([node.evicted, node.leastLeftMib > 50], node.story).toEqual([['report', 'third'], true]);
   });
 
+  it('for a leak, a more important pod that has stopped growing does not go in its place', async () => {
+    const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 20_000 });
+    const node = protect(1600, [db(200, { growsFromMs: 5000, peakMib: 1500 }), leak]);
+    node.webhooks.set('leak', answer);
+    await node.runUntil(() => node.leftMib === 0);
+    await node.runFor(7000);
+    expect(new Set(requests(node))).toEqual(new Set(['POST leak']));
+  });
+
+  it('for a pod that someone else then deletes, that is killed in time', async () => {
+    const node = protect(600, [db(50), BATCH]);
+    node.webhooks.set('batch', answer);
+    await node.runUntil(() => node.done.includes('thaw db'));
+    node.pod('batch').racer.endsAtMs = Infinity;
+    await node.runUntil(() => node.leftMib > 2000);
+    expect([node.evicted, node.leastLeftMib > 50]).toEqual([[], true]);
+  });
+
   it('the cause goes once it has outgrown that pod', async () => {
     const node = protect(260, [db(10, { growsFromMs: 40_000 }), steady('batch', 190)]);
     node.webhooks.set('batch', answer);
@@ -140,6 +158,13 @@ describe('a request that is open for 3.5 s', () => {
     node.webhooks.set('batch', [20, BUDGET]);
     await node.runUntil(() => node.evicted.length > 0);
     expect([node.evicted, node.leastLeftMib > 20]).toEqual([['db'], true]);
+  });
+
+  it('is not followed by a deletion once another pod has been accepted in its place', async () => {
+    const node = Object.assign(protect(250, [db(10), BATCH, REPORT]), { budgetRefused: 'delete' });
+    node.webhooks.set('batch', [3700, BUDGET]);
+    await node.runUntil(() => node.records.length === 2);
+    expect(deedsOf(node)).toBe('POST batch, POST report');
   });
 
   it('blocks no other leak', async () => {
@@ -295,6 +320,17 @@ describe('no request is sent', () => {
     node.pod('db').racer.mibPerSecond = pace;
     await node.runFor(2500);
     expect(requests(node)).toHaveLength(count);
+  });
+
+  it('and a withdrawn retry does not cost the cause', async () => {
+    const node = protect(280, [db(10), BATCH]);
+    node.faults = [BUDGET, PUT_OFF];
+    await node.runUntil(() => requests(node).length === 2);
+    node.stopFile = '/var/lib/nodeqos/stop';
+    await node.runFor(1000);
+    node.stopFile = undefined;
+    await node.runUntil(() => node.evicted.length > 0);
+    expect(node.evicted).toEqual(['batch']);
   });
 
   it('and a withdrawn one does not hold its pod back when the peak returns', async () => {

@@ -44,6 +44,15 @@ describe('a victim that is terminating', () => {
     expect(node.done).toContain('kill batch/app');
   });
 
+  it('costs no second pod if the connection breaks after the pod list has shown it', async () => {
+    const node = Object.assign(protect(250, [db(10), BATCH, steady('report', 1500)]), { answerMs: 1000 });
+    node.faults = [new Error('the connection was reset')];
+    await untilAsked(node);
+    node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 3000;
+    await node.runFor(5000);
+    expect(node.evicted).toEqual([]);
+  });
+
   it('is killed at once if the freeze of a fast cause still waits for its record', async () => {
     const node = Object.assign(protect(900, [db(400), BATCH]), { recordMs: 2000 });
     await node.runUntil(() => node.done.includes('kill batch/app'));
@@ -119,6 +128,28 @@ describe('pods that are frozen for the same victim', () => {
     expect(deedsOf(node)).toBe('freeze db, freeze quick, POST batch');
   });
 
+  it('include one that passes its request meanwhile, but no exempt one', async () => {
+    const others = [
+      db(60, { name: 'web', usedMib: 310 }),
+      db(20, { name: 'critical', priority: 2_000_000_000 }),
+    ];
+    const node = Object.assign(protect(680, [db(100), BATCH, ...others]), { answerMs: 1000 });
+    await node.runUntil(() => node.records.length > 0);
+    expect(deedsOf(node)).toMatch(
+      /^freeze db, POST batch, freeze web, (kill batch.app, )?thaw db, thaw web$/,
+    );
+  });
+
+  it('are all frozen again by the agent that takes over', async () => {
+    const node = Object.assign(protect(800, [db(100), db(100, { name: 'db-2' }), BATCH]), {
+      kubeletMs: 60_000,
+    });
+    await node.runUntil(() => node.evicted.length > 0);
+    node.restart('SIGTERM', 100);
+    await node.runFor(400);
+    expect([node.isFrozen('db'), node.isFrozen('db-2')]).toEqual([true, true]);
+  });
+
   it('include the victim if that is growing, so it is killed at once', async () => {
     const node = protect(600, [db(100), { ...BATCH, mibPerSecond: 20 }]);
     await node.runUntil(() => node.records.length > 0);
@@ -173,6 +204,16 @@ describe("a cause's five seconds", () => {
     ]);
     await node.runFor(10_000);
     expect([node.evicted, node.leastLeftMib > 50], node.story).toEqual([['a', 'b'], true]);
+  });
+
+  it('are enough for a slow victim and then one with a volume', async () => {
+    const lower = [
+      steady('b', 400, { kubeletMs: 4000 }),
+      steady('c', 2000, { hasVolume: true, priority: 1 }),
+    ];
+    const node = protect(450, [db(400, { peakMib: 1900 }), ...lower]);
+    await node.runFor(10_000);
+    expect([node.evicted, node.leastLeftMib > 50], node.story).toEqual([['b', 'c'], true]);
   });
 
   it('leave it five more for its own eviction', async () => {
