@@ -148,6 +148,8 @@ export interface EvictionTarget {
   readonly onAnswer?: () => void;
   /** Called by the API evictor once it has seen the pod terminating or gone. An accepted request alone is not enough. */
   readonly onDeleted?: () => void;
+  /** Whether the pod list shows the pod as terminating, so that the answer to the request no longer matters. */
+  readonly isTerminating?: () => boolean;
   /** Whether the API evictor should repeat a request at once if the server is busy, as it must while a pod is frozen. */
   readonly mayRetry?: () => boolean;
   /** Whether the eviction is no longer wanted, as once the stop file exists. The API evictor then sends no request. */

@@ -103,8 +103,9 @@ class ApiEviction {
 
   async run(): Promise<EvictionOutcome> {
     const outcome = this.#target.pod.terminating ? undefined : await this.#requestEviction();
-    if (outcome !== undefined) return outcome;
-    if (this.#target.pod.terminating) this.#seenDeleted();
+    const isTerminating = this.#target.pod.terminating || this.#target.isTerminating?.() === true;
+    if (outcome !== undefined && (outcome.kind === 'gone' || !isTerminating)) return outcome;
+    if (isTerminating) this.#seenDeleted();
     this.#answered();
     return await this.#untilGone();
   }
@@ -144,7 +145,8 @@ class ApiEviction {
   /** A frozen pod has stopped growing, so no tick would choose it again, and thawing it would use up the last memory. */
   async #askWithRetries(): Promise<Verdict> {
     const { clock, budgetRefused } = this.#options;
-    const mayRetry = (): boolean => this.#target.mayRetry?.() === true && this.#isWanted();
+    const mayRetry = (): boolean =>
+      this.#target.mayRetry?.() === true && this.#target.isTerminating?.() !== true && this.#isWanted();
     for (;;) {
       const first = await this.#send('eviction');
       const deletes = first.kind === 'budget' && budgetRefused === 'delete' && this.#isWanted();

@@ -125,6 +125,7 @@ export class RunningEvictions {
         markTerminating(run);
         deps.wake();
       },
+      isTerminating: () => run.stage !== 'asked',
       isCancelled: () => (run.isCancelled ||= !deps.isWanted(order)),
       mayRetry: () => (order.roomFor === undefined ? deps.holdsPodsFrozen(order) : !run.isLate),
       onWarning: (message) => warnings.push(message),
@@ -137,7 +138,7 @@ export class RunningEvictions {
     this.#runs.delete(podKey(order.pod));
     this.#ended.push({
       ...{ ...started, outcome, warnings, isOomKilled: run.isOomKilled, isEmptied: run.stage === 'exited' },
-      isWithdrawn: run.isCancelled || undefined,
+      isWithdrawn: (run.isCancelled && run.stage === 'asked') || undefined,
       graceGrantedMs: grace?.grantedMs,
       endedAtMs: deps.clock.nowMs(),
     });

@@ -14,9 +14,10 @@ import {
   type Gain,
   type GainWindow,
   gainIn,
-  isGrowing,
+  MINUTES,
   outsideHistory,
   podHistory,
+  SECOND,
   SHORT_WINDOWS,
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
@@ -108,13 +109,21 @@ export function beforeGain({ pod, gainedBytes, overMs }: PodGain, samples: reado
   return { atMs: atMs - overMs, bytes: bytes - gainedBytes };
 }
 
-/** The pods that can be causes. If a cause's eviction has failed, a more important pod is one only while it grows. */
+/** The pods that can be causes. If a growing pod's eviction has failed, a more important pod is one only while it gains too. */
 function suspects({ state, observation: { pods }, policy }: Context): readonly Pod[] {
-  const refused = pods.filter((pod) => hasFailed(podKey(pod), state) && roomOf(pod, state) !== undefined);
+  const gainedBytes = (pod: Pod, window: GainWindow): bigint =>
+    measured(state.history.samples, pod).gainOver(window).gainedBytes;
+  const refused = pods.filter(
+    (pod) =>
+      hasFailed(podKey(pod), state) &&
+      (roomOf(pod, state) !== undefined || gainedBytes(pod, MINUTES) >= MIN_GAIN_BYTES),
+  );
   const lowest = Math.min(...refused.map((pod) => rankingPriority(pod, policy)));
   return pods.filter(
     (pod) =>
-      rankingPriority(pod, policy) <= lowest || isGrowing(pod, state.history.samples) || isFrozen(pod, state),
+      rankingPriority(pod, policy) <= lowest ||
+      gainedBytes(pod, SECOND) > NOISE_BYTES ||
+      isFrozen(pod, state),
   );
 }
 
@@ -180,7 +189,7 @@ function withKnownGain(pod: MeasuredPod, room: Room | undefined): MeasuredPod {
   const known = { gainedBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
   const gainOver = (window: GainWindow): Gain => {
     const gain = pod.gainOver(window);
-    return window === SHORT_WINDOWS.at(-1) && known.gainedBytes > gain.gainedBytes ? known : gain;
+    return window === MINUTES && known.gainedBytes > gain.gainedBytes ? known : gain;
   };
   return { ...pod, gainOver };
 }

@@ -194,6 +194,30 @@ describe('a request that is open for 3.5 s', () => {
 });
 
 describe('a refused pod', () => {
+  it('that leaks does not cost a more important pod whose usage only wobbles', async () => {
+    const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 20_000 });
+    const node = protect(1600, [db(200, { growsFromMs: 5000, peakMib: 1500 }), leak]);
+    node.protectedPods.add('leak');
+    await node.runFor(20_000);
+    for (let step = 0; step < 40; step += 1) {
+      Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 1497 + 3 * (step % 2) });
+      await node.runFor(250);
+    }
+    expect(new Set(requests(node))).toEqual(new Set(['POST leak']));
+  });
+
+  it('that was to make room, and leaks later, does not cost the pod that has stopped', async () => {
+    const held = steady('held', 200, { mibPerSecond: 100, growsFromMs: 60_000 });
+    const node = protect(300, [
+      db(100, { growsFromMs: 30_000, peakMib: 1100 }),
+      held,
+      ...['b', 'c', 'd'].map((name) => steady(name, 190)),
+    ]);
+    node.protectedPods.add('held');
+    await node.runFor(70_000);
+    expect(node.evicted).toEqual(['b', 'c', 'd']);
+  });
+
   it('is asked again every five seconds, and goes once its budget allows that', async () => {
     const node = protect(250, [db(10), BATCH]);
     node.faults = [BUDGET];

@@ -44,13 +44,16 @@ describe('a victim that is terminating', () => {
     expect(node.done).toContain('kill batch/app');
   });
 
-  it('costs no second pod if the connection breaks after the pod list has shown it', async () => {
-    const node = Object.assign(protect(250, [db(10), BATCH, steady('report', 1500)]), { answerMs: 1000 });
+  it('is awaited as usual if the connection breaks after the pod list has shown it', async () => {
+    const node = Object.assign(protect(600, [db(100), BATCH, steady('report', 1500)]), { answerMs: 1000 });
     node.faults = [new Error('the connection was reset')];
     await untilAsked(node);
     node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 3000;
-    await node.runFor(5000);
-    expect(node.evicted).toEqual([]);
+    await node.runUntil(() => node.records.length > 0);
+    expect([deedsOf(node), node.records]).toMatchObject([
+      'freeze db, POST batch, thaw db',
+      [{ outcome: 'gone' }],
+    ]);
   });
 
   it('is killed at once if the freeze of a fast cause still waits for its record', async () => {
