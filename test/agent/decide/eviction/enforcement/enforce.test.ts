@@ -1,0 +1,293 @@
+import { describe, expect, it } from 'vitest';
+import { enforce, isKilledInTime } from '#agent/decide/eviction/enforcement/enforce.ts';
+import { EMPTY_LEDGER } from '#agent/model/enforcement.ts';
+import {
+  contextAfter,
+  failureOf,
+  mi,
+  NOW_MS,
+  orderFor,
+  pendingOf,
+  podNamed,
+  SIGNAL,
+} from '#test/fakes/eviction/last-second.ts';
+
+const VOLUME = { spec: { volumes: [{ name: 'shm', emptyDir: { medium: 'Memory' } }] } };
+const PODS = { db: [500, 600], batch: [1000, 1000] };
+const STILL = { db: [600, 600], batch: [1000, 1000] };
+const FLAT = [130, 130];
+
+const victim = (order, more = {}) => ({ order, signal: SIGNAL, cutsGrace: false, stage: 'asked', ...more });
+const forDb = (more = {}, order = {}) => victim(orderFor('batch', 'db', order), more);
+const own = (more = {}, order = {}) => victim(orderFor('db', undefined, order), more);
+const accepted = (agoMs = 0, more = {}) => ({ stage: 'terminating', acceptedAtMs: NOW_MS - agoMs, ...more });
+const holding = (...names) => ({
+  freeze: { pods: names.map((name) => podNamed(name)), sinceMs: NOW_MS - 2000, bytesPerMs: 0 },
+});
+const spent = (key, frozenMs, isOwn = false) => ({ key, isOwn, frozenMs });
+const frozen = (key, agoMs = 0, isOwn = false) => ({
+  ...spent(key, 0, isOwn),
+  frozenSinceMs: NOW_MS - agoMs,
+});
+const paced = (mibPerSecond) => ({
+  rooms: [{ cause: 'db', bytesPerMs: Number(mi(mibPerSecond)) / 1000, victims: [] }],
+});
+
+/** Unless a scene says otherwise, `db` takes 100 MiB/s, and 130Mi are left. */
+function enforced(
+  victims,
+  { accounts = [], refused = [], notFrozen = {}, isAllowed = true, state, ...scene } = {},
+) {
+  const freezes = { ...EMPTY_LEDGER, accounts, refused, evictingAtMs: NOW_MS, shortAtMs: NOW_MS };
+  const context = contextAfter({
+    left: [230, 130],
+    pods: PODS,
+    ...scene,
+    state: { victims, freezes, ...state },
+  });
+  return enforce(context, { isAllowed, isShort: true, whyNotFrozen: ({ name }) => notFrozen[name] });
+}
+
+const frozenFor = (...args) =>
+  enforced(...args)
+    .victims[0]?.freeze?.pods.map(({ name }) => name)
+    .join() ?? '';
+
+describe('who is frozen', () => {
+  const web = (before, parts) => ({ pods: { ...PODS, web: [before, 500, parts] } });
+  const unmounting = (backMi) => ({
+    left: FLAT,
+    accounts: [frozen('db')],
+    state: { pending: [pendingOf('batch', backMi)] },
+  });
+  const withVolume = (stage) => forDb({ stage, acceptedAtMs: NOW_MS }, { pod: podNamed('batch', VOLUME) });
+
+  it.each([
+    ['the cause of an eviction for room', forDb(), {}, 'db'],
+    ['a cause that is evicted itself', own(), {}, 'db'],
+    ['nobody where that is not allowed', forDb(), { isAllowed: false }, ''],
+    ['nobody if memory lasts 5 s', forDb(), { left: [156, 130] }, ''],
+    ['the cause if it does not', forDb(), { left: [157, 130] }, 'db'],
+    ['nobody if it lasts for the rest of those', forDb(accepted(3000)), { left: [195, 130] }, ''],
+    ['nobody for a slow leak, if it lasts 1.5 s', own({}, { isSlow: true }), { left: [216, 130] }, ''],
+    ["nobody if it lasts 5 s at the cause's known pace", forDb(), { left: FLAT, state: paced(25) }, ''],
+    ['the cause if it does not at that pace', forDb(), { left: FLAT, state: paced(27) }, 'db'],
+    ['not a cause that has stopped', forDb(), { pods: STILL }, ''],
+    [
+      'that too without a history of each pod',
+      own(),
+      { pods: STILL, policy: { evictsCause: undefined } },
+      'db',
+    ],
+    [
+      'a cause that only seems to have stopped',
+      forDb(),
+      { pods: STILL, left: FLAT, accounts: [frozen('db')] },
+      'db',
+    ],
+    [
+      'both, if one of two is frozen already',
+      forDb(),
+      { ...web(400), left: FLAT, accounts: [frozen('web')] },
+      'db,web',
+    ],
+    ['nobody for a refused pod', forDb(), { refused: ['batch'] }, ''],
+    [
+      'nobody once a request for room has failed',
+      forDb(),
+      { state: { failures: failureOf('batch', 'unanswered') } },
+      '',
+    ],
+    [
+      'a cause while its own request is open',
+      own(),
+      { state: { failures: failureOf('db', 'unanswered') } },
+      'db',
+    ],
+    ['nobody once no eviction is due', forDb(), { left: [900, 400] }, ''],
+    [
+      'nobody once the cause is terminating',
+      forDb(accepted()),
+      { pods: { ...PODS, db: [500, 600, { terminating: true }] } },
+      '',
+    ],
+    [
+      'nobody once the cause has used up its time',
+      forDb(),
+      { ...web(400), accounts: [spent('db', 4800)] },
+      '',
+    ],
+    ['the cause just before that', forDb(), { accounts: [spent('db', 4799)] }, 'db'],
+    ['it again for its own eviction', own(), { accounts: [spent('db', 5000)] }, 'db'],
+    ['nobody if the cause cannot be frozen', forDb(), { ...web(400), notFrozen: { db: 'failed' } }, ''],
+    ['a cause whose record is being written', forDb(), { notFrozen: { db: 'unwritten' } }, 'db'],
+    ['another pod that would use up the memory in 8 s', forDb(), web(483), 'db,web'],
+    ['not a slower one', forDb(), web(484), 'db'],
+    ['not one that moves by noise, however little is left', forDb(), { ...web(493), left: [130, 30] }, 'db'],
+    ['not one within its request', forDb(), web(400, { memory: '500Mi' }), 'db'],
+    ['not a critical one', forDb(), web(400, { priority: 2_000_000_000 }), 'db'],
+    ['not a refused one', forDb(), { ...web(400), refused: ['web'] }, 'db'],
+    ['not one that has used up its time', forDb(), { ...web(400), accounts: [spent('web', 4800)] }, 'db'],
+    ['one that only seems to have stopped', forDb(), { ...web(500), accounts: [frozen('web')] }, 'db,web'],
+    ['only the others once the cause is terminating', own(accepted()), web(400), 'web'],
+    ['nobody once the victim has exited', forDb({ stage: 'exited' }), unmounting(0), ''],
+    ['the cause until its volume is unmounted', withVolume('exited'), unmounting(899), 'db'],
+    ['even if the pod is gone by then', withVolume('ended'), unmounting(899), 'db'],
+    ['nobody once nine tenths are back', withVolume('exited'), unmounting(900), ''],
+    ['nobody once its memory is no longer awaited', withVolume('exited'), {}, ''],
+  ])('%s', (_, one, scene, expected) => {
+    expect(frozenFor([one], scene)).toBe(expected);
+  });
+
+  it('another victim is frozen only for its own eviction', () => {
+    const { victims } = enforced([forDb(), victim(orderFor('web'))], web(400));
+    expect(victims.map(({ freeze }) => freeze.pods.map(({ name }) => name))).toEqual([['db'], ['web', 'db']]);
+  });
+
+  it('a freeze ends with the least time of its pods, and keeps its start and its pace', () => {
+    const accounts = [frozen('db', 1000), spent('web', 3000)];
+    const [before] = enforced([forDb()], { ...web(400), accounts }).victims;
+    expect(before.freeze).toMatchObject({
+      sinceMs: NOW_MS,
+      untilMs: NOW_MS + 2000,
+      bytesPerMs: Number(mi(200)) / 1000,
+    });
+    expect(enforced([forDb(holding('db'))]).victims[0].freeze).toMatchObject({
+      sinceMs: NOW_MS - 2000,
+      bytesPerMs: 0,
+    });
+  });
+
+  it('an eviction that has ended is dropped, and remembered only if it has failed', () => {
+    const ended = [own({ stage: 'ended' }), forDb({ stage: 'ended' })];
+    expect(enforced(ended, { refused: ['old'], state: { failures: failureOf('db') } })).toMatchObject({
+      victims: [],
+      freezes: { refused: ['old', 'db'] },
+    });
+  });
+});
+
+describe('when a victim is killed', () => {
+  const held = (agoMs, pods = {}) => ({
+    left: FLAT,
+    pods: { ...STILL, ...pods },
+    accounts: [frozen('db', agoMs)],
+  });
+  const waiting = (order = {}) => forDb(accepted(500, holding('db')), order);
+  const withVolume = (isSmall) =>
+    waiting({ pod: podNamed('batch', VOLUME), room: { victims: [{ isSmall }] } });
+  const calm = { left: FLAT, pods: STILL };
+
+  it.each([
+    ['never before it is terminating', own(holding('db')), { left: [130, 10] }, undefined],
+    ['never where that is not allowed', own(accepted(0, { kill: {} })), { isAllowed: false }, undefined],
+    ['at once if it is frozen', own(accepted(100, holding('db'))), calm, 'running-out after 0'],
+    [
+      'not if its freeze has failed',
+      own(accepted(100, holding('db'))),
+      { ...calm, notFrozen: { db: 'failed' } },
+      undefined,
+    ],
+    [
+      'at once if it is frozen beside the cause',
+      forDb(accepted(100, holding('db', 'batch'))),
+      held(100),
+      'running-out after 0',
+    ],
+    ['if memory would not last', own(accepted(100)), {}, 'running-out after 100'],
+    [
+      'so too while only others are frozen',
+      own(accepted(100)),
+      { pods: { ...PODS, web: [0, 100] } },
+      'running-out after 100',
+    ],
+    ['if less than 25Mi is left', own(accepted(100)), { left: [24, 24] }, 'running-out after 100'],
+    ['not with that much', own(accepted(100)), { left: [25, 25] }, undefined],
+    ['not for the fall before the cause was frozen', forDb(accepted(100)), {}, undefined],
+    [
+      'for that too if the freeze has not taken effect',
+      forDb(accepted(100)),
+      { notFrozen: { db: 'unwritten' } },
+      'running-out after 100',
+    ],
+    [
+      "or another pod's has not",
+      forDb(accepted(100)),
+      { pods: { ...PODS, web: [0, 100] }, notFrozen: { web: 'unwritten' } },
+      'running-out after 100',
+    ],
+    [
+      'if memory would not last 1.5 s despite the freeze',
+      waiting(),
+      { ...held(2000), left: [217, 130] },
+      'running-out after 500',
+    ],
+    ['not if it would', waiting(), { ...held(2000), left: [216, 130] }, undefined],
+    [
+      'not for a fall while the freeze took effect',
+      forDb(accepted(500, { freeze: { pods: [], sinceMs: NOW_MS - 1050 } })),
+      { ...held(1050), left: [230, 130] },
+      undefined,
+    ],
+    ['1 s before the freeze ends', waiting(), held(4000), 'running-out after 500'],
+    ['no earlier', waiting(), held(3999), undefined],
+    ['3 s before with a volume', withVolume(false), held(2000), 'running-out after 500'],
+    ['no earlier with a volume', withVolume(false), held(1999), undefined],
+    [
+      '3 s before if the next pod has one',
+      waiting(),
+      held(2000, { next: [50, 50, VOLUME] }),
+      'running-out after 500',
+    ],
+    [
+      'no earlier then, even if it is small',
+      waiting({ room: { victims: [{ isSmall: true }] } }),
+      held(1999, { next: [50, 50, VOLUME] }),
+      undefined,
+    ],
+    ['at once if it is small and has one', withVolume(true), held(0), 'running-out after 500'],
+    [
+      '3 s before, for an inherited eviction',
+      waiting({ pod: podNamed('batch', VOLUME) }),
+      held(1999),
+      undefined,
+    ],
+    ['after 8 s', own(accepted(8000)), calm, 'overdue after 8000'],
+    ['not before those', own(accepted(7999)), calm, undefined],
+    [
+      'after 1 s if it was terminating already',
+      own(accepted(1000, { cutsGrace: true })),
+      calm,
+      'grace-cut after 1000',
+    ],
+    ['not before that', own(accepted(999, { cutsGrace: true })), calm, undefined],
+    [
+      'again, once it was',
+      own(accepted(9, { stage: 'exited', kill: { because: 'overdue', graceMs: 7 } })),
+      calm,
+      'overdue after 7',
+    ],
+    [
+      'no more once it is gone',
+      { ...withVolume(true), stage: 'ended' },
+      { ...held(0), state: { pending: [pendingOf('batch')] } },
+      undefined,
+    ],
+  ])('%s', (_, one, scene, expected) => {
+    const [{ kill }] = enforced([one], scene).victims;
+    expect(kill && `${kill.because} after ${kill.graceMs}`).toBe(expected);
+  });
+});
+
+it.each([
+  ['is terminating', own(accepted()), {}, true],
+  ['was killed within a second', own(accepted(0, { kill: { atMs: NOW_MS - 999 } })), {}, true],
+  ['has outlasted that', own(accepted(0, { kill: { atMs: NOW_MS - 1000 } })), {}, false],
+  ['is only asked', own(), {}, false],
+  ['may not be killed any more', own(accepted()), { neverKills: true }, false],
+  ['is no victim', forDb(accepted()), {}, false],
+])('a kill brings back in time the memory of a pod that %s, or not', (_, one, policy, expected) => {
+  expect(isKilledInTime('db', contextAfter({ pods: PODS, policy, state: { victims: [one] } }))).toBe(
+    expected,
+  );
+});

@@ -1,0 +1,105 @@
+import { expect, it } from 'vitest';
+import { isLate, isStillDue } from '#agent/decide/eviction/recheck.ts';
+import { hard } from '#test/fakes/eviction/eviction.ts';
+import {
+  contextAfter,
+  mi,
+  NOW_MS,
+  OWN_THRESHOLD,
+  orderFor,
+  pendingOf,
+  SIGNAL,
+} from '#test/fakes/eviction/last-second.ts';
+
+const STATED = hard(SIGNAL, '200Mi');
+const [ROOM, OWN] = [orderFor('batch', 'db'), orderFor('db')];
+const STILL = { db: [600, 600], batch: [1000, 1000] };
+const GROWING = { ...STILL, db: [100, 600] };
+const FROZEN = { freezes: { accounts: [{ key: 'db', frozenSinceMs: NOW_MS }] } };
+const TERMINATING = [1000, 1000, { terminating: true }];
+
+const at = (left, more = {}) => ({ left: [left, left], pods: STILL, ...more });
+const stated = (cause, more = {}, threshold = STATED) =>
+  orderFor(cause ? 'batch' : 'db', cause, more, threshold);
+const early = (order) => ({ ...order, cause: { ...order.cause, expectedGrowthBytes: mi(500) } });
+const going = (name) => ({
+  pods: { ...GROWING, [name]: TERMINATING },
+  state: { pending: [pendingOf(name)] },
+});
+
+it.each([
+  ["within 32Mi of the kubelet's threshold, and noise", ROOM, at(139), true],
+  ['above that', ROOM, at(140), false],
+  ['while the OOM killer is near at the present pace', ROOM, at(157, { pods: GROWING }), true],
+  [
+    'at the pace before a freeze',
+    ROOM,
+    at(157, { state: { victims: [{ freeze: { bytesPerMs: Number(mi(500)) / 1000 } }] } }),
+    true,
+  ],
+  ['below the threshold without a kubelet', OWN, at(307, { policy: { isLastResort: true } }), true],
+  ['above it', OWN, at(308, { policy: { isLastResort: true } }), false],
+  ['below a stated threshold', stated(), at(207), true],
+  ['above that one', stated(), at(208), false],
+  ['short of its minimum reclaim', stated(undefined, {}, hard(SIGNAL, '200Mi', '100Mi')), at(290), true],
+  ['without a reading', stated(undefined, {}, hard('pid.available', '100')), at(10), false],
+  ['for a storage limit', { cause: { kind: 'storage-limit' } }, at(900), true],
+  ['for a cause that is terminating', ROOM, at(100, { pods: { ...STILL, db: TERMINATING } }), false],
+  ['for one that is being evicted', ROOM, at(100, { state: { pending: [pendingOf('db')] } }), false],
+  ['for one that is gone', ROOM, at(100, { pods: { batch: STILL.batch } }), false],
+  ['once another pod makes the room', ROOM, at(100, going('report')), false],
+  ['while that is only asked', ROOM, at(100, { state: { pending: [pendingOf('report')] } }), true],
+  ['while only the pod itself is terminating', ROOM, at(100, going('batch')), true],
+  ['for a second leak', OWN, at(100, going('report')), true],
+  ['early, while the cause grows', early(ROOM), at(700, going('report')), true],
+  ['early, while it is frozen', early(OWN), at(700, { state: FROZEN }), true],
+  ['early, once it has stopped', early(ROOM), at(700), false],
+  ['early, once memory is back', early(OWN), at(900, { pods: GROWING }), false],
+])('a request is still due, or not, %s', (_, order, scene, expected) => {
+  expect(isStillDue(order, contextAfter(scene))).toBe(expected);
+});
+
+it('a request is still due while the node stalls below the threshold, and a count of PIDs has no noise', () => {
+  const { state, observation, policy } = contextAfter(at(250));
+  const stalled = { ...state, history: { ...state.history, stalled: [SIGNAL] } };
+  const readings = new Map([['pid.available', { available: 100n, capacity: 1000n }]]);
+  expect(isStillDue(OWN, { state: stalled, observation, policy })).toBe(true);
+  expect(
+    isStillDue(stated(undefined, {}, hard('pid.available', '100')), {
+      state,
+      observation: { ...observation, readings },
+      policy,
+    }),
+  ).toBe(false);
+});
+
+it.each([
+  ['for room', ROOM, 3500, at(130), true],
+  ['not before 3.5 s, however little is left', ROOM, 3499, at(10), false],
+  ['for the cause', OWN, 3500, at(130), true],
+  ['for room at a stated threshold', stated('db'), 3500, at(130), true],
+  ['never for the cause there', stated(), 9000, at(10), false],
+  ['never for a taint', { cause: { kind: 'taint' } }, 9000, at(10), false],
+  ['there, when the OOM killer is near', stated('db'), 500, at(49), true],
+  ['not before that', stated('db'), 500, at(50), false],
+  ['not before half a second', stated('db'), 499, at(49), false],
+  ['unless it is a retry', stated('db', { retry: {} }), 0, at(49), true],
+  ['not while the cause is frozen', stated('db'), 500, at(49, { state: FROZEN }), false],
+  [
+    'not without a reading',
+    stated('db', {}, hard('allocatableMemory.available', '200Mi')),
+    500,
+    at(49),
+    false,
+  ],
+  [
+    'the same without a kubelet',
+    stated('db', {}, OWN_THRESHOLD),
+    500,
+    at(49, { policy: { isLastResort: true } }),
+    true,
+  ],
+  ['but not for the cause', OWN, 500, at(49, { policy: { isLastResort: true } }), false],
+])('an open request counts as failed %s', (_, order, openMs, scene, expected) => {
+  expect(isLate(order, openMs, contextAfter(scene))).toBe(expected);
+});

@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest';
+import { beforeGain, growthOf } from '#agent/decide/eviction/protect/causes.ts';
+import { contextAfter, failureOf, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+
+const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
+const causes = (scene) => growth(scene).causes.map(({ pod }) => pod.name);
+const limited = (memory) => ({
+  spec: { containers: [{ name: 'main', resources: { requests: { memory: '1Mi' }, limits: { memory } } }] },
+});
+const roomOf = (cause, heldMi, agoMs = 60_000) => ({
+  cause,
+  since: { atMs: NOW_MS - agoMs, bytes: mi(heldMi) },
+  victims: [],
+});
+
+it.each([
+  ['100Mi', { a: [0, 100], b: [0, 99] }, ['a']],
+  ['a quarter of the largest gain', { a: [0, 800], b: [0, 200], c: [0, 199] }, ['a', 'b']],
+  ['more than its request', { a: [0, 501, { memory: '500Mi' }], b: [0, 500, { memory: '500Mi' }] }, ['a']],
+])('a cause needs %s', (_, pods, expected) => {
+  expect(causes({ pods })).toEqual(expected);
+});
+
+it('a pod is said to grow within its request from 100Mi', () => {
+  const named = (gain) => growth({ pods: { a: [0, gain, { memory: '1Gi' }] } }).withinRequest?.name;
+  expect([named(99), named(100)]).toEqual([undefined, 'a']);
+});
+
+it('growth outside the pods counts from the same amount', () => {
+  expect([99, 100].map((fall) => growth({ left: [130 + fall, 130], pods: { a: [5, 5] } }).isOutside)).toEqual(
+    [false, true],
+  );
+});
+
+it.each([
+  ['every pod with a quarter of the largest gain has a limit', [0, 100, limited('130Mi')], mi(130)],
+  ['one has none', [0, 100], undefined],
+  ['that one has gained less', [0, 99], mi(100)],
+])('growth is bounded, or not, if %s', (_, b, expected) => {
+  expect(growth({ pods: { a: [0, 400, limited('500Mi')], b } }).untilLimitsBytes).toBe(expected);
+});
+
+describe('a cause with a room', () => {
+  it('keeps its gain, and the time that it took', () => {
+    const context = contextAfter({ pods: { a: [700, 700] }, state: { rooms: [roomOf('a', 400)] } });
+    const [gain] = growthOf(SIGNAL, context).causes;
+    expect(gain).toMatchObject({ gainedBytes: mi(300), overMs: 60_000 });
+    expect(beforeGain(gain, context.state.history.samples)).toEqual(roomOf('a', 400).since);
+  });
+
+  it('does not hide a more recent cause', () => {
+    expect(causes({ pods: { a: [700, 700], b: [0, 100] }, state: { rooms: [roomOf('a', 400)] } })).toEqual([
+      'b',
+    ]);
+  });
+
+  it('has no gain while it is unmeasured', () => {
+    const context = contextAfter({ pods: { b: [5, 5] }, state: { rooms: [roomOf('a', 400)] } });
+    expect(
+      growthOf(SIGNAL, { ...context, observation: { ...context.observation, pods: [podNamed('a')] } }).causes,
+    ).toEqual([]);
+  });
+});
+
+describe('after a failed request, a pod that has gained more earlier', () => {
+  const LEAKING = [0, 100];
+  const isCause = (leak, db, state = {}, rooms = []) =>
+    causes({
+      pods: { leak, db },
+      state: { failures: failureOf('leak', 'unanswered'), rooms: [roomOf('db', 400), ...rooms], ...state },
+    }).includes('db');
+
+  it.each([
+    ['is a cause at the same priority', LEAKING, [700, 700], true],
+    ['is none at a higher one', LEAKING, [692, 700, { priority: 1 }], false],
+    ['unless it still gains', LEAKING, [691, 700, { priority: 1 }], true],
+    ['or the refused pod does not grow', [1, 100], [700, 700, { priority: 1 }], true],
+    ['is none if it has gained no more than the refused pod', [0, 300], [700, 700], false],
+  ])('%s', (_, leak, db, expected) => {
+    expect(isCause(leak, db)).toBe(expected);
+  });
+
+  it('is one while it is frozen', () => {
+    expect(
+      isCause(LEAKING, [700, 700, { priority: 1 }], {
+        freezes: { accounts: [{ key: 'db', frozenSinceMs: 0 }] },
+      }),
+    ).toBe(true);
+  });
+
+  it('is none if the refused pod was asked as the cause, and has stopped since', () => {
+    expect(isCause([100, 100], [700, 700, { priority: 1 }], {}, [roomOf('leak', 90)])).toBe(false);
+  });
+
+  it('is judged by the lowest of several refused pods', () => {
+    const failures = new Map([...failureOf('leak', 'unanswered'), ...failureOf('vip', 'unanswered')]);
+    const pods = { leak: LEAKING, vip: [...LEAKING, { priority: 9 }], db: [700, 700, { priority: 1 }] };
+    expect(causes({ pods, state: { failures, rooms: [roomOf('db', 400)] } })).not.toContain('db');
+  });
+});

@@ -1,0 +1,103 @@
+import { describe, expect, it } from 'vitest';
+import {
+  currentRooms,
+  evictedFor,
+  newestRooms,
+  wasAskedForRoom,
+  withRoom,
+} from '#agent/decide/eviction/protect/room.ts';
+import { wasSparedEarlier, withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
+import { failureOf, orderFor, pendingOf, podNamed } from '#test/fakes/eviction/last-second.ts';
+
+const ask = (state, name, cause, atMs, bytesPerMs = 1) =>
+  withRoom(
+    state,
+    orderFor(name, cause, { room: { since: { atMs }, bytesPerMs, victims: cause ? [{ key: name }] : [] } }),
+    atMs,
+  );
+
+describe('a room', () => {
+  const state = [
+    ['a', 'db', 10, 5],
+    ['web', undefined, 20],
+    ['b', 'db', 30, 3],
+    ['a', 'db', 40, 4],
+  ].reduce((before, args) => ask(before, ...args), INITIAL_EVICTION_STATE);
+  const [web, db] = state.rooms;
+
+  it('keeps the first gain, the fastest pace, and each victim once', () => {
+    expect(state.rooms).toEqual([
+      { cause: 'web', since: { atMs: 20 }, lastEvictionAtMs: 20, bytesPerMs: 1, victims: [] },
+      {
+        cause: 'db',
+        since: { atMs: 10 },
+        lastEvictionAtMs: 40,
+        bytesPerMs: 5,
+        victims: [{ key: 'b' }, { key: 'a' }],
+      },
+    ]);
+    expect(['a', 'web'].map((key) => wasAskedForRoom(key, state))).toEqual([true, false]);
+  });
+
+  it('lasts for two minutes after its last eviction, or while a victim is pending', () => {
+    expect([19, 20, 40].map((ms) => currentRooms(state, 2 * MINUTE_MS + ms))).toEqual([[web, db], [db], []]);
+    expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS)).toEqual([db]);
+  });
+
+  it('is inherited in its newest version', () => {
+    const older = { ...db, lastEvictionAtMs: 39 };
+    expect([newestRooms([db, older]), newestRooms([older, db])]).toEqual([[db], [db]]);
+  });
+
+  it('counts the victims that were accepted, or still may be in time', () => {
+    const counted = (recent, failures = new Map()) =>
+      evictedFor(podNamed('db'), { ...state, recent: recent.map((key) => ({ key })), failures }).map(
+        ({ key }) => key,
+      );
+    expect(counted(['a', 'other'])).toEqual(['a']);
+    expect(counted(['a', 'b'], failureOf('a', 'unanswered'))).toEqual(['b']);
+    expect(counted(['a'], new Map([['a', { kind: 'still-there', outlived: {} }]]))).toEqual(['a']);
+  });
+});
+
+describe('a pod that was passed over', () => {
+  const sparing = (state, victim, atMs, isImagined) =>
+    withSpared(state, orderFor(victim, undefined, { spared: [podNamed('old')] }), atMs, isImagined);
+  const taking = (state, victim, atMs) =>
+    withSpared(state, orderFor(victim, undefined, { roomFor: { reason: 'spared-before' } }), atMs);
+  const spared = sparing(INITIAL_EVICTION_STATE, 'job', 0);
+  const isSpared = (state, atMs, name = 'old') => wasSparedEarlier(state, podNamed(name), atMs);
+
+  it('counts from the next shortage on, for a day', () => {
+    const times = [2 * MINUTE_MS, 2 * MINUTE_MS + 1, 24 * HOUR_MS - 1, 24 * HOUR_MS];
+    expect(times.map((atMs) => isSpared(spared, atMs))).toEqual([false, true, true, false]);
+    expect(isSpared(spared, HOUR_MS, 'other')).toBe(false);
+  });
+
+  it('does not count in a shortage that has already taken another such pod', () => {
+    const atOnce = [
+      taking(spared, 'other', HOUR_MS),
+      taking(spared, 'old', HOUR_MS),
+      sparing(spared, 'job-2', HOUR_MS),
+    ];
+    expect(atOnce.map((state) => isSpared(state, HOUR_MS))).toEqual([false, true, true]);
+    expect(isSpared(atOnce[0], 2 * HOUR_MS)).toBe(true);
+  });
+
+  it('is recorded once for a victim, and only for a day', () => {
+    const count = (state) => state.sparings.length;
+    const later = [
+      sparing(spared, 'job', 1),
+      sparing(spared, 'job-2', 24 * HOUR_MS - 1),
+      sparing(spared, 'job-2', 24 * HOUR_MS),
+    ];
+    expect(later.map(count)).toEqual([1, 2, 1]);
+    expect(count(withSpared(spared, orderFor('batch', 'db'), 1))).toBe(1);
+  });
+
+  it('is forgotten if only dry-run passed it over', () => {
+    expect(withoutImagined(sparing(spared, 'job-2', 1, true)).sparings).toEqual(spared.sparings);
+  });
+});
