@@ -168,8 +168,8 @@ export interface PlacedPod {
 export interface Freezer {
   /** Puts the pod on record, then freezes it until `release` aborts, and those of other calls for the same pod. */
   freeze(target: PlacedPod, release: AbortSignal): Promise<string | undefined>;
-  /** Freezes a pod again if something else has thawed it meanwhile. */
-  refreeze(): void;
+  /** Freezes a pod again if something else has thawed it meanwhile, and repeats a thaw that has failed. */
+  repair(): void;
   /** Kills its containers, and leaves the sandbox to the kubelet. Does not wait for them to exit. */
   kill(target: PlacedPod): Promise<string | undefined>;
   /** Whether a container of it has a process, or that cannot be told. */

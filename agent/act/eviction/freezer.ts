@@ -15,8 +15,9 @@ export interface FreezerOptions {
   /** undefined on a fake tree. */
   readonly processes: Processes | undefined;
   readonly clock: Clock;
-  /** Called for a pod that stays frozen. */
+  /** Called for a pod that stays frozen, and once none does any more. */
   onThawFailure(message: string): void;
+  onThawed?(): void;
 }
 
 /** A pod that is frozen, or about to be. */
@@ -37,6 +38,8 @@ export class CgroupFreezer implements Freezer {
   readonly #frozen = new Map<bigint, Frozen>();
   /** Those of `#frozen` whose freeze has taken effect. */
   readonly #held = new Set<CgroupHandle>();
+  /** The pods whose thaw has failed, as it can when the kernel is out of memory. */
+  readonly #unthawed = new Set<CgroupHandle>();
   /** The removal of a pod's last record, which must not overtake its next one. */
   readonly #removals = new Map<bigint, Promise<void>>();
 
@@ -52,7 +55,8 @@ export class CgroupFreezer implements Freezer {
   }
 
   /** systemd 252 to 255 thaws every slice above a unit that it stops, such as the scope of a sidecar that has ended. */
-  refreeze(): void {
+  repair(): void {
+    for (const whole of [...this.#unthawed]) this.#thaw(whole);
     for (const whole of this.#held) {
       const state = whole.read('cgroup.freeze');
       if (state.kind === 'read' && state.text.trim() === '0') void whole.write('cgroup.freeze', '1');
@@ -120,7 +124,7 @@ export class CgroupFreezer implements Freezer {
     const failure =
       (await this.#options.records.add(whole, room)) ?? (await freezeUnlessReleased(whole, holders));
     if (failure === undefined) this.#thawWhenReleased(whole, holders);
-    else this.#forget(whole, true);
+    else this.#forget(whole);
     return failure;
   }
 
@@ -135,20 +139,29 @@ export class CgroupFreezer implements Freezer {
       return;
     }
     this.#held.delete(whole);
-    const thawing = whole.write('cgroup.freeze', '0');
     this.#frozen.delete(whole.inode);
-    void thawing.then((thawed) => {
-      if (thawed.kind === 'failed') this.#options.onThawFailure(thawed.error);
-      this.#forget(whole, thawed.kind !== 'failed');
+    this.#thaw(whole);
+  }
+
+  #thaw(whole: CgroupHandle): void {
+    const isRetry = this.#unthawed.delete(whole);
+    void whole.write('cgroup.freeze', '0').then((thawed) => {
+      if (thawed.kind === 'failed') {
+        this.#unthawed.add(whole);
+        this.#options.onThawFailure(thawed.error);
+        return;
+      }
+      this.#forget(whole);
+      if (isRetry && this.#unthawed.size === 0) this.#options.onThawed?.();
     });
   }
 
-  #forget(whole: CgroupHandle, isThawed: boolean): void {
+  #forget(whole: CgroupHandle): void {
     const { inode } = whole;
     if (this.#frozen.get(inode)?.whole === whole) this.#frozen.delete(inode);
     whole.release();
     // A freeze that has begun since keeps the record.
-    if (!isThawed || this.#frozen.has(inode)) return;
+    if (this.#frozen.has(inode)) return;
     const removal = this.#options.records.remove(whole).then(() => {
       if (this.#removals.get(inode) === removal) this.#removals.delete(inode);
     });

@@ -214,6 +214,7 @@ export class Daemon {
       roomOf: (pod) => roomOf(pod, this.evictions.state),
       processes,
       clock,
+      onThawed: () => void this.reporter.reportFailure('freezer', undefined),
       onThawFailure: (why) =>
         void this.reporter.reportFailure(
           'freezer',

@@ -65,7 +65,7 @@ export class Keeper {
     // Thaw last, so that a pod that is now frozen for another victim does not run in between.
     for (const hold of this.#holds) if (!holds.includes(hold)) hold.abort();
     this.#holds = holds;
-    freezer.refreeze();
+    freezer.repair();
     this.#thawAt(Math.min(...victims.map(({ freeze }) => freeze?.untilMs ?? Infinity)));
     if (freezing.length > 0) await finishesWithin(Promise.all(freezing), RECORD_WITHIN_MS, clock);
   }

@@ -20,15 +20,10 @@ export const LONGEST_PEAK_MS = 72 * HOUR_MS;
  * Short windows forget a peak after 3 hours, so that yesterday's startup spike does not hide a fast leak. Thinning passes a peak on
  * to a later sample (samples.ts), which can double that time.
  */
-const shortWindow = (lengthMs: number): GainWindow => ({ lengthMs, peakMs: 3 * HOUR_MS });
-export const SECOND: GainWindow = shortWindow(1000);
-export const MINUTES: GainWindow = shortWindow(5 * MINUTE_MS);
-export const SHORT_WINDOWS: readonly GainWindow[] = [
-  SECOND,
-  shortWindow(5000),
-  shortWindow(30_000),
-  MINUTES,
-];
+export const SHORT_WINDOWS: readonly GainWindow[] = [1000, 5000, 30_000, 5 * MINUTE_MS].map((lengthMs) => ({
+  lengthMs,
+  peakMs: 3 * HOUR_MS,
+}));
 export const GAIN_WINDOWS: readonly GainWindow[] = [
   ...SHORT_WINDOWS,
   ...[1, 6, 24].map((hours) => ({ lengthMs: hours * HOUR_MS, peakMs: LONGEST_PEAK_MS })),

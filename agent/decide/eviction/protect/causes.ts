@@ -1,31 +1,26 @@
 // Which pods are causing a memory shortage.
 
-import { rankingPriority } from '#agent/decide/pods/group-priority.ts';
 import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
-import { isFrozen } from '../enforcement/ledger.ts';
 import {
   fastestBytesPerMs,
   GAIN_WINDOWS,
   type Gain,
   type GainWindow,
   gainIn,
-  MINUTES,
   outsideHistory,
   podHistory,
-  SECOND,
   SHORT_WINDOWS,
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { untilLimitBytes } from '../history/samples.ts';
-import { podKey, roomOf, usageOf } from '../state/state.ts';
+import { roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isBlocked } from '../verdict/pod-checks.ts';
-import { hasFailed } from './room.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;
@@ -70,16 +65,11 @@ export function growthOf(
   { minBytes, windows } = { minBytes: MIN_GAIN_BYTES, windows: GAIN_WINDOWS },
 ): Growth {
   const outside = outsideHistory(context.state.history.samples, signal);
-  const pods = suspects(context);
   let shortest: Growth | undefined;
   let withinRequest: Pod | undefined;
   let blockedBytes = 0n;
   for (const window of windows) {
-    const growth = growthIn(
-      window,
-      { pods, minBytes, outsideBytes: gainIn(outside, window).gainedBytes },
-      context,
-    );
+    const growth = growthIn(window, { minBytes, outsideBytes: gainIn(outside, window).gainedBytes }, context);
     withinRequest ??= growth.withinRequest;
     if (!isSubstantial(growth)) continue;
     const blocked = growth.causes.filter(({ pod }) => isBlocked(pod, context));
@@ -103,28 +93,20 @@ export function growthAtStatedThreshold(signal: Signal, context: Context): Growt
     : growthOf(signal, context, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
 }
 
+/** Whether a pod has gained substantially in the last seconds, or minutes. */
+export function hasGained(
+  pod: Pod,
+  within: 'seconds' | 'minutes',
+  samples: readonly GrowthSample[],
+): boolean {
+  const windows = within === 'seconds' ? SHORT_WINDOWS.slice(0, 2) : SHORT_WINDOWS;
+  return largestOf(windows.map(measured(samples, pod).gainOver)) >= MIN_GAIN_BYTES;
+}
+
 /** When a cause began its gain, and what it held then. */
 export function beforeGain({ pod, gainedBytes, overMs }: PodGain, samples: readonly GrowthSample[]): Sample {
   const { atMs = 0, bytes = 0n } = podHistory(samples, pod).at(-1) ?? {};
   return { atMs: atMs - overMs, bytes: bytes - gainedBytes };
-}
-
-/** The pods that can be causes. If a growing pod's eviction has failed, a more important pod is one only while it gains too. */
-function suspects({ state, observation: { pods }, policy }: Context): readonly Pod[] {
-  const gainedBytes = (pod: Pod, window: GainWindow): bigint =>
-    measured(state.history.samples, pod).gainOver(window).gainedBytes;
-  const refused = pods.filter(
-    (pod) =>
-      hasFailed(podKey(pod), state) &&
-      (roomOf(pod, state) !== undefined || gainedBytes(pod, MINUTES) >= MIN_GAIN_BYTES),
-  );
-  const lowest = Math.min(...refused.map((pod) => rankingPriority(pod, policy)));
-  return pods.filter(
-    (pod) =>
-      rankingPriority(pod, policy) <= lowest ||
-      gainedBytes(pod, SECOND) > NOISE_BYTES ||
-      isFrozen(pod, state),
-  );
 }
 
 function isSubstantial({ causes, isOutside }: Growth): boolean {
@@ -133,12 +115,8 @@ function isSubstantial({ causes, isOutside }: Growth): boolean {
 
 function growthIn(
   window: GainWindow,
-  {
-    pods,
-    minBytes,
-    outsideBytes,
-  }: { readonly pods: readonly Pod[]; readonly minBytes: bigint; readonly outsideBytes: bigint },
-  { state, observation: { usage } }: Context,
+  { minBytes, outsideBytes }: { readonly minBytes: bigint; readonly outsideBytes: bigint },
+  { state, observation: { pods, usage } }: Context,
 ): Growth {
   const gains = pods.map((pod) => {
     const { excessBytes, gainOver } = withKnownGain(measured(state.history.samples, pod), roomOf(pod, state));
@@ -189,7 +167,7 @@ function withKnownGain(pod: MeasuredPod, room: Room | undefined): MeasuredPod {
   const known = { gainedBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
   const gainOver = (window: GainWindow): Gain => {
     const gain = pod.gainOver(window);
-    return window === MINUTES && known.gainedBytes > gain.gainedBytes ? known : gain;
+    return window === SHORT_WINDOWS.at(-1) && known.gainedBytes > gain.gainedBytes ? known : gain;
   };
   return { ...pod, gainOver };
 }

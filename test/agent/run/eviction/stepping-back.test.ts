@@ -194,13 +194,23 @@ describe('a request that is open for 3.5 s', () => {
 });
 
 describe('a refused pod', () => {
+  it('that leaks stays the one to go after a restart, although an important pod has gained more', async () => {
+    const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 30_000 });
+    const node = protect(600, [db(100, { peakMib: 1240 }), steady('batch', 700), leak]);
+    node.protectedPods.add('leak');
+    await node.runUntil(() => node.done.includes('thaw leak'));
+    node.restart('SIGKILL', 100);
+    await node.runFor(3000);
+    expect(requests(node)).toEqual(['POST batch', 'POST leak', 'POST leak']);
+  });
+
   it('that leaks does not cost a more important pod whose usage only wobbles', async () => {
     const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 20_000 });
     const node = protect(1600, [db(200, { growsFromMs: 5000, peakMib: 1500 }), leak]);
     node.protectedPods.add('leak');
     await node.runFor(20_000);
     for (let step = 0; step < 40; step += 1) {
-      Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 1497 + 3 * (step % 2) });
+      Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 1488 + 12 * (step % 2) });
       await node.runFor(250);
     }
     expect(new Set(requests(node))).toEqual(new Set(['POST leak']));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { db, deedsOf, K3S, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 const BATCH = steady('batch', 2000);
 
@@ -167,6 +168,21 @@ describe('pods that are frozen for the same victim', () => {
     expect([node.timeOf('thaw db') - node.timeOf('freeze db'), node.done.includes('kill batch/app')]).toEqual(
       [5000, false],
     );
+  });
+
+  it('are thawed at a later tick if the kernel rejects the thaw', async () => {
+    const limits = {};
+    const node = Object.assign(
+      new RacingNode(600, [{ name: 'leak', usedMib: 100, mibPerSecond: 100 }], limits),
+      { answerMs: 60_000 },
+    );
+    await untilAsked(node);
+    limits.writes = 'out of memory';
+    await node.runFor(6000);
+    expect([node.isFrozen('leak'), node.lines]).toEqual([true, expect.arrayContaining(['out of memory'])]);
+    limits.writes = undefined;
+    await node.runFor(100);
+    expect([node.isFrozen('leak'), node.onRecord.size, node.kernel.held]).toEqual([false, 0, 0]);
   });
 
   it('are followed closely although the configured ticks are rare', async () => {

@@ -139,6 +139,24 @@ describe('who is frozen', () => {
     expect(frozenFor([one], scene)).toBe(expected);
   });
 
+  it('a cause counts as growing until it has been sampled twice', () => {
+    const { history } = contextAfter({ pods: STILL }).state;
+    const samples = history.samples.slice(0, 1);
+    expect(
+      frozenFor([forDb()], { pods: STILL, state: { ...paced(100), history: { ...history, samples } } }),
+    ).toBe('db');
+  });
+
+  it('a freeze without a pod is none, and one outlasts a missing reading', () => {
+    const { history } = contextAfter({ pods: PODS }).state;
+    const state = { ...paced(100), history: { ...history, trend: new Map() } };
+    expect(enforced([forDb()], { pods: STILL }).victims[0].freeze).toBeUndefined();
+    expect(frozenFor([forDb(accepted())], { state })).toBe('');
+    expect(enforced([forDb(accepted())], { state, accounts: [frozen('db')] }).victims).toMatchObject([
+      { freeze: {}, kill: undefined },
+    ]);
+  });
+
   it('another victim is frozen only for its own eviction', () => {
     const { victims } = enforced([forDb(), victim(orderFor('web'))], web(400));
     expect(victims.map(({ freeze }) => freeze.pods.map(({ name }) => name))).toEqual([['db'], ['web', 'db']]);
@@ -251,6 +269,12 @@ describe('when a victim is killed', () => {
       waiting({ pod: podNamed('batch', VOLUME) }),
       held(1999),
       undefined,
+    ],
+    [
+      '3 s before, for a cause with a volume',
+      own(accepted(500), { pod: podNamed('db', VOLUME), room: { victims: [] } }),
+      { ...calm, pods: { ...STILL, web: [50, 50] }, accounts: [frozen('web', 2000)] },
+      'running-out after 500',
     ],
     ['after 8 s', own(accepted(8000)), calm, 'overdue after 8000'],
     ['not before those', own(accepted(7999)), calm, undefined],

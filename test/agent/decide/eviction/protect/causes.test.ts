@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { beforeGain, growthOf } from '#agent/decide/eviction/protect/causes.ts';
+import { beforeGain, growthOf, hasGained } from '#agent/decide/eviction/protect/causes.ts';
 import { contextAfter, failureOf, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
 
 const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
@@ -62,39 +62,19 @@ describe('a cause with a room', () => {
   });
 });
 
-describe('after a failed request, a pod that has gained more earlier', () => {
-  const LEAKING = [0, 100];
-  const isCause = (leak, db, state = {}, rooms = []) =>
-    causes({
-      pods: { leak, db },
-      state: { failures: failureOf('leak', 'unanswered'), rooms: [roomOf('db', 400), ...rooms], ...state },
-    }).includes('db');
+it.each([
+  ['more', 0, ['db']],
+  ['no more', 200, []],
+])('beside a refused cause, a longer window shows a pod that has gained %s', (_, moreMi, expected) => {
+  const state = { failures: failureOf('leak', 'unanswered'), rooms: [roomOf('db', 400)] };
+  const found = causes({ pods: { leak: [0, 100 + moreMi], db: [700, 700] }, state });
+  expect(found.filter((name) => name !== 'leak')).toEqual(expected);
+});
 
-  it.each([
-    ['is a cause at the same priority', LEAKING, [700, 700], true],
-    ['is none at a higher one', LEAKING, [692, 700, { priority: 1 }], false],
-    ['unless it still gains', LEAKING, [691, 700, { priority: 1 }], true],
-    ['or the refused pod does not grow', [1, 100], [700, 700, { priority: 1 }], true],
-    ['is none if it has gained no more than the refused pod', [0, 300], [700, 700], false],
-  ])('%s', (_, leak, db, expected) => {
-    expect(isCause(leak, db)).toBe(expected);
-  });
-
-  it('is one while it is frozen', () => {
-    expect(
-      isCause(LEAKING, [700, 700, { priority: 1 }], {
-        freezes: { accounts: [{ key: 'db', frozenSinceMs: 0 }] },
-      }),
-    ).toBe(true);
-  });
-
-  it('is none if the refused pod was asked as the cause, and has stopped since', () => {
-    expect(isCause([100, 100], [700, 700, { priority: 1 }], {}, [roomOf('leak', 90)])).toBe(false);
-  });
-
-  it('is judged by the lowest of several refused pods', () => {
-    const failures = new Map([...failureOf('leak', 'unanswered'), ...failureOf('vip', 'unanswered')]);
-    const pods = { leak: LEAKING, vip: [...LEAKING, { priority: 9 }], db: [700, 700, { priority: 1 }] };
-    expect(causes({ pods, state: { failures, rooms: [roomOf('db', 400)] } })).not.toContain('db');
-  });
+it('a gain counts as substantial from 100Mi, and as one of the last seconds for five of them', () => {
+  const { samples } = contextAfter({ pods: { a: [0, 99], b: [0, 100] } }).state.history;
+  const last = samples.at(-1);
+  const later = [...samples, { ...last, atMs: NOW_MS + 5000 }, { ...last, atMs: NOW_MS + 5001 }];
+  expect(['a', 'b'].map((name) => hasGained(podNamed(name), 'seconds', samples))).toEqual([false, true]);
+  expect(hasGained(podNamed('b'), 'seconds', later)).toBe(false);
 });

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import {
   currentRooms,
   evictedFor,
@@ -19,13 +19,18 @@ const ask = (state, name, cause, atMs, bytesPerMs = 1) =>
   );
 
 describe('a room', () => {
-  const state = [
-    ['a', 'db', 10, 5],
-    ['web', undefined, 20],
-    ['b', 'db', 30, 3],
-    ['a', 'db', 40, 4],
-  ].reduce((before, args) => ask(before, ...args), INITIAL_EVICTION_STATE);
-  const [web, db] = state.rooms;
+  const asked = () =>
+    [
+      ['a', 'db', 10, 5],
+      ['web', undefined, 20],
+      ['b', 'db', 30, 3],
+      ['a', 'db', 40, 4],
+    ].reduce((before, args) => ask(before, ...args), INITIAL_EVICTION_STATE);
+  let state, web, db;
+  beforeEach(() => {
+    state = asked();
+    [web, db] = state.rooms;
+  });
 
   it('keeps the first gain, the fastest pace, and each victim once', () => {
     expect(state.rooms).toEqual([
@@ -95,6 +100,11 @@ describe('a pod that was passed over', () => {
     ];
     expect(later.map(count)).toEqual([1, 2, 1]);
     expect(count(withSpared(spared, orderFor('batch', 'db'), 1))).toBe(1);
+  });
+
+  it('is remembered whenever the agent was started', () => {
+    const late = sparing(sparing(INITIAL_EVICTION_STATE, 'job', 48 * HOUR_MS), 'job-2', 49 * HOUR_MS);
+    expect([withoutImagined(late).sparings.length, isSpared(late, 49 * HOUR_MS)]).toEqual([2, true]);
   });
 
   it('is forgotten if only dry-run passed it over', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { assess, type MemoryShortage } from '#agent/decide/eviction/protect/rule.ts';
+import { assess, type MemoryShortage, untilDue } from '#agent/decide/eviction/protect/rule.ts';
 import { rankCandidates } from '#agent/decide/eviction/ranking/rank.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
 import { MI, memoryPod, rules, type UsedPod } from '#test/fakes/eviction/ranking.ts';
@@ -51,6 +51,8 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     podsBytesPerMs: bytesPerMs,
     isStalled: false,
     evictedFor: () => [],
+    wasCause: () => false,
+    isGaining: () => false,
     wasRefused: ({ name }) => name === 'budgeted' || name === 'failed',
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
@@ -146,6 +148,40 @@ describe('the rule of protect', () => {
       after(1, false),
       'db: growth',
     ],
+    ['a refused pod was the cause before', [low('budgeted', 110)], { wasCause: () => true }, 'nobody: held'],
+    ['it may be asked again', [low('failed', 110)], { wasCause: () => true }, 'failed: lower-priority'],
+    [
+      'this cause is gaining too',
+      [low('budgeted', 110)],
+      { wasCause: () => true, isGaining: () => true },
+      'db: growth',
+    ],
+    ['that pod has the same priority', [peer('budgeted', 500)], { wasCause: () => true }, 'db: growth'],
+    [
+      'the first victim is still in its grace period',
+      [low('other', 900), low('gone', 50)],
+      { evictedFor: () => [{ key: 'uid-gone', heldBytes: 0n }] },
+      'gone: lower-priority',
+    ],
+    [
+      'a group is used up, and a large pod is left',
+      [low('web', 900, 0)],
+      after(1, true),
+      'web: lower-priority',
+    ],
+    [
+      'the cause is terminating',
+      [low('batch', 900)],
+      { cause: memoryPod('db', 400, { priority: 100, terminating: true }) },
+      'db: growth',
+    ],
+    [
+      'a pod that was spared is as far over its request',
+      [low('old', 400, 99)],
+      { heldBytes: () => 0n },
+      'db: growth',
+    ],
+    ['it ranks after the cause', [low('old', 900, 101), low('vip', 900, 102)], {}, 'db: growth'],
     ['the cause may not be evicted', [low('batch', 900)], { evictable: [] }, 'nobody: no-cause'],
   ])('names the victim if %s', (_, others, scene, expected) => {
     const { victim, reason } = assessed(others, scene);
@@ -157,6 +193,23 @@ describe('the rule of protect', () => {
       held: { pod: { name: 'budgeted' } },
     });
   });
+
+  it('says whether the cause has outgrown pods of lower priority', () => {
+    expect(
+      [[low('batch', 50)], [peer('web', 50)]].map((others) => assessed(others).hasOutgrownOthers),
+    ).toEqual([true, false]);
+  });
+
+  it.each([
+    [82, 'kubelet'],
+    [50, 'oom-killer'],
+  ])(
+    'says who would act first, with the kubelet at 0 and the OOM killer %iMi further down',
+    (gap, before) => {
+      const headroom = { toOomBytes: mi(gap - 32), toKubeletBytes: 0n, toThresholdBytes: 0n };
+      expect(untilDue(headroom, 0).before).toBe(before);
+    },
+  );
 
   it('counts as spared only the pods that rank before the cause and are further over their requests', () => {
     expect(assessed([low('small', 50), peer('web', 900), low('vip', 900, 101)])).toMatchObject({
