@@ -33,9 +33,12 @@ export function isFrozen(pod: Pod, { freezes }: EvictionState): boolean {
   );
 }
 
-/** How fast the pods' usage is rising, or would be if none of them were frozen. */
+/** How fast the pods' usage is rising, or would be if none were frozen for a request that has not been accepted. */
 export function unfrozenBytesPerMs({ victims, history }: EvictionState): number {
-  return Math.max(podsBytesPerMs(history.samples), ...victims.map(({ freeze }) => freeze?.bytesPerMs ?? 0));
+  const paces = victims.flatMap(({ freeze, acceptedAtMs }) =>
+    freeze && acceptedAtMs === undefined ? freeze.bytesPerMs : [],
+  );
+  return Math.max(podsBytesPerMs(history.samples), ...paces);
 }
 
 /** Forgets what belongs to a shortage that is over, and notes whether the present one continues. */

@@ -138,7 +138,11 @@ export function syncRunningEvictions(
   const listed = podsAgeMs > policy.maxPodListAgeMs ? new Set<string>() : listedKeys(pods);
   const victims = state.victims.map((victim) => {
     const { stage = 'ended' } = running.find(({ order }) => order === victim.order) ?? {};
-    return { ...victim, stage, acceptedAtMs: victim.acceptedAtMs ?? (stage === 'asked' ? undefined : atMs) };
+    return {
+      ...victim,
+      stage,
+      acceptedAtMs: victim.acceptedAtMs ?? (stage === 'asked' || stage === 'ended' ? undefined : atMs),
+    };
   });
   return running
     .filter(({ stage }) => stage !== 'exited')

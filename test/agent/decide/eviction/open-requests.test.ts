@@ -37,6 +37,12 @@ it.each([
     at(157, { state: { victims: [{ freeze: { bytesPerMs: Number(mi(500)) / 1000 } }] } }),
     true,
   ],
+  [
+    'not once that freeze waits for an exit',
+    ROOM,
+    at(157, { state: { victims: [{ acceptedAtMs: 1, freeze: { bytesPerMs: Number(mi(500)) / 1000 } }] } }),
+    false,
+  ],
   ['below the threshold without a kubelet', OWN, at(307, { policy: { isLastResort: true } }), true],
   ['above it', OWN, at(308, { policy: { isLastResort: true } }), false],
   ['below a stated threshold', stated(), at(207), true],
