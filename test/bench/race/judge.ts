@@ -34,11 +34,17 @@ export function verdict(result: Result): Verdict {
   if (killsAgent && result.contestant === 'protect' && isUnfrozen) return 'invalid';
   if (lost.length > (makeRoom?.length ?? 1)) return 'lost';
   if (lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
-  if (oomKills.length > actors.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
+  const mayBeOomKilled = [...actors, ...lost.filter(({ name }) => isHeldByBudget(name, STORIES[story]))];
+  if (oomKills.length > mayBeOomKilled.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
   if (actors.every(({ endedBy }) => endedBy === null)) return verdictIfAllLive(result, actors);
   const isRight = ({ notes, endedBy, hasHitOwnLimit }: PodFate): boolean =>
     notes.includes('started') && (ENDERS[aim].includes(endedBy) || (aim === 'end' && hasHitOwnLimit));
   return actors.every(isRight) ? 'won' : 'lost';
+}
+
+/** nodeqos steps back from such a neighbour, which leaves it to the kubelet and the kernel. */
+function isHeldByBudget(name: string, story: Story): boolean {
+  return neighboursOf(story).some((one) => one.name === name && one.hasBudget === true);
 }
 
 /** The neighbours that a run may cost. */

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { beforeGain, growthOf, hasGained } from '#agent/decide/eviction/protect/causes.ts';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { observationOf } from '#test/fakes/eviction/eviction.ts';
 import { contextAfter, failureOf, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
 const causes = (scene) => growth(scene).causes.map(({ pod }) => pod.name);
@@ -71,10 +75,42 @@ it.each([
   expect(found.filter((name) => name !== 'leak')).toEqual(expected);
 });
 
-it('a gain counts as substantial from 100Mi, and as one of the last seconds for five of them', () => {
-  const { samples } = contextAfter({ pods: { a: [0, 99], b: [0, 100] } }).state.history;
-  const last = samples.at(-1);
-  const later = [...samples, { ...last, atMs: NOW_MS + 5000 }, { ...last, atMs: NOW_MS + 5001 }];
-  expect(['a', 'b'].map((name) => hasGained(podNamed(name), 'seconds', samples))).toEqual([false, true]);
-  expect(hasGained(podNamed('b'), 'seconds', later)).toBe(false);
+describe('a pod that gained 100Mi a minute ago', () => {
+  function context(state = {}) {
+    const now = contextAfter({ pods: {} });
+    const observations = [
+      [600, 500],
+      [300, 500],
+      [61, 500],
+      [60, 600],
+      [30, 600],
+      [5, 600],
+      [0, 600],
+    ].map(([ago, mib]) =>
+      observationOf(
+        NOW_MS / 1000 - ago,
+        { [SIGNAL]: `${800 - mib}Mi` },
+        { pods: [memoryPod('a', mib, { uid: 'a', memory: '550Mi' })] },
+      ),
+    );
+    const after = observations.reduce(
+      (before, one) => decideEviction(before, one, now.policy).state,
+      INITIAL_EVICTION_STATE,
+    );
+    return { ...now, observation: observations.at(-1), state: { ...after, ...state } };
+  }
+
+  it('has gained in the last minutes, and not in the last seconds', () => {
+    const { samples } = context().state.history;
+    expect(['seconds', 'minutes'].map((within) => hasGained(podNamed('a'), within, samples))).toEqual([
+      false,
+      true,
+    ]);
+  });
+
+  it('is a cause with that gain, even if its room knows of less', () => {
+    const now = context({ rooms: [roomOf('a', 590)] });
+    const [gain] = growthOf(SIGNAL, now).causes;
+    expect(beforeGain(gain, now.state.history.samples).bytes).toBe(mi(500));
+  });
 });

@@ -17,6 +17,8 @@ const peer = (name: string, holds: number) => memoryPod(name, holds, { priority:
 
 interface Scene extends Partial<MemoryShortage> {
   readonly cause?: UsedPod;
+  /** The others rank before the cause, as `evict: first` makes them. */
+  readonly isCauseLast?: boolean;
   readonly left?: number;
   readonly untilLimits?: number;
   readonly miPerSecond?: number;
@@ -26,7 +28,8 @@ interface Scene extends Partial<MemoryShortage> {
 function assessed(others: readonly UsedPod[], scene: Scene = {}) {
   const { cause = peer('db', 400), left = 120, untilLimits, miPerSecond = 10 } = scene;
   const { pods, usage = new Map() } = observationOf(0, {}, { pods: [cause, ...others] });
-  const evictable = rankCandidates(pods, usage, rules('memory.available'));
+  const ranked = rankCandidates(pods, usage, rules('memory.available'));
+  const evictable = scene.isCauseLast ? ranked.toReversed() : ranked;
   const bytesPerMs = Number(mi(miPerSecond)) / 1000;
   const gain = {
     gainedBytes: mi(110),
@@ -81,7 +84,7 @@ describe('the rule of protect', () => {
       'batch: lower-priority',
     ],
     ['the large pod has the same priority', [peer('web', 900)], {}, 'db: growth'],
-    ['its priority is unknown', [memoryPod('web', 900, UNKNOWN)], {}, 'db: growth'],
+    ['its priority is unknown', [memoryPod('web', 900, UNKNOWN)], { isCauseLast: true }, 'db: growth'],
     [
       "the cause's priority is unknown",
       [low('batch', 900)],
