@@ -112,5 +112,12 @@ describe('a pod that gained 100Mi a minute ago', () => {
     const now = context({ rooms: [roomOf('a', 590)] });
     const [gain] = growthOf(SIGNAL, now).causes;
     expect(beforeGain(gain, now.state.history.samples).bytes).toBe(mi(500));
+    expect(gain.bytesPerMs).toBe(Number(mi(100)) / gain.overMs);
+  });
+
+  it('has gained more if its room says so', () => {
+    expect(growthOf(SIGNAL, context({ rooms: [roomOf('a', 480)] })).causes).toMatchObject([
+      { gainedBytes: mi(120) },
+    ]);
   });
 });

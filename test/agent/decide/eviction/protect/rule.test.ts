@@ -169,7 +169,7 @@ describe('the rule of protect', () => {
     [
       'a group is used up, and a large pod is left',
       [low('web', 900, 0)],
-      after(1, true),
+      { evictedFor: () => [{ isSmall: true, priority: -1, heldBytes: mi(300) }] },
       'web: lower-priority',
     ],
     [
