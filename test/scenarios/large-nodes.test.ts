@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { readCpuListBytes } from '#agent/observe/node/available-memory.ts';
 import { type Answer, BuiltNode, GI, MI, runningPod } from '../fakes/node/built-node.ts';
 
 const PODS = 'sys/fs/cgroup/kubepods';
@@ -72,6 +73,17 @@ describe('free pages on the per-CPU lists', () => {
     const node = await withLists(100 * MI, 4 * GI);
     expect(await node.eviction(honest(node))).toBeUndefined();
     expect(signalOf(await node.ask('status'))).toMatchObject({ honestBytes: 4 * GI + 100 * MI });
+  });
+
+  it("are the host's, so they do not count in a container with a /proc/meminfo of its own", () => {
+    const files = { readFile: () => ({ kind: 'read', text: '      count: 256\n' }) };
+    const amounts = new Map([
+      ['MemTotal', BigInt(8 * GI)],
+      ['MemAvailable', 0n],
+    ]);
+    const counted = (hasOwnMeminfo: boolean) =>
+      readCpuListBytes(files, amounts, { pageSizeBytes: 4096, nesting: { hasOwnMeminfo } });
+    expect([counted(false), counted(true)]).toEqual([BigInt(MI), undefined]);
   });
 
   it('do not hide a real shortage, and are left out while memory is plentiful', async () => {

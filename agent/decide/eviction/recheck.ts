@@ -1,6 +1,7 @@
 // Judges an eviction again: just before it starts, and while its request is open.
 
 import { type EvictionOrder, isEarly, type PressureOrder } from '#agent/model/eviction.ts';
+import type { Threshold } from '#config/signal.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { isFrozen, unfrozenBytesPerMs } from './enforcement/ledger.ts';
 import { isGrowing } from './history/gain.ts';
@@ -47,12 +48,7 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   const { threshold, expectedGrowthBytes = 0n } = cause;
   const reading = observation.readings.get(threshold.signal);
   if (reading === undefined || hasCauseGone(order, context)) return false;
-  // Another pod may have gone in its place while the request was open.
-  const pending = state.pending.filter(
-    (one) => podKey(one) !== podKey(pod) && isTerminating(podKey(one), observation.pods),
-  );
-  const others = outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } });
-  if (roomFor !== undefined && !isEarly(cause) && beingFreed(others) !== undefined) return false;
+  if (!isEarly(cause) && isFreedByOthers(order, threshold, context)) return false;
   const { samples, stalled } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
@@ -65,6 +61,19 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
   if (isBelow && (policy.isLastResort === true || stalled.includes(threshold.signal))) return true;
   return untilDue(headroomOf(threshold, reading, samples, -noiseBytes), unfrozenBytesPerMs(state)).bytes < 0n;
+}
+
+/** Another pod may have made the room while the request was open. */
+function isFreedByOthers({ pod, roomFor }: EvictionOrder, threshold: Threshold, context: Context): boolean {
+  if (roomFor === undefined) return false;
+  const { state, observation } = context;
+  const pending = state.pending.filter(
+    (one) => podKey(one) !== podKey(pod) && isTerminating(podKey(one), observation.pods),
+  );
+  return (
+    beingFreed(outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } })) !==
+    undefined
+  );
 }
 
 /** A request that is open for this long counts as failed, which leaves time to ask another pod during one freeze. */

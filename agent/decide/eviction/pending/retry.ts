@@ -182,3 +182,8 @@ export function overdueFailure(
 export function isRefusalOld(failure: EvictionFailure | undefined, atMs: number): boolean {
   return failure?.kind === 'refused' && atMs - failure.atMs >= MAX_BACKOFF_MS;
 }
+
+/** Whether it is too early to try an unreachable API server or runtime again. */
+export function isInOutage({ outage }: EvictionState, atMs: number): boolean {
+  return outage !== undefined && atMs < outage.retryAtMs;
+}

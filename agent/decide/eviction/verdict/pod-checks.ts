@@ -13,7 +13,7 @@ import { risesBehind } from '../history/rise.ts';
 import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
-import { isRefusalOld } from '../pending/retry.ts';
+import { isInOutage, isRefusalOld } from '../pending/retry.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
 import { isCause } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -80,12 +80,10 @@ export function lastAttemptFailed(
   // No request is needed any more, and `protect` may have to kill the pod.
   if (pod.terminating && failure.outlived === undefined && policy.evictsCause === true) return undefined;
   const { kind, why, retryAtMs } = failure;
-  if (kind === 'unreachable' || kind === 'unanswered') {
-    const isHeld =
-      kind === 'unanswered' ||
-      (wasAskedForRoom(podKey(pod), state) && observation.atMs < (state.outage?.retryAtMs ?? 0));
-    return isHeld ? { kind: 'refused', pod: failure.pod, why } : undefined;
-  }
+  const held = { kind: 'refused', pod: failure.pod, why } as const;
+  if (kind === 'unanswered') return held;
+  if (kind === 'unreachable')
+    return wasAskedForRoom(podKey(pod), state) && isInOutage(state, observation.atMs) ? held : undefined;
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
     return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
   const isDue =
