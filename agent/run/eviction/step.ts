@@ -234,7 +234,7 @@ export class EvictionStep {
 
   /**
    * Updates the trend of available memory. Where the trend requires it, cuts grace periods short and limits how long this tick
-   * may wait for disk writes. Returns whether evictions are on and memory is running out.
+   * may wait for disk writes. Returns whether there is a victim, or evictions are on and memory is running out.
    */
   #followMemory({ atMs, signals }: TickInput, rules: EvictionRules): boolean {
     const { maxSampleAgeMs, evictions, policy, mayKill } = rules;
@@ -252,7 +252,7 @@ export class EvictionStep {
     );
     const isEnforcing = mayKill === true && (isRunningOut || victims.length + rooms.length > 0);
     this.#deps.reporter.hurry(isEnforcing ? 0 : budgetMs);
-    return isEnforcing || budgetMs !== undefined;
+    return victims.length > 0 || budgetMs !== undefined;
   }
 
   /** Makes an eviction's pod a victim, if nodeqos may freeze and kill for it. Returns whether it did. */
