@@ -132,7 +132,7 @@ function growingAlongside(victim: Victim, cause: Pod, context: Context): readonl
   );
 }
 
-/** The pods that may be evicted and exceed their requests, except for other victims. */
+/** The pods that may be evicted and exceed their requests, except for other victims. Not every tick reads usage, so a frozen pod stays in. */
 function inLine(victim: Victim, context: Context): readonly Pod[] {
   const { victims, freezes } = context.state;
   const taken = [
@@ -140,7 +140,10 @@ function inLine(victim: Victim, context: Context): readonly Pod[] {
     ...freezes.refused,
   ];
   return context.observation.pods.filter(
-    (pod) => !taken.includes(podKey(pod)) && exceedsRequest(pod, context) && !isBlocked(pod, context),
+    (pod) =>
+      !taken.includes(podKey(pod)) &&
+      (isFrozen(pod, context.state) || exceedsRequest(pod, context)) &&
+      !isBlocked(pod, context),
   );
 }
 

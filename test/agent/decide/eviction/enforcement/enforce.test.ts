@@ -129,6 +129,12 @@ describe('who is frozen', () => {
     ['not a refused one', forDb(), { ...web(400), refused: ['web'] }, 'db'],
     ['not one that has used up its time', forDb(), { ...web(400), accounts: [spent('web', 4800)] }, 'db'],
     ['one that only seems to have stopped', forDb(), { ...web(500), accounts: [frozen('web')] }, 'db,web'],
+    [
+      'a frozen one that is no longer seen above its request',
+      forDb(),
+      { ...web(500, { memory: '500Mi' }), accounts: [frozen('web')] },
+      'db,web',
+    ],
     ['only the others once the cause is terminating', own(accepted()), web(400), 'web'],
     ['nobody once the victim has exited', forDb({ stage: 'exited' }), unmounting(0), ''],
     ['the cause until its volume is unmounted', withVolume('exited'), unmounting(899), 'db'],
