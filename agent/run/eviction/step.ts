@@ -350,21 +350,16 @@ export class EvictionStep {
       this.#state = evictionEnded(this.#state, order, end, policy);
     }
     const ended = this.#running.take();
-    for (const {
-      order,
-      outcome,
-      startedAtMs,
-      endedAtMs: atMs,
-      isFallback,
-      isEmptied,
-      isWithdrawn,
-    } of ended) {
+    for (const one of ended) {
+      const { order, outcome, startedAtMs, endedAtMs: atMs, isFallback } = one;
       // An eviction that a shutdown interrupts has not failed: the next run resumes it.
-      if (signal.aborted || isEmptied === true) continue;
+      if (signal.aborted || one.isEmptied === true) continue;
+      const awaitsUnmount = one.evictor.name === 'api' && hasMemoryVolume(order.pod);
+      const end = { outcome, atMs, startedAtMs, isFallback, awaitsUnmount };
       this.#state =
-        isWithdrawn === true
+        one.isWithdrawn === true
           ? evictionWithdrawn(this.#state, order)
-          : evictionEnded(this.#state, order, { outcome, atMs, startedAtMs, isFallback }, policy);
+          : evictionEnded(this.#state, order, end, policy);
     }
     this.#state = syncRunningEvictions(this.#state, this.#running.started, list, policy);
     for (const one of ended)

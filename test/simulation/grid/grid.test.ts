@@ -28,3 +28,28 @@ it.each(inBatches(sample(sized(150, 4000), true)))(
   'varied scenes keep the contract, from scene $from',
   keepsTheContract,
 );
+
+const STOPPING: Scene['causes'] = [
+  { pace: 'slow', stops: true },
+  { pace: 'slow', stops: true },
+];
+
+it.each<[string, Partial<Scene>]>([
+  [
+    'a victim is not credited with the memory of an earlier one',
+    { lower: 'small', hasVolume: false, exit: 'late', answers: ['late', 'late'], hasKubeletThreshold: true },
+  ],
+  [
+    "the successor of a killed agent waits for a victim's volume",
+    {
+      lower: 'large',
+      hasVolume: true,
+      exit: 'at once',
+      answers: ['at once', 'late'],
+      hasKubeletThreshold: false,
+    },
+  ],
+])('%s', async (_, parts) => {
+  const scene = { ...GRID[0], causes: STOPPING, mishap: 'kill', mishapAfterMs: 300, ...parts } as Scene;
+  expect(await play(scene)).toBeUndefined();
+});

@@ -12,6 +12,7 @@ import { greatest } from '#config/numbers/bytes.ts';
 import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
 import { podUnreclaimableBytes } from '../history/samples.ts';
+import { UNMOUNT_MS } from '../pending/pending.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
@@ -33,8 +34,6 @@ const LAST_TICKS_MS = 2 * ENFORCING_TICK_MS;
 const FREEZE_TAKES_MS = 50;
 /** How long killed containers may take to exit. */
 const EXIT_WITHIN_MS = 1000;
-/** How long the kubelet may take to unmount a memory-backed volume after that. */
-const UNMOUNT_MS = 2000;
 /** While memory lasts, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and SIGTERM. */
 const OVERDUE_AFTER_MS = 8000;
 /** A pod other than the cause is frozen if it would use up the memory within this time on its own. */

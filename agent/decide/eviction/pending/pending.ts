@@ -16,6 +16,8 @@ import { isMemoryBack } from './emptied.ts';
 const CLEAN_UP_MS = 30_000;
 /** The longest wait for the signal to recover after an evicted pod is gone. */
 const SETTLING_MS = 10_000;
+/** How long the kubelet may take to unmount a memory-backed volume once the pod's containers have exited. */
+export const UNMOUNT_MS = 2000;
 
 /** Pending evictions and backoffs as of one tick. */
 export interface PendingUpdate {
@@ -102,12 +104,13 @@ export function listedKeys(pods: readonly Pod[]): ReadonlySet<string> {
 
 /**
  * Records in `shortage.back` the most that the signal has risen since the eviction. The maximum is kept so that memory which was
- * freed and then taken by other pods still counts as freed; that is a new shortage.
+ * freed and then taken by other pods still counts as freed; that is a new shortage. A rise while the pod is running is not its doing.
  */
-function withRecovery(eviction: PendingEviction, { readings }: Observation): PendingEviction {
+function withRecovery(eviction: PendingEviction, observation: Observation): PendingEviction {
   const { shortage } = eviction;
-  const reading = shortage === undefined ? undefined : readings.get(shortage.signal);
-  if (shortage === undefined || reading === undefined) return eviction;
+  const reading = shortage && observation.readings.get(shortage.signal);
+  if (shortage === undefined || reading === undefined || !isGoneOrEmpty(eviction, observation))
+    return eviction;
   const back = availableInForce(reading) - shortage.available;
   return back <= shortage.back ? eviction : { ...eviction, shortage: { ...shortage, back } };
 }
@@ -169,12 +172,16 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
   return amountIn(threshold.value, reading.capacity) - left;
 }
 
-/** An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts from now. */
+/**
+ * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts from now. That
+ * waits for the unmount of a memory-backed volume, whose memory no pod's usage may show.
+ */
 function withBaseline(
   eviction: PendingEviction,
-  { readings, usageNow: podUsage }: Observation,
+  { atMs, readings, usageNow: podUsage }: Observation,
 ): PendingEviction {
-  const { shortage } = eviction;
+  const { shortage, awaitsUnmount, goneAtMs = atMs } = eviction;
+  if (awaitsUnmount === true && atMs - goneAtMs < UNMOUNT_MS) return eviction;
   const reading = shortage && readings.get(shortage.signal);
   if (
     shortage === undefined ||
