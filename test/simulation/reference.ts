@@ -208,13 +208,16 @@ export class Reference {
 
   /** Of the memory of a pod without processes, what the signal has shown and what other pods have taken is not to come. */
   #stillHidden(release: PendingEviction, signal: Signal, { available }: SignalReading): bigint {
-    const { shortage, goneAtMs, cgroupUid = '' } = release;
+    const { shortage, cgroupUid = '' } = release;
     const owed = stillOwed(release, signal);
-    const nowBytes = this.#usage?.get(cgroupUid)?.memoryWorkingSetBytes;
-    const isBack = nowBytes !== undefined && nowBytes * 10n < (release.usage?.memoryWorkingSetBytes ?? 0n);
-    const hasEnded = goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false || isBack;
     const isMemory = CONDITIONS[signal as SimSignal] === 'MemoryPressure';
-    if (!hasEnded || !isMemory || shortage?.signal !== signal || shortage.podUsage === undefined) return owed;
+    if (
+      !this.#hasEnded(release) ||
+      !isMemory ||
+      shortage?.signal !== signal ||
+      shortage.podUsage === undefined
+    )
+      return owed;
     const freed = amountOf(signal, shortage.podUsage.get(cgroupUid)) ?? 0n;
     const taken = [...shortage.podUsage]
       .filter(([uid]) => uid !== cgroupUid)
@@ -222,6 +225,13 @@ export class Reference {
     const hidden = freed - (available - shortage.available) - taken;
     if (hidden < 0n) return 0n;
     return hidden < owed ? hidden : owed;
+  }
+
+  #hasEnded(release: PendingEviction): boolean {
+    const { goneAtMs, cgroupUid = '' } = release;
+    const nowBytes = this.#usage?.get(cgroupUid)?.memoryWorkingSetBytes;
+    const isBack = nowBytes !== undefined && nowBytes * 10n < (release.usage?.memoryWorkingSetBytes ?? 0n);
+    return goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false || isBack;
   }
 
   #growth(uid: string, { memoryWorkingSetBytes: then }: PodUsage): bigint {
@@ -238,6 +248,7 @@ export class Reference {
         if (goneAtMs !== undefined) this.pending.delete(name);
         continue;
       }
+      if (!this.#hasEnded(release)) continue;
       const now = readings.get(shortage.signal)?.available ?? shortage.available;
       const back = now - shortage.available > shortage.back ? now - shortage.available : shortage.back;
       this.pending.set(name, { ...release, shortage: { ...shortage, back } });
@@ -246,7 +257,6 @@ export class Reference {
     }
   }
 
-  /** Who is not on a list that is new has gone, at the end of its time at the latest. */
   /** A pod that disappeared while no agent ran is not waited for, since the time is unknown. */
   #firstList(look: CachedPods | undefined, policy: EvictionPolicy): void {
     if (this.#hasList || look?.pods === undefined) return;
@@ -257,6 +267,7 @@ export class Reference {
     }
   }
 
+  /** A pod that is missing from a fresh list has gone, at the end of its time at the latest. */
   #leaveList(look: CachedPods | undefined, atMs: number, policy: EvictionPolicy): void {
     if (look?.pods === undefined || look.ageMs > policy.maxPodListAgeMs) return;
     const { pods } = look;
