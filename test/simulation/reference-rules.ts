@@ -75,6 +75,16 @@ export function atLeast(before: PodUsage | undefined, now: PodUsage): PodUsage {
   return largest;
 }
 
+/** Whether an evicted pod is gone, or has given up nearly all of its memory. */
+export function hasEnded(
+  { goneAtMs, cgroupUid = '', usage }: PendingEviction,
+  now: UsageByUid | undefined,
+): boolean {
+  const nowBytes = now?.get(cgroupUid)?.memoryWorkingSetBytes;
+  const isBack = nowBytes !== undefined && nowBytes * 10n < (usage?.memoryWorkingSetBytes ?? 0n);
+  return goneAtMs !== undefined || now?.has(cgroupUid) === false || isBack;
+}
+
 /** What an evicted pod has yet to free: all that it used, less what it is seen to have freed once it is gone. */
 export function stillOwed({ usage, shortage, goneAtMs }: PendingEviction, signal: Signal): bigint {
   const used = amountOf(signal, usage) ?? 0n;

@@ -31,6 +31,7 @@ import {
   comesInTime,
   fresh,
   graceLeftMs,
+  hasEnded,
   isOnNewList,
   isOver,
   isOverLimit,
@@ -211,13 +212,8 @@ export class Reference {
     const { shortage, cgroupUid = '' } = release;
     const owed = stillOwed(release, signal);
     const isMemory = CONDITIONS[signal as SimSignal] === 'MemoryPressure';
-    if (
-      !this.#hasEnded(release) ||
-      !isMemory ||
-      shortage?.signal !== signal ||
-      shortage.podUsage === undefined
-    )
-      return owed;
+    const isOut = hasEnded(release, this.#usage);
+    if (!isOut || !isMemory || shortage?.signal !== signal || shortage.podUsage === undefined) return owed;
     const freed = amountOf(signal, shortage.podUsage.get(cgroupUid)) ?? 0n;
     const taken = [...shortage.podUsage]
       .filter(([uid]) => uid !== cgroupUid)
@@ -225,13 +221,6 @@ export class Reference {
     const hidden = freed - (available - shortage.available) - taken;
     if (hidden < 0n) return 0n;
     return hidden < owed ? hidden : owed;
-  }
-
-  #hasEnded(release: PendingEviction): boolean {
-    const { goneAtMs, cgroupUid = '' } = release;
-    const nowBytes = this.#usage?.get(cgroupUid)?.memoryWorkingSetBytes;
-    const isBack = nowBytes !== undefined && nowBytes * 10n < (release.usage?.memoryWorkingSetBytes ?? 0n);
-    return goneAtMs !== undefined || this.#usage?.has(cgroupUid) === false || isBack;
   }
 
   #growth(uid: string, { memoryWorkingSetBytes: then }: PodUsage): bigint {
@@ -248,7 +237,7 @@ export class Reference {
         if (goneAtMs !== undefined) this.pending.delete(name);
         continue;
       }
-      if (!this.#hasEnded(release)) continue;
+      if (!hasEnded(release, this.#usage)) continue;
       const now = readings.get(shortage.signal)?.available ?? shortage.available;
       const back = now - shortage.available > shortage.back ? now - shortage.available : shortage.back;
       this.pending.set(name, { ...release, shortage: { ...shortage, back } });
