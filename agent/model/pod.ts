@@ -208,6 +208,8 @@ export interface PodUsage {
   readonly containerStorage?: ReadonlyMap<string, ContainerStorage>;
   /** Working sets by name of the container, in the order of the statistics. */
   readonly containerMemoryBytes?: ReadonlyMap<string, bigint>;
+  /** The unreclaimable memory of each running container that has a limit, if the pod has several containers. */
+  readonly containerHeldBytes?: ReadonlyMap<string, bigint>;
 }
 
 /** Usage by cgroup UID. A pod that is not in it has no statistics at all. */

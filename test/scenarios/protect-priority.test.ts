@@ -120,3 +120,26 @@ it('the record says so if a cause has gained too much for pods of lower priority
   );
   expect(because({ db: database(40) })).not.toContain('lower priority');
 });
+
+describe.each([5, 40, 240])('a database that peaks at %iMi a second beside twelve small jobs', (pace) => {
+  const jobs = Object.fromEntries(Array.from({ length: 12 }, (_, index) => [`job-${index}`, { holds: 120 }]));
+  const db = { holds: rising(pace, 900, 2300), request: 1024, limit: 2560, priority: 1000 };
+  const lost = (more: object) =>
+    live({ left: 1200, seconds: 2000 / pace, pods: { ...jobs, db: { ...db, ...more } } }).dead;
+
+  it.each([
+    ['a finished init container', { hasInitContainer: true }],
+    ['an idle sidecar without a limit', { sidecar: { holds: 10 } }],
+    ['an idle sidecar with a large limit', { sidecar: { holds: 10, limit: 4000 } }],
+  ])('costs the same jobs with %s', (_, more) => {
+    expect(lost(more)).toEqual(lost({}));
+    expect(lost({}).join()).toMatch(/^(job-\d+,?)+$/);
+  });
+
+  it.each([
+    ['instead of it', 1100],
+    ['as well', db.holds],
+  ])('goes itself if a sidecar without a limit leaks %s', (_, holds) => {
+    expect(lost({ holds, sidecar: { holds: rising(pace) } })).toEqual(['db']);
+  });
+});

@@ -16,8 +16,8 @@ import {
 } from '../signals/memory-trend.ts';
 import { chooseEvictions } from './choose.ts';
 import type { History } from './history/history.ts';
-import { risesBehind } from './history/rise.ts';
-import { untilLimitBytes } from './history/samples.ts';
+import { RISE_WINDOW_MS, risesBehind } from './history/rise.ts';
+import { untilLimitBytes } from './history/until-limit.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
@@ -141,7 +141,8 @@ function leakOfFirstInLine(
     BigInt(Math.round(bytesPerMs * (policy.lookaheadMs ?? 0)));
   const expectedOf = (pod: Pod): bigint => {
     const { bytesPerMs = 0, takenBytes = 0n } = pods.get(pod.cgroupUid ?? '') ?? {};
-    const roomBytes = untilLimitBytes(pod, observation.usage && usageOf(pod, observation.usage));
+    const usage = observation.usage && usageOf(pod, observation.usage);
+    const roomBytes = untilLimitBytes(pod, usage, state.history.samples, RISE_WINDOW_MS);
     // Be cautious: a pod that has grown by 200Mi so far is expected to add at most another 200Mi.
     return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
   };

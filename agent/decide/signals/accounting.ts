@@ -101,6 +101,11 @@ export function countedMemoryBytes(
   return (resident > 0n ? resident : 0n) + (accounting.swap === 'count' ? swapBytes : 0n);
 }
 
+/** A pod's memory in RAM that reclaim cannot take. */
+export function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
+  return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore', countsSlabInUse: true }) ?? 0n;
+}
+
 /** The part of a pod's slab that counts as reclaimable; undefined if it was not measured. */
 export function freeableSlabBytes(
   { reclaimableSlabBytes, slabInUseBytes = 0n }: PodUsage,

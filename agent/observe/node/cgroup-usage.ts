@@ -1,8 +1,9 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
-import type { Compatibility } from '#agent/decide/pods/resources.ts';
+import { type Compatibility, memoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import { podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
 import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
-import type { Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
+import type { Container, Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
 import { type DirectoryRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import {
@@ -37,6 +38,14 @@ interface UsageOptions {
   readonly compat?: Compatibility;
   /** The node's /proc is below this. Without it, all of a pod's reclaimable slab is taken to be unused. */
   readonly files?: FileTree;
+  /** What earlier calls have read of containers. Without it, `containerHeldBytes` is not read. */
+  readonly containers?: WeakMap<Pod, HeldByContainers>;
+}
+
+/** A pod's `containerHeldBytes`, and what the whole pod held when they were read. */
+export interface HeldByContainers {
+  readonly podBytes: bigint;
+  readonly byName: ReadonlyMap<string, bigint> | undefined;
 }
 
 /**
@@ -47,7 +56,7 @@ export function readCgroupUsage(
   cgroups: FileTree,
   layout: CgroupLayout,
   pods: readonly Pod[],
-  { swap = 'none', detail = 'full', compat = 'nodeqos', files }: UsageOptions = {},
+  { swap = 'none', detail = 'full', compat = 'nodeqos', files, containers }: UsageOptions = {},
 ): CgroupUsage {
   const usage = new Map<string, PodUsage>();
   const absent: Warning[] = [];
@@ -69,13 +78,21 @@ export function readCgroupUsage(
       continue;
     }
     unreadable.push(...reader.warnings);
+    const ofContainers = (wanted: readonly Container[], read: (path: string) => bigint | undefined): ByName =>
+      byContainer(layout, wanted, (leaf) => read(`${cgroup}/${leaf}`));
+    const readHeld = (): ByName =>
+      ofContainers(
+        pod.containers.filter((one) => memoryLimitBytes(one) !== null),
+        (path) => heldBytesOf(readMemory(new CgroupReader(cgroups), pod, path, { maxLagBytes, files })),
+      );
     usage.set(pod.cgroupUid, {
       ...memory,
       ...readSwap(cgroups, cgroup, swap),
       ...readTasks(cgroups, cgroup, detail),
       ...defined({
         containerMemoryBytes:
-          detail === 'full' ? containerWorkingSets(cgroups, layout, pod, cgroup) : undefined,
+          detail === 'full' ? ofContainers(pod.containers, (path) => workingSetOf(cgroups, path)) : undefined,
+        containerHeldBytes: containers && heldByContainers(pod, memory, containers, readHeld),
       }),
     });
   }
@@ -171,25 +188,53 @@ function readTasks(cgroups: FileTree, cgroup: string, detail: UsageDetail): PodU
   return defined({ taskCount, processCount });
 }
 
+type ByName = ReadonlyMap<string, bigint> | undefined;
+
 /**
- * Working sets by container name, for the eviction message; undefined if there is none. Containers come and go, and no
- * decision depends on them, so one that cannot be read is skipped without a warning.
+ * An amount for each running container; undefined if there is none. Containers come and go, so one that cannot be read is
+ * skipped without a warning.
  */
-function containerWorkingSets(
-  cgroups: FileTree,
+function byContainer(
   layout: CgroupLayout,
-  pod: Pod,
-  cgroup: string,
-): ReadonlyMap<string, bigint> | undefined {
-  const workingSets = new Map<string, bigint>();
-  for (const { name, containerId, terminated } of pod.containers) {
+  containers: readonly Container[],
+  read: (leaf: string) => bigint | undefined,
+): ByName {
+  const amounts = new Map<string, bigint>();
+  for (const { name, containerId, terminated } of containers) {
     if (containerId === undefined || terminated) continue;
     for (const leaf of layout.containerLeafNames(containerId.runtime, containerId.id)) {
-      const bytes = workingSetOf(cgroups, `${cgroup}/${leaf}`);
-      if (bytes !== undefined) workingSets.set(name, bytes);
+      const bytes = read(leaf);
+      if (bytes !== undefined) amounts.set(name, bytes);
     }
   }
-  return workingSets.size === 0 ? undefined : workingSets;
+  return amounts.size === 0 ? undefined : amounts;
+}
+
+/** Most pods are at rest, so a pod's containers are read again only once it has grown or shrunk by this much. */
+const REREAD_BYTES = 1n << 20n;
+
+function heldByContainers(
+  pod: Pod,
+  usage: PodUsage,
+  known: WeakMap<Pod, HeldByContainers>,
+  read: () => ByName,
+): ByName {
+  const podBytes = pod.containers.length > 1 ? heldBytesOf(usage) : undefined;
+  if (podBytes === undefined) return undefined;
+  const last = known.get(pod);
+  if (
+    last !== undefined &&
+    podBytes - last.podBytes < REREAD_BYTES &&
+    last.podBytes - podBytes < REREAD_BYTES
+  )
+    return last.byName;
+  const byName = read();
+  known.set(pod, { podBytes, byName });
+  return byName;
+}
+
+function heldBytesOf(usage: PodUsage): bigint | undefined {
+  return usage.memoryWorkingSetBytes === undefined ? undefined : podUnreclaimableBytes(usage);
 }
 
 /** undefined if a number cannot be read. */

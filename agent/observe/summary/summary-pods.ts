@@ -55,6 +55,7 @@ function podUsage(entry: PlainRecord, volumes: readonly PodVolume[]): PodUsage {
     localVolumesInodes: ofVolumes(entry, volumes, 'inodesUsed'),
     volumeBytes: byEmptyDir(entry, volumes),
     containerStorage: byContainer(entry, storageOf),
+    containerHeldBytes: undefined,
     containerMemoryBytes: byContainer(entry, (container) => partOf(container, 'memory', 'workingSetBytes')),
   });
 }

@@ -71,7 +71,7 @@ function usageDocument(usage: PodUsage): PlainRecord {
     const count = usage[key];
     return count === undefined ? [] : [[key, count] as const];
   });
-  const { volumeBytes, containerStorage, containerMemoryBytes } = usage;
+  const { volumeBytes, containerStorage, containerMemoryBytes, containerHeldBytes } = usage;
   return {
     ...Object.fromEntries(numbers),
     ...defined({
@@ -79,6 +79,7 @@ function usageDocument(usage: PodUsage): PlainRecord {
       containerStorage:
         containerStorage && mapped(containerStorage, (storage): PlainRecord => ({ ...storage })),
       containerMemoryBytes: containerMemoryBytes && mapped(containerMemoryBytes, (bytes) => bytes),
+      containerHeldBytes: containerHeldBytes && mapped(containerHeldBytes, (bytes) => bytes),
     }),
   };
 }

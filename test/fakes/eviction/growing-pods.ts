@@ -35,6 +35,9 @@ interface Tenant {
   readonly holds: number | ((second: number) => number);
   readonly request?: number;
   readonly limit?: number;
+  /** A second container, whose memory is not part of `holds`. */
+  readonly sidecar?: { readonly holds: Tenant['holds']; readonly limit?: number };
+  readonly hasInitContainer?: boolean;
   readonly priority?: number;
   readonly activeCache?: number;
   readonly hasBudget?: boolean;
@@ -78,7 +81,9 @@ export const restarting = (held: number, perSecond: number, until: number) => (s
 export const sawtooth = (base: number, swing: number, seconds: number) => (second: number) =>
   base + swing * ((second / seconds) % 1);
 
-const heldAt = ({ holds }: Tenant, second: number) => (typeof holds === 'number' ? holds : holds(second));
+const at = (holds: Tenant['holds'], second: number) => (typeof holds === 'number' ? holds : holds(second));
+const heldAt = ({ holds, sidecar }: Tenant, second: number) =>
+  at(holds, second) + at(sidecar?.holds ?? 0, second);
 
 /** Parsing a pod at every tick would take most of a test's time. */
 const parsed = new Map<string, Pod>();
@@ -89,20 +94,43 @@ function podAt(name: string, tenant: Tenant, second: number) {
     count === undefined ? {} : { memory: `${count}Mi` };
   const restartCount = second >= restartsAt ? 1 : 0;
   const phase = second < (tenant.pendingUntil ?? 0) ? 'Pending' : 'Running';
-  const key = [phase, name, request, limit, priority, restartCount, isEvictedFirst].join();
+  const { sidecar, hasInitContainer = false } = tenant;
+  const initContainers = [
+    ...(hasInitContainer ? [container('init')] : []),
+    ...(sidecar
+      ? [{ ...container('sidecar', { memory: '0' }, memory(sidecar.limit)), restartPolicy: 'Always' }]
+      : []),
+  ];
+  const key = JSON.stringify([
+    phase,
+    name,
+    request,
+    limit,
+    priority,
+    restartCount,
+    isEvictedFirst,
+    initContainers,
+  ]);
   const pod =
     parsed.get(key) ??
     used(name, {
       priority,
       annotations: isEvictedFirst ? { 'nodeqos.dev/evict': 'first' } : {},
       status: { phase, containerStatuses: [{ name: 'main', restartCount }] },
-      spec: { containers: [container('main', memory(request), memory(limit))] },
+      spec: { initContainers, containers: [container('main', memory(request), memory(limit))] },
     }).pod;
   parsed.set(key, pod);
   const [from, until] = tenant.unreadable ?? [0, 0];
   if (second >= from && second < until) return { pod, usage: {} };
   const memoryWorkingSetBytes = mi(heldAt(tenant, second) + activeCache);
-  return { pod, usage: { memoryWorkingSetBytes, activeFileBytes: mi(activeCache) } };
+  const containerHeldBytes =
+    initContainers.length === 0
+      ? undefined
+      : new Map([
+          ['main', mi(at(tenant.holds, second))],
+          ['sidecar', mi(at(sidecar?.holds ?? 0, second))],
+        ]);
+  return { pod, usage: { memoryWorkingSetBytes, activeFileBytes: mi(activeCache), containerHeldBytes } };
 }
 
 /** Ticks until the time is up or memory is gone. Pods are read only when the agent asks, and an evicted one is gone at once. */

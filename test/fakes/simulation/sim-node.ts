@@ -91,7 +91,7 @@ export class SimCgroup {
   }
 
   get container(): string {
-    const [container] = this.pod.containers;
+    const container = this.pod.containers.find(({ type }) => type === 'regular');
     return `${this.cgroup}/${container?.containerId?.id ?? container?.name ?? 'main'}`;
   }
 

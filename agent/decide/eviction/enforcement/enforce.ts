@@ -5,13 +5,13 @@
 // memory or that time would not last, but never before the API server shows it as terminating.
 
 import { hasMemoryVolume } from '#agent/decide/pods/pod.ts';
+import { podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
 import { bytesLeft, type MemoryTrend, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import type { Freeze, Victim } from '#agent/model/enforcement.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
-import { podUnreclaimableBytes } from '../history/samples.ts';
 import { UNMOUNT_MS } from '../pending/pending.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';

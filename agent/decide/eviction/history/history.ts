@@ -45,6 +45,8 @@ export interface GrowthSample {
   readonly leftBytes: ReadonlyMap<Signal, bigint>;
   /** Each pod's unreclaimable memory, including swap, by cgroup UID. */
   readonly heldBytes: ReadonlyMap<string, bigint>;
+  /** `containerHeldBytes` of the pods that have it, by cgroup UID. */
+  readonly containerBytes: ReadonlyMap<string, ReadonlyMap<string, bigint>>;
   /** The reclaimable slab of the pods that have much of it, and the part that is in use. Neither is in `heldBytes`. */
   readonly slabs: ReadonlyMap<string, { readonly bytes: bigint; readonly inUseBytes: bigint }>;
   /** The sum of `heldBytes` and the slab in use. */

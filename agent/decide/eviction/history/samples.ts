@@ -1,8 +1,6 @@
 // Adds the pods' usage to the history, and thins out old samples.
 
-import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
-import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
-import { countedMemoryBytes } from '#agent/decide/signals/accounting.ts';
+import { countedMemoryBytes, podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import { usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
@@ -74,12 +72,14 @@ function sampleOf(
   }
   const heldBytes = new Map<string, bigint>();
   const slabs = new Map<string, { bytes: bigint; inUseBytes: bigint }>();
+  const containerBytes = new Map<string, ReadonlyMap<string, bigint>>();
   let podsBytes = 0n;
   for (const [uid, one] of usageNow) {
     const bytes = countedMemoryBytes(one, { availability: 'honest', swap: 'count' });
     if (bytes === undefined) continue;
     const { reclaimableSlabBytes = 0n, slabInUseBytes: inUseBytes = 0n } = one;
     heldBytes.set(uid, bytes);
+    if (one.containerHeldBytes !== undefined) containerBytes.set(uid, one.containerHeldBytes);
     if (reclaimableSlabBytes > NOISE_BYTES) slabs.set(uid, { bytes: reclaimableSlabBytes, inUseBytes });
     podsBytes += bytes + inUseBytes;
   }
@@ -87,7 +87,7 @@ function sampleOf(
     (sum, pod) => sum + cacheWithinRequest(pod, usageOf(pod, usageNow)),
     0n,
   );
-  const amounts = { atMs, leftBytes, heldBytes, slabs, podsBytes, cacheInUseBytes };
+  const amounts = { atMs, leftBytes, heldBytes, containerBytes, slabs, podsBytes, cacheInUseBytes };
   const sample = { ...amounts, starts: startsOf(pods, amounts, earlier.at(-1)) };
   return { ...sample, outside: outsideUsage(sample, earlier) };
 }
@@ -170,15 +170,4 @@ export function cacheInUseBytes(samples: readonly GrowthSample[], reading: Signa
   const { isHonest, activeCacheBytes = 0n, servicesCacheBytes = 0n } = reading;
   const inUseBytes = (samples.at(-1)?.cacheInUseBytes ?? 0n) + servicesCacheBytes;
   return isHonest === true ? least(inUseBytes, activeCacheBytes) : 0n;
-}
-
-/** How much more a pod can allocate under its limit once its page cache is reclaimed; undefined without a limit. */
-export function untilLimitBytes(pod: Pod, usage: PodUsage | undefined): bigint | undefined {
-  const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
-  return limitBytes === null ? undefined : greatest(0n, limitBytes - podUnreclaimableBytes(usage));
-}
-
-/** A pod's memory in RAM that reclaim cannot take. */
-export function podUnreclaimableBytes(usage: PodUsage = {}): bigint {
-  return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore', countsSlabInUse: true }) ?? 0n;
 }

@@ -17,7 +17,7 @@ import {
   SHORT_WINDOWS,
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
-import { untilLimitBytes } from '../history/samples.ts';
+import { untilLimitBytes } from '../history/until-limit.ts';
 import { roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isBlocked } from '../verdict/pod-checks.ts';
@@ -136,7 +136,9 @@ function growthIn(
   const isOutside = outsideBytes >= substantialBytes;
   const rooms = gains
     .filter(({ gainedBytes }) => gainedBytes >= notableBytes)
-    .map(({ pod }) => untilLimitBytes(pod, usage && usageOf(pod, usage)));
+    .map(({ pod, overMs }) =>
+      untilLimitBytes(pod, usage && usageOf(pod, usage), state.history.samples, overMs),
+    );
   const isBounded = rooms.every((bytes) => bytes !== undefined) && !isOutside;
   return {
     causes: gains

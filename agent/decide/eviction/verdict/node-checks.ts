@@ -7,6 +7,7 @@ import type { Signal, Threshold } from '#config/signal.ts';
 import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { pendingAmount, shortfall } from '../pending/pending.ts';
+import { isInOutage } from '../pending/retry.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
 import { isTerminating } from '../state/state.ts';
 import { isMet } from '../thresholds/thresholds.ts';
@@ -21,7 +22,7 @@ export function unanswered({ state, observation, policy }: Context): SkipReason 
   const { outage } = state;
   const isBackingOff =
     outage !== undefined &&
-    observation.atMs < outage.retryAtMs &&
+    isInOutage(state, observation.atMs) &&
     !wasAskedForRoom(outage.key, state) &&
     !(policy.evictsCause === true && isTerminating(outage.key, observation.pods));
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);

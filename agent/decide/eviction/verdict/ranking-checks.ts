@@ -6,8 +6,8 @@ import { timeToFallMs } from '#agent/decide/signals/memory-trend.ts';
 import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { isHardMemory } from '../grace.ts';
-import { MAX_SLOWER, recentlyGrownBytes } from '../history/rise.ts';
-import { untilLimitBytes } from '../history/samples.ts';
+import { MAX_SLOWER, RISE_WINDOW_MS, recentlyGrownBytes } from '../history/rise.ts';
+import { untilLimitBytes } from '../history/until-limit.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import { pendingOf, podKey, usageOf } from '../state/state.ts';
@@ -125,7 +125,12 @@ function isOutgrown(
   context: RankingContext,
 ): boolean {
   if (timeToFallMs(context.state.history.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
-  const roomBytes = untilLimitBytes(pod, usageIn(context, pod));
+  const roomBytes = untilLimitBytes(
+    pod,
+    usageIn(context, pod),
+    context.state.history.samples,
+    RISE_WINDOW_MS,
+  );
   return roomBytes === undefined || roomBytes > usage;
 }
 

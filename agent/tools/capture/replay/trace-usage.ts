@@ -15,7 +15,7 @@ const NAME = String.raw`"[\w.-]*"`;
 const COUNT = String.raw`(?:0|[1-9]\d{0,14})`;
 const mapOf = (entry: string): string => String.raw`\{(?:${entry}(?:,${entry})*)?\}`;
 const COUNTS = mapOf(`${NAME}:${COUNT}`);
-const FIELD = `"(?:(?:${USAGE_NUMBERS.join('|')})":${COUNT}|(?:volumeBytes|containerMemoryBytes)":${COUNTS}|containerStorage":${mapOf(`${NAME}:${COUNTS}`)})`;
+const FIELD = `"(?:(?:${USAGE_NUMBERS.join('|')})":${COUNT}|(?:volumeBytes|containerMemoryBytes|containerHeldBytes)":${COUNTS}|containerStorage":${mapOf(`${NAME}:${COUNTS}`)})`;
 /** The end of a line as nodeqos writes it. `readUsage` accepts whatever matches. */
 const RECORDED_USAGE = new RegExp(String.raw`${mapOf(`${NAME}:${mapOf(FIELD)}`)}\}$`, 'y');
 
@@ -60,7 +60,7 @@ function usageOf(value: PlainValue | undefined, path: KeyPath): PodUsage {
     const field = record[key] ?? null;
     if (field === null) continue;
     if (isUsageNumber(key)) usage[key] = countOf(field, key, path);
-    else if (key === 'volumeBytes' || key === 'containerMemoryBytes')
+    else if (key === 'volumeBytes' || key === 'containerMemoryBytes' || key === 'containerHeldBytes')
       usage[key] = countsOf(field, [...path, key]);
     else if (key === 'containerStorage') usage[key] = storageOf(field, [...path, key]);
   }

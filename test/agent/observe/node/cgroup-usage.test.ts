@@ -238,3 +238,42 @@ describe('counters of a node', () => {
     ]);
   });
 });
+
+describe('what the containers with limits hold', () => {
+  const pod = podOf({
+    metadata: { name: 'db', uid: 'u1' },
+    spec: { containers: [container('main', { memory: '1Gi' }, { memory: '2Gi' }), container('metrics')] },
+    status: {
+      containerStatuses: ['main', 'metrics'].map((name) => ({ name, containerID: `containerd://${name}` })),
+    },
+  });
+  const MI = 2 ** 20;
+  const charged = (cgroup: string, mi: number) => ({
+    [`${cgroup}/memory.current`]: `${(mi + 30) * MI}\n`,
+    [`${cgroup}/memory.stat`]: `inactive_file ${10 * MI}\nactive_file ${20 * MI}\n`,
+  });
+
+  it('leaves out page cache, and is read again only once the pod has changed', () => {
+    const containers = new WeakMap();
+    const held = (podMi: number, mainMi: number) => {
+      const files = {
+        ...charged(CGROUP, podMi),
+        ...charged(`${CGROUP}/main`, mainMi),
+        ...charged(`${CGROUP}/metrics`, 5),
+      };
+      const { usage } = readCgroupUsage(new LiteralTree(files), LAYOUT, [pod], {
+        detail: 'memory',
+        containers,
+      });
+      return [...(usage.get('u1')?.containerHeldBytes ?? [])].map(
+        ([name, bytes]) => `${name} ${Number(bytes) / MI}`,
+      );
+    };
+    expect([held(500, 400), held(500.5, 0), held(501, 401), held(300, 200)].flat()).toEqual([
+      'main 400',
+      'main 400',
+      'main 401',
+      'main 200',
+    ]);
+  });
+});

@@ -1,0 +1,56 @@
+// How far memory limits let a pod's growth go.
+
+import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { memoryLimitBytes, podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
+import { podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
+import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
+import type { Pod, PodUsage } from '#agent/model/pod.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { GrowthSample } from './history.ts';
+
+/** A container is growing if it has a quarter of its pod's growth. So is the rest of the pod, which no container's limit bounds. */
+const GROWING_PARTS = 4n;
+
+/**
+ * How much more a pod can allocate once its page cache is reclaimed: up to its own limit or those of the containers that have
+ * grown in the last `overMs`, whichever leaves less. Undefined if no limit bounds its growth.
+ */
+export function untilLimitBytes(
+  listed: Pod,
+  usage: PodUsage | undefined,
+  samples: readonly GrowthSample[],
+  overMs: number,
+): bigint | undefined {
+  const { pod } = withStatusLimits(listed);
+  const ofPod = until(podMemoryLimitBytes(pod), podUnreclaimableBytes(usage));
+  const ofContainers = untilContainerLimitsBytes(pod, samples, overMs);
+  return ofContainers === undefined ? ofPod : least(ofContainers, ofPod ?? ofContainers);
+}
+
+function untilContainerLimitsBytes(
+  { cgroupUid = '', containers }: Pod,
+  samples: readonly GrowthSample[],
+  overMs: number,
+): bigint | undefined {
+  const now = samples.at(-1);
+  if (now?.containerBytes.has(cgroupUid) !== true) return undefined;
+  const measured = samples.filter(({ containerBytes }) => containerBytes.has(cgroupUid));
+  const before = measured.findLast(({ atMs }) => atMs <= now.atMs - overMs) ?? measured[0] ?? now;
+  const grownBytes = (now.heldBytes.get(cgroupUid) ?? 0n) - (before.heldBytes.get(cgroupUid) ?? 0n);
+  if (grownBytes <= NOISE_BYTES) return undefined;
+  let [restBytes, leftBytes] = [grownBytes, 0n];
+  for (const container of containers) {
+    const [then = 0n, bytes = 0n] = [before, now].map((one) =>
+      one.containerBytes.get(cgroupUid)?.get(container.name),
+    );
+    const roomBytes = until(memoryLimitBytes(container), bytes);
+    if (roomBytes === undefined || (bytes - then) * GROWING_PARTS < grownBytes) continue;
+    restBytes -= bytes - then;
+    leftBytes += roomBytes;
+  }
+  return restBytes * GROWING_PARTS < grownBytes ? leftBytes : undefined;
+}
+
+function until(limitBytes: bigint | null, heldBytes: bigint): bigint | undefined {
+  return limitBytes === null ? undefined : greatest(0n, limitBytes - heldBytes);
+}
