@@ -17,6 +17,8 @@ export interface MemoryDetails {
   readonly honestAloneBytes?: bigint;
   /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
   readonly arcBytes?: bigint;
+  /** The idle pages that GPU drivers keep in a pool (GPUReclaim): part of `honestBytes`, and not of MemAvailable. */
+  readonly gpuReclaimBytes?: bigint;
   /** What a raised vm.watermark_scale_factor takes off MemAvailable. It is part of `honestBytes`. */
   readonly watermarkBytes?: bigint;
   /** The free pages on the per-CPU lists: part of `honestBytes`, and not of MemAvailable. */
@@ -49,6 +51,7 @@ export const MEMORY_DETAILS = [
   'limitBytes',
   'honestAloneBytes',
   'arcBytes',
+  'gpuReclaimBytes',
   'watermarkBytes',
   'cpuListBytes',
   'slabInUseBytes',
@@ -184,7 +187,7 @@ export interface NestedMemory {
 
 /** The numbers behind honest availability and the ladder that every tick reads anyway. */
 export interface MemoryTotals
-  extends Pick<MemoryDetails, 'watermarkBytes' | 'cpuListBytes' | 'slabInUseBytes'> {
+  extends Pick<MemoryDetails, 'gpuReclaimBytes' | 'watermarkBytes' | 'cpuListBytes' | 'slabInUseBytes'> {
   readonly memAvailableBytes?: bigint;
   /** What the cache of ZFS can give back; undefined without ZFS. */
   readonly arcBytes?: bigint;

@@ -86,6 +86,23 @@ describe('free pages on the per-CPU lists', () => {
     expect([counted(false), counted(true)]).toEqual([BigInt(MI), undefined]);
   });
 
+  it('are counted again only when pages may have joined or left them, and at every tenth reading', () => {
+    let [reads, listedMi] = [0, 400];
+    const files = {
+      readFile: () => ((reads += 1), { kind: 'read', text: `      count: ${listedMi * 256}\n` }),
+    };
+    const counted = (freeMi: number, anonMi: number) => {
+      const amounts = { MemTotal: 8192, MemFree: freeMi, MemAvailable: freeMi, AnonPages: anonMi };
+      const meminfo = new Map(Object.entries(amounts).map(([key, mi]) => [key, BigInt(mi * MI)]));
+      return Number(readCpuListBytes(files, meminfo, { pageSizeBytes: 4096 })) / MI;
+    };
+    for (let takenMi = 0; takenMi < 200; takenMi += 10) expect(counted(500 - takenMi, takenMi)).toBe(400);
+    expect(reads).toBe(2);
+    counted(300, 200);
+    listedMi = 390;
+    expect([counted(300, 210), reads]).toEqual([390, 4]);
+  });
+
   it('do not hide a real shortage, and are left out while memory is plentiful', async () => {
     const short = await withLists(100 * MI, 100 * MI);
     expect(await short.eviction(honest(short))).toMatchObject({ name: 'db', honestBytes: 200 * MI });
@@ -165,4 +182,11 @@ describe("a pod's usage", () => {
       expect((await node.ask('rank')).order).toMatchObject([{ usage: 2 * GI + newMib * MI }]);
     },
   );
+});
+
+it("a GPU driver's pool of idle pages is available", async () => {
+  const node = await BuiltNode.of({ pods: [runningPod('web', '100Mi')] });
+  const before = signalOf(await node.ask('status')).honestBytes;
+  node.edit('proc/meminfo', (text) => `${text}GPUActive: 1024 kB\nGPUReclaim: 1048576 kB\n`);
+  expect(signalOf(await node.ask('status'))).toMatchObject({ honestBytes: before + GI, gpuReclaimBytes: GI });
 });

@@ -35,17 +35,17 @@ export function withNewlyProtected(before: MemoryScan | undefined, scan: MemoryS
 }
 
 /**
- * MemAvailable, plus what it omits although the kernel can hand it out: the reclaimable part of the ZFS ARC, the memory held
- * back by a raised vm.watermark_scale_factor, and the per-CPU free lists.
+ * MemAvailable, plus what it omits although the kernel can hand it out: the reclaimable part of the ZFS ARC, the pools of GPU
+ * drivers, the memory held back by a raised vm.watermark_scale_factor, and the per-CPU free lists.
  */
 export function obtainableBytes(
   memAvailableBytes: bigint | undefined,
-  omitted: Pick<MemoryTotals, 'arcBytes' | 'watermarkBytes' | 'cpuListBytes'> = {},
+  omitted: Pick<MemoryTotals, 'arcBytes' | 'gpuReclaimBytes' | 'watermarkBytes' | 'cpuListBytes'> = {},
 ): bigint | undefined {
-  const { arcBytes = 0n, watermarkBytes = 0n, cpuListBytes = 0n } = omitted;
+  const { arcBytes = 0n, gpuReclaimBytes = 0n, watermarkBytes = 0n, cpuListBytes = 0n } = omitted;
   return memAvailableBytes === undefined
     ? undefined
-    : memAvailableBytes + arcBytes + watermarkBytes + cpuListBytes;
+    : memAvailableBytes + arcBytes + gpuReclaimBytes + watermarkBytes + cpuListBytes;
 }
 
 /**
@@ -95,9 +95,9 @@ function nodeDetails(
   scanned: ScannedSignal,
   hostBefore: readonly HostUse[],
 ): Details | undefined {
-  const { nested, arcBytes, watermarkBytes, cpuListBytes } = totals;
+  const { nested, arcBytes, gpuReclaimBytes, watermarkBytes, cpuListBytes } = totals;
   const machineBytes = obtainableBytes(totals.memAvailableBytes, totals);
-  const added = defined({ arcBytes, watermarkBytes, cpuListBytes });
+  const added = defined({ arcBytes, gpuReclaimBytes, watermarkBytes, cpuListBytes });
   if (nested === undefined)
     return machineBytes === undefined ? undefined : { ...added, ...detailsOf(machineBytes, totals, scanned) };
   const limit = nested.limitBytes === undefined ? {} : { limitBytes: nested.limitBytes };

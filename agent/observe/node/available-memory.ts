@@ -1,7 +1,7 @@
-// Three corrections to the kernel's estimate of available memory (si_mem_available).
+// Corrections to the kernel's estimate of available memory (si_mem_available).
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { greatest, least } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Machine, Meminfo } from './machine.ts';
 
 /** The default of vm.watermark_scale_factor, in ten-thousandths of the memory. */
@@ -30,6 +30,11 @@ export function readWatermarkBytes(
   return positive(freeBytes + reclaimableBytes - reserveBytes - availableBytes);
 }
 
+/** The idle pages that GPU drivers keep for reuse. They give them back under pressure, but MemAvailable counts them as used. */
+export function gpuReclaimIn(meminfo: Meminfo): bigint | undefined {
+  return positive(meminfo.get('GPUReclaim') ?? 0n);
+}
+
 /**
  * The free pages on the per-CPU lists, which MemAvailable omits. From Linux 6.7 they can be an eighth of the memory. /proc/zoneinfo
  * is long on a large machine, so they count only until an eighth is available, and above that it is not read.
@@ -43,9 +48,32 @@ export function readCpuListBytes(
   if (availableBytes === undefined || nesting?.hasOwnMeminfo === true) return undefined;
   const mostBytes = totalBytes / 8n - availableBytes;
   if (mostBytes <= 0n) return undefined;
+  return positive(least(BigInt(cpuListPages(files, meminfo) * pageSizeBytes), mostBytes));
+}
+
+/** A page that joins or leaves the lists is nearly always one that leaves or joins these. */
+const OFF_THE_LISTS = ['MemFree', 'AnonPages', 'Cached', 'Buffers', 'Slab'] as const;
+/** A count of the lists stands while the sum of those has moved by less than `bytes`, for so many readings. */
+const REUSE = { bytes: 8n * MIB, times: 9 } as const;
+
+const cpuLists = new WeakMap<
+  FileTree,
+  { readonly pages: number; readonly offBytes: bigint; reuses: number }
+>();
+
+/** The kernel prints /proc/zoneinfo under each zone's lock, with interrupts off, so it is read only when the lists may have changed. */
+function cpuListPages(files: FileTree, meminfo: Meminfo): number {
+  const offBytes = OFF_THE_LISTS.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
+  const last = cpuLists.get(files);
+  const movedBytes = last && greatest(offBytes - last.offBytes, last.offBytes - offBytes);
+  if (last !== undefined && last.reuses < REUSE.times && (movedBytes ?? 0n) < REUSE.bytes) {
+    last.reuses += 1;
+    return last.pages;
+  }
   let pages = 0;
   for (const [, count] of textOf(files, 'proc/zoneinfo').matchAll(/ count: +(\d+)/g)) pages += Number(count);
-  return positive(least(BigInt(pages * pageSizeBytes), mostBytes));
+  cpuLists.set(files, { pages, offBytes, reuses: 0 });
+  return pages;
 }
 
 /**

@@ -2,9 +2,18 @@ import { statfsSync, statSync } from 'node:fs';
 import type { FilesystemStats, NodeFilesystems } from '#agent/model/node.ts';
 import type { NodeRoot } from './root.ts';
 
-const KUBELET_DIRECTORY = '/var/lib/kubelet';
-/** Where containerd, CRI-O and docker keep images and writable layers. The first that exists is used. */
+/** In each list, the first that exists is used. A distribution's own comes first, since its host may have Docker as well. */
+const KUBELET_DIRECTORIES = [
+  '/var/lib/k0s/kubelet',
+  '/var/snap/microk8s/common/var/lib/kubelet',
+  '/var/lib/kubelet',
+] as const;
+/** Where the runtimes keep images and writable layers. */
 const RUNTIME_DIRECTORIES = [
+  '/var/lib/rancher/k3s/agent/containerd',
+  '/var/lib/rancher/rke2/agent/containerd',
+  '/var/lib/k0s/containerd',
+  '/var/snap/microk8s/common/var/lib/containerd',
   '/var/lib/containerd',
   '/var/lib/containers/storage',
   '/var/lib/docker',
@@ -21,24 +30,21 @@ export function filesystemsOf(root: NodeRoot): NodeFilesystems {
 
 /**
  * statfs of the kubelet's and the runtime's directories. A shared device is measured once, so that the numbers are equal.
- * Missing directories are skipped. The parameters are for tests.
+ * `prefix` is for tests.
  */
-export function observeHostFilesystems(
-  kubeletDirectory = KUBELET_DIRECTORY,
-  runtimeDirectories: readonly string[] = RUNTIME_DIRECTORIES,
-): NodeFilesystems {
+export function observeHostFilesystems(prefix = ''): NodeFilesystems {
+  const firstOf = (directories: readonly string[]): string | undefined =>
+    directories.map((one) => `${prefix}${one}`).find((one) => deviceOf(one) !== undefined);
+  const [kubelet, runtime] = [firstOf(KUBELET_DIRECTORIES), firstOf(RUNTIME_DIRECTORIES)];
   const filesystems = new Map<string, FilesystemStats>();
-  const kubeletDevice = deviceOf(kubeletDirectory);
-  const nodefs = kubeletDevice === undefined ? undefined : statsOf(kubeletDirectory);
+  const nodefs = kubelet === undefined ? undefined : statsOf(kubelet);
   if (nodefs !== undefined) filesystems.set('nodefs', nodefs);
-  for (const directory of runtimeDirectories) {
-    const device = deviceOf(directory);
-    if (device === undefined) continue;
-    const imagefs = nodefs !== undefined && device === kubeletDevice ? nodefs : statsOf(directory);
-    if (imagefs !== undefined) filesystems.set('imagefs', imagefs).set('containerfs', imagefs);
-    break;
-  }
-  return filesystems;
+  if (runtime === undefined) return filesystems;
+  const isShared = kubelet !== undefined && deviceOf(runtime) === deviceOf(kubelet);
+  const imagefs = (isShared ? nodefs : undefined) ?? statsOf(runtime);
+  return imagefs === undefined
+    ? filesystems
+    : filesystems.set('imagefs', imagefs).set('containerfs', imagefs);
 }
 
 function statsOf(directory: string): FilesystemStats | undefined {

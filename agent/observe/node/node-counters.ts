@@ -8,6 +8,7 @@ import { parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import {
+  gpuReclaimIn,
   readCpuListBytes,
   readNodeSlabInUseBytes,
   readSlabInUseBytes,
@@ -40,6 +41,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     memAvailableBytes: meminfo.get('MemAvailable'),
     activeFileBytes: stat.active_file,
     arcBytes: readArcBytes(root.files),
+    gpuReclaimBytes: gpuReclaimIn(meminfo),
     watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
     cpuListBytes: readCpuListBytes(root.files, meminfo, machine),
     slabInUseBytes: readNodeSlabInUseBytes(root.files, meminfo),

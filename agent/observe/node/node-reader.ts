@@ -15,8 +15,8 @@ import { parseCounter } from '#cgroup/tree/parse.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { defined } from '#config/text/defined.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
-import { readWatermarkBytes } from './available-memory.ts';
-import { readCgroupUsage } from './cgroup-usage.ts';
+import { gpuReclaimIn, readWatermarkBytes } from './available-memory.ts';
+import { type HeldByContainers, readCgroupUsage } from './cgroup-usage.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
@@ -35,6 +35,7 @@ export interface NodeReaderOptions {
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
   // A poll between two ticks has to be cheap, so it takes this from the last tick.
   let cpuListBytes: bigint | undefined;
+  const containers = new WeakMap<Pod, HeldByContainers>();
   return {
     signals: (nowMs) => {
       const signals = readSignals({ root, layout, machine }, nowMs);
@@ -45,6 +46,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
       const meminfo = readMeminfo(root.files);
       return obtainableBytes(meminfo.get('MemAvailable'), {
         arcBytes: readArcBytes(root.files),
+        gpuReclaimBytes: gpuReclaimIn(meminfo),
         watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
         cpuListBytes,
       });
@@ -58,6 +60,7 @@ export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): 
         swap: swapUseIn(meminfo),
         detail,
         files: root.files,
+        containers,
       });
       return plausiblePodUsage(usage, list, memoryCapacityOf(meminfo, machine)).usage;
     },
@@ -86,6 +89,7 @@ function readSignals(
     psi: counters.memoryPressure ?? null,
     ...defined({ memAvailableBytes }),
     arcBytes: counters.arcBytes,
+    gpuReclaimBytes: counters.gpuReclaimBytes,
     watermarkBytes: counters.watermarkBytes,
     cpuListBytes: counters.cpuListBytes,
     slabInUseBytes: counters.slabInUseBytes,

@@ -176,6 +176,7 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
     bytes === undefined ? '' : ` ${sign} ${humanBytes(bytes)} ${name},`;
   const corrections =
     part('plus', memory.arcBytes, 'of ZFS cache') +
+    part('plus', memory.gpuReclaimBytes, "in the GPU drivers' pools") +
     part('plus', memory.watermarkBytes, 'for vm.watermark_scale_factor') +
     part('plus', memory.cpuListBytes, 'on the per-CPU free lists') +
     part('less', memory.slabInUseBytes, 'of slab in use');

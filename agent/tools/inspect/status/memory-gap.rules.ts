@@ -21,18 +21,24 @@ export function memoryGapNote(
     available,
     capacity,
     arcBytes = 0n,
+    gpuReclaimBytes = 0n,
     watermarkBytes = 0n,
     honestBytes,
-  }: Pick<SignalAmounts, 'available' | 'capacity' | 'arcBytes' | 'watermarkBytes' | 'honestBytes'>,
+  }: Pick<
+    SignalAmounts,
+    'available' | 'capacity' | 'arcBytes' | 'gpuReclaimBytes' | 'watermarkBytes' | 'honestBytes'
+  >,
   memAvailableBytes: bigint,
   evidence: GapEvidence | undefined,
 ): string | undefined {
   const gapBytes = available - memAvailableBytes;
   if (magnitude(gapBytes) * 20n <= capacity) return undefined;
-  const [missedBytes, missed] =
-    arcBytes >= watermarkBytes
-      ? [arcBytes, 'that the cache of ZFS can give back']
-      : [watermarkBytes, 'because vm.watermark_scale_factor is raised'];
+  const omitted: readonly (readonly [bigint, string])[] = [
+    [arcBytes, 'that the cache of ZFS can give back'],
+    [gpuReclaimBytes, 'that GPU drivers can give back'],
+    [watermarkBytes, 'because vm.watermark_scale_factor is raised'],
+  ];
+  const [missedBytes, missed] = omitted.reduce((most, one) => (one[0] > most[0] ? one : most));
   const cause =
     gapBytes > 0n && missedBytes * 2n >= gapBytes
       ? `MemAvailable misses ${humanBytes(missedBytes)} ${missed}`
