@@ -7,16 +7,13 @@ import type {
   WriteRoute,
 } from '../tree/limit-port.ts';
 import { type CgroupOwner, type JournalRecord, ownerField } from './journal-record.ts';
+import type { ListedOriginal } from './originals.ts';
 
 /** One write of a plan. `desired` is the value as the kernel prints it, without a newline: whole pages, or `max`. */
-export interface LimitWrite extends LimitTarget {
+export interface LimitWrite extends LimitTarget, ListedOriginal {
   readonly desired: string;
   readonly owner?: CgroupOwner;
   readonly isService?: true;
-  /** What a running kubelet sets for the pod's present size. */
-  readonly ofKubelet?: string;
-  /** The value to restore, if the one that is replaced may be for another size. */
-  readonly afterResize?: string;
 }
 
 /** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */

@@ -121,6 +121,7 @@ function isUnreported(entry: PlanEntry, history: DriftHistory | undefined): bool
 /** What another writer left in a file. */
 interface Change extends Pick<Drift, 'cgroup' | 'file' | 'wrote' | 'found'> {
   readonly inode: bigint;
+  readonly isOfPod: boolean;
   readonly likelyWriter: () => string;
 }
 
@@ -141,7 +142,7 @@ function changedByOther(
   if (observation.isExpected?.(record, found) === true) return undefined;
   const likelyWriter = (): string =>
     observation.likelyWriter(cgroup, found === formatLimit(kernelDefault(file)));
-  return { cgroup, file, wrote, found, inode, likelyWriter };
+  return { cgroup, file, wrote, found, inode, isOfPod: entry.pod !== null, likelyWriter };
 }
 
 /** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
@@ -204,7 +205,7 @@ function recordDrift(before: DriftHistory, change: Change, nowMs: number): Recor
 
 function recordReset(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
   const { cgroup, file, wrote, found, likelyWriter } = change;
-  const { tally, count } = tallyReset(before.resets, nowMs);
+  const { tally, count } = tallyReset(before.resets, nowMs, change.isOfPod);
   const reset = { likelyWriter: likelyWriter(), count };
   return { next: { ...before, found, resets: tally }, drift: { cgroup, file, wrote, found, reset } };
 }

@@ -1,5 +1,8 @@
-// What a journalled file would hold without nodeqos. That is its first value only as long as its pod keeps its size, and only if
-// the kubelet had already written it.
+// What a journalled file would hold without nodeqos: every rule for what `reset` restores.
+//
+// That is the file's first value, until the kubelet sets another for a new size. This shows in two ways, of which either can come
+// first: as its value in the file, and as a new size in the pod list. The later sign counts. But of the two values of a
+// memory.high the higher counts, since only a value for a smaller size can lie below the request.
 import { compareLimits, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
 import { isOwnValue, type JournalRecord } from './journal-record.ts';
 
@@ -9,15 +12,28 @@ export interface Original {
   readonly source: 'first' | 'present-size' | 'other-writer' | 'unknown';
 }
 
+/** What the pod list says of a file's original, at the time of a write. */
+export type ListedOriginal = Pick<JournalRecord, 'ofKubelet' | 'afterResize'>;
+
 const UNKNOWN: Original = { text: 'max\n', source: 'unknown' };
 
+/** During a resize the pod list is ahead of the cgroup, so the protection that a write replaces may be that of the old request. */
+export function listedOriginal(
+  file: JournalRecord['file'],
+  ofKubelet: string | undefined,
+  isResizing: boolean,
+): ListedOriginal {
+  return { ofKubelet, afterResize: isResizing && file !== 'memory.high' ? ofKubelet : undefined };
+}
+
 /** As of the record's last write. */
-export function recordedOriginal({ before, ofKubelet, afterResize }: JournalRecord): Original {
+export function recordedOriginal({ file, before, ofKubelet, afterResize }: JournalRecord): Original {
   if (afterResize === null) return UNKNOWN;
-  // A higher value is for a larger request than the pod list showed, or for other settings that the container started under.
-  const keepsFirst = isAbove(before, ofKubelet);
-  const value = afterResize ?? (keepsFirst ? undefined : ofKubelet);
-  return value === undefined || value === limitText(before)
+  const known = afterResize ?? limitText(before);
+  // A higher first value is for a larger request than the pod list showed, or for other settings that the container started under.
+  const takesListed = (file === 'memory.high' || afterResize === undefined) && !isAbove(known, ofKubelet);
+  const value = takesListed ? (ofKubelet ?? known) : known;
+  return value === limitText(before)
     ? { text: before, source: 'first' }
     : { text: `${value}\n`, source: 'present-size' };
 }
@@ -31,42 +47,38 @@ export function presentOriginal(
   const recorded = recordedOriginal(record);
   const { file } = record;
   if (file === 'memory.oom.group' || record.isService === true) return recorded;
-  const isSet = (value: string): boolean =>
-    (parseLimit(value) ?? kernelDefault(file)) !== kernelDefault(file);
   const isForeign = !isOwnValue(record, text) && limitText(text) !== null;
   if (isResized(record, text, memoryMax)) {
     if (isForeign) return { text, source: 'other-writer' };
-    return file === 'memory.high' && isSet(recorded.text) ? UNKNOWN : recorded;
+    return file === 'memory.high' && isSet(record, recorded.text) ? UNKNOWN : recorded;
   }
-  // A new request or a new sum does not show in memory.max, but whoever set the original value then sets another.
-  const isUpdate = isForeign && isSet(text) && isSet(recorded.text) && text !== record.before;
+  // A new request or a new sum does not show in memory.max, but whoever set the original value then sets another. The first value
+  // is no news, since systemd may write it again.
+  const isNews = text !== record.before || (file === 'memory.high' && isAbove(text, recorded.text));
+  const isUpdate =
+    isForeign && isNews && isSet(record, text) && (isSet(record, recorded.text) || recorded === UNKNOWN);
   return isUpdate ? { text, source: 'other-writer' } : recorded;
 }
 
-type Tracked = Pick<JournalRecord, 'memoryMax' | 'ofKubelet' | 'afterResize'>;
-
 /** What a record knows of the original after a further write, whose `before` is the content that it replaces. */
-export function trackOriginal(earlier: JournalRecord, write: JournalRecord): Tracked {
-  const { memoryMax = earlier.memoryMax, ofKubelet } = write;
-  const hasNewLimit = isResized(earlier, write.before, memoryMax);
-  if (ofKubelet !== undefined) {
-    const isStale =
-      hasNewLimit || earlier.afterResize !== undefined || (earlier.ofKubelet ?? ofKubelet) !== ofKubelet;
-    const raised =
-      hasNewLimit || earlier.ofKubelet !== ofKubelet ? undefined : raisedValue(earlier, write.before);
-    return { memoryMax, ofKubelet, afterResize: raised ?? (isStale ? ofKubelet : undefined) };
-  }
-  if (!hasNewLimit) return { memoryMax, ofKubelet: earlier.ofKubelet, afterResize: earlier.afterResize };
+export function trackOriginal(
+  earlier: JournalRecord,
+  write: JournalRecord,
+): ListedOriginal & Pick<JournalRecord, 'memoryMax'> {
+  const { memoryMax = earlier.memoryMax } = write;
+  const { ofKubelet = isResized(earlier, write.before, memoryMax) ? undefined : earlier.ofKubelet } = write;
   const { text, source } = presentOriginal(earlier, write.before, memoryMax);
-  if (source === 'first') return { memoryMax };
-  return { memoryMax, afterResize: source === 'unknown' ? null : text.trimEnd() };
+  // systemd resets a file to its default at any time, so that says nothing of the kubelet's value.
+  const isSeen = source === 'other-writer' && (isSet(write, text) || write.ofKubelet === undefined);
+  const isLost = source === 'unknown' || (source === 'other-writer' && write.file === 'memory.high');
+  const fromFile = isSeen ? text.trimEnd() : isLost ? null : earlier.afterResize;
+  const isListedAnew = ofKubelet !== undefined && ofKubelet !== (earlier.ofKubelet ?? ofKubelet);
+  const takesListed = isListedAnew && (write.file !== 'memory.high' || fromFile === null);
+  return { memoryMax, ofKubelet, afterResize: takesListed ? ofKubelet : fromFile };
 }
 
-/** A larger request that the pod list does not show yet shows only in the higher value that the kubelet has written. */
-function raisedValue(earlier: JournalRecord, found: string): string | undefined {
-  const { text, source } = presentOriginal(earlier, found, undefined);
-  const isRaised = source !== 'first' && text !== 'max\n' && isAbove(text, earlier.ofKubelet);
-  return isRaised ? text.trimEnd() : undefined;
+function isSet({ file }: JournalRecord, text: string): boolean {
+  return (parseLimit(text) ?? kernelDefault(file)) !== kernelDefault(file);
 }
 
 /** Releases up to 0.4.0 recorded no memory.max. There, any change of a memory.high since the first write may have been a resize. */

@@ -18,14 +18,19 @@ export function isUnprotected({ file, current }: Pick<PlanEntry, 'file' | 'curre
   return isProtectionFile(file) && current === '0';
 }
 
-/** Adds a reset. `count` is set if a report is due: the resets since the last one, this one included. */
+/**
+ * Adds a reset. `count` is set if a report is due: the resets since the last one, this one included. Nearly every pod is reset as
+ * it starts, so a pod's resets are reported only once they have gone on for the interval.
+ */
 export function tallyReset(
   before: ResetTally | undefined,
   nowMs: number,
+  isOfPod: boolean,
 ): { readonly tally: ResetTally; readonly count: number | undefined } {
   const count = (before?.unreported ?? 0) + 1;
-  return before !== undefined && nowMs - before.reportedAtMs < REPORT_INTERVAL_MS
-    ? { tally: { reportedAtMs: before.reportedAtMs, unreported: count, lastAtMs: nowMs }, count: undefined }
+  const reportedAtMs = before?.reportedAtMs ?? (isOfPod ? nowMs : -Infinity);
+  return nowMs - reportedAtMs < REPORT_INTERVAL_MS
+    ? { tally: { reportedAtMs, unreported: count, lastAtMs: nowMs }, count: undefined }
     : { tally: { reportedAtMs: nowMs, unreported: 0, lastAtMs: nowMs }, count };
 }
 

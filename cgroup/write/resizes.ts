@@ -5,7 +5,6 @@ import { type Differences, entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { formatLimit, limitText } from '../tree/memory-files.ts';
-import type { LimitWrite } from './apply.ts';
 import type { Journal } from './journal.ts';
 import type { JournalRecord } from './journal-record.ts';
 import { isAbove, isOutgrown } from './originals.ts';
@@ -64,19 +63,6 @@ function isThrottle(entry: PlanEntry): entry is LocatedEntry {
 /** Without the newline; undefined if it cannot be read. */
 export function memoryMaxOf(cgroup: string, tree: Files): string | undefined {
   return limitText(textOf(tree, `${cgroup}/memory.max`)) ?? undefined;
-}
-
-/**
- * What the journal has to know of the kubelet's value. During a resize the pod list is ahead of the cgroup, so the protection
- * that a write replaces may be that of the old request. Of two memory.high values the higher stays, since it cannot stall.
- */
-export function kubeletsOriginal(
-  entry: LocatedEntry,
-  sizes: PodSizes,
-): Pick<LimitWrite, 'ofKubelet' | 'afterResize'> {
-  const ofKubelet = sizes.ofKubelet?.get(targetKey(entry));
-  const isAhead = entry.file !== 'memory.high' && sizes.resizing?.has(entry.cgroup) === true;
-  return { ofKubelet, afterResize: isAhead ? ofKubelet : undefined };
 }
 
 /** Whether a changed file is no drift, but the work of a kubelet that has created or resized the pod. */

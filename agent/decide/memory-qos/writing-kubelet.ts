@@ -1,12 +1,12 @@
 // How the agent shares the files with a running kubelet that has Memory QoS on. That kubelet rewrites the sums of kubepods and the
 // Burstable tier every minute, so they are left to it. It writes a pod's files only when it creates or resizes the pod.
 import { podValues } from '#cgroup/memory-qos/desired.ts';
-import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import { formatLimit, kernelDefault } from '#cgroup/tree/memory-files.ts';
+import { formatLimit, kernelDefault, type Limit } from '#cgroup/tree/memory-files.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
@@ -56,14 +56,22 @@ function rewrittenSums(policy: MemoryQosPolicy, layout: CgroupLayout): readonly 
 
 /** The values that a kubelet with the policy of `inputs` sets for a pod, by `targetKey`. */
 export function kubeletValues(pod: QosPod, inputs: QosInputs): readonly (readonly [string, string])[] {
-  return podValues({ ...pod, overrides: undefined }, inputs).flatMap(
-    ({ cgroup, file, desired, level, isOuter }) => {
-      const isRuntimes = isOuter === true || (level === 'container' && pod.sandbox !== undefined);
-      return cgroup === null || isRuntimes || desired === kernelDefault(file)
-        ? []
-        : [[targetKey({ cgroup, file }), formatLimit(desired)] as const];
-    },
-  );
+  const values = podValues({ ...pod, overrides: undefined }, inputs);
+  return values.flatMap((value) => {
+    const { cgroup, file, level, isOuter } = value;
+    // crun puts the kubelet's memory.high on the container's scope too, and systemd writes it again at each daemon-reload.
+    const desired = isOuter === true ? innerHigh(value, values) : value.desired;
+    const isInSandbox = level === 'container' && pod.sandbox !== undefined;
+    return cgroup === null || isInSandbox || desired === undefined || desired === kernelDefault(file)
+      ? []
+      : [[targetKey({ cgroup, file }), formatLimit(desired)] as const];
+  });
+}
+
+function innerHigh({ container, file }: DesiredValue, values: readonly DesiredValue[]): Limit | undefined {
+  if (file !== 'memory.high') return undefined;
+  return values.find((one) => one.container === container && one.file === file && one.isOuter !== true)
+    ?.desired;
 }
 
 /** Whether the node has a kubelet that keeps rewriting sums. */

@@ -7,8 +7,9 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import type { WriteResult } from '#cgroup/write/apply.ts';
 import type { Drift } from '#cgroup/write/drift.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
+import { listedOriginal } from '#cgroup/write/originals.ts';
 import type { LocatedEntry } from '#cgroup/write/reconcile.ts';
-import { kubeletsOriginal, memoryMaxOf, type PodSizes } from '#cgroup/write/resizes.ts';
+import { memoryMaxOf, type PodSizes } from '#cgroup/write/resizes.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
 /** The pod and container that a plan entry belongs to. */
@@ -71,7 +72,11 @@ export function requestedWrite(
           reason,
           isAdjustment,
           isService: entry.isService,
-          ...kubeletsOriginal(entry, sizes),
+          ...listedOriginal(
+            entry.file,
+            sizes.ofKubelet?.get(targetKey(entry)),
+            sizes.resizing?.has(entry.cgroup) === true,
+          ),
           memoryMax: file === 'memory.high' && desired !== 'max' ? memoryMaxOf(cgroup, tree) : undefined,
         },
       ];

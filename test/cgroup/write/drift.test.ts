@@ -73,7 +73,7 @@ describe('what is drift', () => {
       'a file that somebody put back to what it was',
       NOTHING,
       tick('0'),
-      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}`, count: 1 } }],
+      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}` } }],
     ],
     ['not a file that reads what nodeqos wrote', NOTHING, tick('4096'), []],
     ['not a file that nodeqos never wrote', NOTHING, tick('8192', { records: new Map() }), []],
@@ -100,7 +100,7 @@ describe('what is drift', () => {
       'what reads as before the first write when the later one may not have happened',
       UNSURE,
       tick('0', { record: record({ previous: '8192\n' }) }),
-      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}`, count: 1 } }],
+      [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}` } }],
     ],
     [
       'anything after a write that may not have happened to a file that was no limit',

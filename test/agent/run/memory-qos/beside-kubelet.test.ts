@@ -1,5 +1,6 @@
 // The agent's plan, reconciler and journal on a fake node, beside a stand-in that writes as kubelet 1.36 was recorded to.
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync } from 'node:fs';
+import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
 import { mountOf, openJournal, writablePaths } from '#agent/assembly/limits/write-session.ts';
@@ -7,6 +8,7 @@ import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
 import { TemporaryLimits } from '#agent/mitigation/temporary-limits.ts';
 import { WriteQueue } from '#agent/mitigation/write-queue.ts';
+import { isRoutine } from '#agent/model/agent-event.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount } from '#cgroup/disk/mount.ts';
@@ -19,6 +21,7 @@ import { container } from '#test/fakes/cluster/pods.ts';
 import { planInputs, podOf } from '#test/fakes/memory-qos/planning.ts';
 import { MemoryQosHarness } from '#test/fakes/memory-qos/reconciler-harness.ts';
 import { BuiltNode, codesOf, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { sized } from '#test/tools/sizes.ts';
 
 const layout = cgroupLayout('systemd', '/');
 const POD = `${layout.burstable}/kubepods-burstable-podweb.slice`;
@@ -61,13 +64,22 @@ async function beside(configz: string, memoryQos: object = {}) {
   onTestFinished(() => {
     closeMount(mount);
   });
-  const limits = { files: limitFiles(mount), journal: openJournal(root, paths) };
+  const files = limitFiles(mount);
+  let writesLeft = Infinity;
+  const write = (target, text) =>
+    writesLeft-- > 0
+      ? files.write(target, text)
+      : Promise.resolve({ kind: 'failed', error: 'killed', code: 'EINTR' });
+  const limits = { files: { ...files, write }, journal: openJournal(root, paths) };
   const { reporter, events, rules } = new MemoryQosHarness();
   const ports = { tree: root.cgroups, limits: () => limits, reporter };
-  const desired = desiredLimits({ ...planInputs([]), ...settings }, root.cgroups, () =>
-    writingKubelet(settings),
-  );
-  const loop = new MemoryQosReconciler(ports, { ...rules, desired });
+  const start = () => {
+    const desired = desiredLimits({ ...planInputs([]), ...settings }, root.cgroups, () =>
+      writingKubelet(settings),
+    );
+    return new MemoryQosReconciler(ports, { ...rules, desired });
+  };
+  let loop = start();
   const set = (file: string, mib: number): void => {
     node.writeCgroup(file, `${mib === Infinity ? 'max' : Math.round(mib * 256) * 4096}\n`);
   };
@@ -83,10 +95,18 @@ async function beside(configz: string, memoryQos: object = {}) {
     await loop.reconcile(pods, nowMs);
     await loop.idle(nowMs);
   };
+  /** The agent dies after its journal and so many writes, and another starts. */
+  const killedTick = async (listed: ReturnType<typeof web>, writes: number): Promise<void> => {
+    writesLeft = writes;
+    await tick(listed);
+    writesLeft = Infinity;
+    limits.journal = openJournal(root, paths);
+    loop = start();
+  };
   const get = (file: string): number =>
     Number(node.read(`sys/fs/cgroup/${file}`).replace('max', 'Infinity')) / MI;
   const reset = async () => codesOf(await node.ask('reset'));
-  return { node, ports, events, set, get, resize, tick, reset };
+  return { node, killedTick, ports, events, set, get, resize, tick, reset };
 }
 
 describe('during a resize, no memory.high of the smaller size is written', () => {
@@ -231,6 +251,71 @@ it.each([
   },
 );
 
+describe.each([
+  ['its own factor', OWN_FACTOR],
+  ['a higher factor and no protection', { throttlingFactor: 0.95, reservationPolicy: 'None' }],
+])('reset after any resizes, lagging lists and kills of an agent with %s', (_, memoryQos) => {
+  const IN_PROGRESS = { conditions: [{ type: 'PodResizeInProgress', status: 'True' }] };
+  const sizes = fc.constantFrom(
+    [200, 400],
+    [390, 400],
+    [100, 400],
+    [100, 200],
+    [190, 200],
+    [240, 600],
+    [590, 600],
+  );
+  const steps = fc.oneof(
+    fc.record({ size: sizes, isAnnounced: fc.boolean() }),
+    fc.record({ listAdvances: fc.nat(2), killedAfter: fc.option(fc.nat(3), { freq: 2 }) }),
+  );
+
+  /** Resolves with the last size. The pod list shows each state late, or skips it. */
+  async function play({ tick, killedTick, resize }, story) {
+    const unseen = [web(200, 400)];
+    let present = [200, 400];
+    await tick();
+    for (const { size, isAnnounced, listAdvances, killedAfter } of story) {
+      if (size === undefined) {
+        unseen.splice(0, Math.min(listAdvances, unseen.length - 1));
+        await (killedAfter === null ? tick(unseen[0]) : killedTick(unseen[0], killedAfter));
+        continue;
+      }
+      if (isAnnounced) unseen.push(web(...size, present[1], IN_PROGRESS));
+      if (isAnnounced && unseen.length === 2) {
+        unseen.shift();
+        await tick(unseen[0]);
+      }
+      resize(...size);
+      unseen.push(web(...size));
+      present = size;
+    }
+    return present;
+  }
+
+  it(
+    'never leaves a memory.high below the request',
+    async () => {
+      const property = fc.asyncProperty(fc.array(steps, { maxLength: 12, size: 'max' }), async (story) => {
+        const scene = await beside('tiered', memoryQos);
+        const [requestMib] = await play(scene, story);
+        await scene.reset();
+        expect(scene.get(HIGH)).toBeGreaterThanOrEqual(requestMib);
+      });
+      await fc.assert(property, { numRuns: sized(40, 600) });
+    },
+    sized(60_000, 600_000),
+  );
+});
+
+it("reset restores the present size's values if the pod list has missed a larger limit", async () => {
+  const { tick, resize, get, reset } = await beside('tiered', OWN_FACTOR);
+  await tick();
+  resize(590, 600);
+  await tick();
+  expect([await reset(), get(HIGH), get(`${APP}/memory.low`)]).toEqual([[], 599, 590]);
+});
+
 it('a removed swap setting gives way to the value for the present size', async () => {
   const { node, tick, resize, get, set } = await beside('default', { swap: 'NoSwap' });
   const swap = `${APP}/memory.swap.max`;
@@ -242,6 +327,32 @@ it('a removed swap setting gives way to the value for the present size', async (
   expect(get(swap)).toBe(0);
   await node.run('apply');
   expect(get(swap)).toBe(60);
+});
+
+it('a pod that is reset as it starts logs nothing, until that has gone on for an hour', async () => {
+  const { tick, set, get, events } = await beside('default');
+  await tick();
+  const reports = () => events.filter((event) => event.kind === 'drift' && !isRoutine(event));
+  for (const minute of [1, 40, 62]) {
+    expect(reports()).toEqual([]);
+    set(`${POD}/memory.low`, 0);
+    await tick(undefined, minute * 60_000);
+    expect(get(`${POD}/memory.low`)).toBeGreaterThan(0);
+  }
+  expect(reports()).toMatchObject([{ pod: 'default/web', reset: { count: 3 } }]);
+});
+
+it("the kubelet's memory.high on the scope around crun's sub-cgroup is lifted after every daemon-reload, as no drift", async () => {
+  const { node, tick, set, get, events } = await beside('none');
+  const scope = node.path(`sys/fs/cgroup/${APP}`);
+  cpSync(scope, node.scratch.path('inner'), { recursive: true });
+  renameSync(node.scratch.path('inner'), `${scope}/container`);
+  for (let reloads = 0; reloads < 6; reloads += 1) {
+    set(HIGH, 380);
+    await tick(undefined, reloads * 31_000);
+    expect([get(HIGH), get(`${APP}/container/memory.high`)]).toEqual([Infinity, 380]);
+  }
+  expect(events.filter(({ kind }) => kind === 'drift')).toEqual([]);
 });
 
 describe('the recorded writes to the parents', () => {
