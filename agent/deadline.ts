@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Clock } from './ports.ts';
 
 /**
@@ -21,6 +22,8 @@ export async function finishesWithin(work: Promise<unknown>, ms: number, clock: 
  */
 export function childController(parent: AbortSignal): AbortController {
   const child = new AbortController();
+  // Any number of requests may share a parent, and each detaches when it ends.
+  setMaxListeners(0, parent);
   const abort = (): void => {
     child.abort();
   };

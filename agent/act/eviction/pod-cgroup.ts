@@ -1,5 +1,6 @@
 import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity } from '#agent/ports.ts';
+import { baseName } from '#agent/text/paths.ts';
 import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import { parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { parseCgroupEvents, parseProcs } from '#cgroup/tree/parse.ts';
@@ -11,7 +12,7 @@ const MAX_CONTAINER_DEPTH = 8;
 /** Open handles on a pod's cgroup and those of its containers. */
 export interface PodCgroup {
   readonly whole: CgroupHandle;
-  /** The cgroups that get SIGTERM: the containers, or all children if no container ID matches. */
+  /** The cgroups that get SIGTERM: the containers, or all children but the monitors if no container ID matches. */
   readonly containers: readonly CgroupHandle[];
   release(): void;
 }
@@ -58,8 +59,22 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
 
 /** Picks the container cgroups among the pod's children: their names end in the container ID. The sandbox's ID is not in the pod status. */
 function containerNames(names: readonly string[], pod: Pod): readonly string[] {
-  const known = names.filter((name) => !isMonitor(name) && hasContainerId(name, pod));
-  return known.length > 0 ? known : names;
+  const others = names.filter((name) => !isMonitor(name));
+  const known = others.filter((name) => hasContainerId(name, pod));
+  return known.length > 0 ? known : others;
+}
+
+/** Whether the monitor of one of these containers still runs in the pod. Its cgroup is named after the container's. */
+export function isMonitored(whole: CgroupHandle, containers: readonly CgroupHandle[]): boolean {
+  const children = whole.children();
+  const ids = containers.map(({ cgroup }) => baseName(cgroup).replace(/^.*-/, ''));
+  return (children.kind === 'read' ? children.names : []).some((name) => {
+    const child = isMonitor(name) && ids.some((id) => name.endsWith(id)) ? whole.child(name) : undefined;
+    if (child?.kind !== 'held') return false;
+    const isRunning = !isEmpty(child.held);
+    child.held.release();
+    return isRunning;
+  });
 }
 
 function hasContainerId(name: string, { containers }: Pod): boolean {

@@ -1,7 +1,7 @@
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import type { CgroupHandle, ControlFiles, ControlWriteResult } from '#cgroup/tree/control-port.ts';
 import { parseCgroupEvents } from '#cgroup/tree/parse.ts';
-import { isEmpty, type PodCgroup, processesIn } from './pod-cgroup.ts';
+import { isEmpty, isMonitored, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
 import { waitUntil } from './wait.ts';
 
@@ -76,6 +76,8 @@ function isBefore(a: Candidate, b: Candidate): boolean {
 /** Without cgroup.kill, a process that did not freeze may fork meanwhile; the next round catches the child. */
 const ROUNDS = 5;
 const ROUND_MS = 200;
+/** CRI-O's conmon may run in the pod. If it is killed before it has recorded a container's exit, the pod stays Running. */
+const MONITOR_EXIT_MS = 1000;
 
 /**
  * Writes cgroup.kill of each container, then of the whole pod, including the sandbox. Before Linux 5.14 each process is
@@ -89,6 +91,10 @@ export async function killPod(
   for (const container of containers) {
     await container.write('cgroup.kill', '1');
   }
+  // Without containers nothing is awaited, so that a frozen victim is killed before its keeper thaws it.
+  const hasRecorded = (): boolean => !isMonitored(whole, containers);
+  if (containers.length > 0)
+    await waitUntil(clock, hasRecorded, MONITOR_EXIT_MS, new AbortController().signal);
   // The pod's own kill reaches everything below it, so it alone decides whether this worked.
   const killed = await whole.write('cgroup.kill', '1');
   if (killed.kind === 'missing' && processes !== undefined) {

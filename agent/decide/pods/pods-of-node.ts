@@ -168,7 +168,9 @@ export function podWarnings(pod: Pod): readonly Warning[] {
   const name = podName(pod);
   const warnings: Warning[] = [];
   const computed = computeQosClass(pod);
-  if (pod.reportedQosClass !== undefined && pod.reportedQosClass !== computed) {
+  // A runtime reports such pods without their requests.
+  const isWhole = pod.mayBeCritical !== true && !pod.isStatic;
+  if (isWhole && pod.reportedQosClass !== undefined && pod.reportedQosClass !== computed) {
     const message = `pod ${name}: its status says ${pod.reportedQosClass}, its resources make it ${computed}; plan and rank use the status`;
     warnings.push(podWarning('qos-class-differs', name, message));
   }

@@ -10,7 +10,8 @@ import { stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import { fetchPodEvents } from '#agent/tools/shared/from-cluster.ts';
 import type { LoadedNode } from '#agent/tools/shared/load-node.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
-import { parseCounter } from '#cgroup/tree/parse.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { processCgroup } from '#cgroup/tree/placement.ts';
 import { parseJson } from '#config/text/document.ts';
 import { asRecord, asString, isList, valueAt } from '#config/text/plain-value.ts';
 import { readAuditPast } from './audit-evictions.ts';
@@ -56,8 +57,14 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
   if (pod === undefined || node?.root === undefined) return [];
   const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
   return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
-    const { currentBytes, highEvents, stalledUs, refaultedBytes } = latest;
-    const highBytes = parseCounter(textOf(sampled.tree, `${cgroup}/memory.high`));
+    const { currentBytes, stalledUs, refaultedBytes } = latest;
+    // The scope around crun's sub-cgroup counts the events of both, and may have a memory.high of its own.
+    const text = (file: string): string =>
+      textOf(sampled.tree, `${processCgroup(sampled.tree, cgroup)}/${file}`);
+    const [highBytes, highEvents] = [
+      parseCounter(text('memory.high')),
+      flatKeyedValue(text('memory.events'), 'high'),
+    ];
     return {
       container: container.name,
       highEvents,

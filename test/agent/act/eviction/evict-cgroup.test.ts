@@ -144,6 +144,24 @@ describe('a pod is evicted through its cgroup', () => {
     ]);
   });
 
+  it.each([
+    [0, 'it has ended'],
+    [300, 'it has ended'],
+    [5000, 'a second has passed'],
+  ])('kills the rest of a pod whose conmon ends after %i ms once %s', async (lastsMs) => {
+    const kernel = new FakeKernel();
+    const inode = kernel.cgroup(SLICE);
+    kernel.cgroup(`${SLICE}/crio-${APP}.scope`, { pid: 20, endsInMs: 0 });
+    kernel.cgroup(`${SLICE}/crio-conmon-${APP}.scope`, { pid: 21, endsInMs: lastsMs });
+    kernel.cgroup(`${SLICE}/crio-${SANDBOX}.scope`, { pid: 10 });
+    kernel.cgroup(`${SLICE}/crio-conmon-${SANDBOX}.scope`, { pid: 11 });
+    kernel.processes.hold(21)?.signal('SIGTERM');
+    const { log } = await evict({ kernel, place: { cgroup: SLICE, inode } });
+    const killedAtMs = Number.parseInt(log.find((line) => line.endsWith(`kill ${SLICE}`)) ?? '', 10);
+    expect(killedAtMs).toBeGreaterThanOrEqual(Math.min(lastsMs, 1000));
+    expect(killedAtMs).toBeLessThan(Math.min(lastsMs, 1000) + 200);
+  });
+
   it('asks in every cgroup of the pod where none of its containers is known', async () => {
     const { log } = await evict(scene(), { pod: podWith(['cccc3333']) });
     expect(log.filter((line) => line.includes('SIGTERM'))).toEqual([

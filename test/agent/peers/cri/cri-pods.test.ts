@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { podWarnings } from '#agent/decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
@@ -354,3 +355,19 @@ function amounts(pod: Pod | undefined): object {
     Object.fromEntries([...(all ?? [])].map(([name, amount]) => [name, formatQuantity(amount)]));
   return { limits: texts(container?.limits), requests: texts(container?.requests) };
 }
+
+it('many Burstable pods without limits cause no warning of their class, nor one of Node.js', async () => {
+  for (let index = 0; index < 12; index += 1) {
+    const sandbox = server.pod({
+      name: `p${index}`,
+      uid: `u${index}`,
+      qosClass: 'Burstable',
+      annotations: OF_KUBELET,
+    });
+    server.container(sandbox, { name: 'app' });
+  }
+  const warned = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => warned.mockRestore());
+  const listed = await source().list(new AbortController().signal);
+  expect([listed.pods.length, listed.pods.flatMap(podWarnings), warned.mock.calls]).toEqual([12, [], []]);
+});
