@@ -71,7 +71,7 @@ export function memoryQosPolicy(
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,
   };
-  const kubeletMinor = memoryQosMinor(kubelet);
+  const kubeletMinor = memoryQosMinor(kubelet, nodeqos.profile);
   if (kubeletMinor === DEFAULT_MINOR) return policy;
   return {
     ...policy,
@@ -106,7 +106,7 @@ function reservationOf(
   )
     return memoryQos.reservationPolicy;
   // Such a release has only memory.min.
-  return memoryQosMinor(kubelet) < FIRST_TIERED_MINOR
+  return memoryQosMinor(kubelet, profile) < FIRST_TIERED_MINOR
     ? 'TieredReservation'
     : PROTECT.memoryQos.reservationPolicy;
 }
@@ -118,19 +118,23 @@ function reservationOf(
 function throttlingFactor(kubelet: KubeletSettings, nodeqos: NodeQosSettings, whatIf: WhatIf): number | null {
   const own = whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor;
   if (own !== undefined) return own;
-  const ofRelease = memoryQosMinor(kubelet) >= DEFAULT_MINOR ? null : FORMER_THROTTLING_FACTOR;
+  const ofRelease =
+    memoryQosMinor(kubelet, nodeqos.profile) >= DEFAULT_MINOR ? null : FORMER_THROTTLING_FACTOR;
   if (nodeqos.profile !== 'protect') return kubelet.memoryThrottlingFactor ?? ofRelease;
   const stated = kubelet.memoryThrottlingFactorMayBeDefault === true ? null : kubelet.memoryThrottlingFactor;
   return stated ?? (whatIf.withoutAgent === true ? null : ofRelease);
 }
 
 /**
- * An older release's rules apply if they are asked for, or if that kubelet writes the files itself. With its gate off there is
- * nothing to agree with, and its defaults would turn on throttling and hard protection that nobody configured.
+ * An older release's rules apply if that kubelet writes the files itself, or if `profile: kubelet` is asked for them. With its gate
+ * off there is nothing to agree with, and its defaults would turn on throttling and hard protection that nobody configured.
  */
-function memoryQosMinor({ version, memoryQosGateStatedTrue }: KubeletSettings): number {
+function memoryQosMinor(
+  { version, memoryQosGateStatedTrue }: KubeletSettings,
+  profile: NodeQosSettings['profile'],
+): number {
   const minor = rulesMinor(version);
-  return version?.source === 'option' || memoryQosGateStatedTrue === true
+  return (version?.source === 'option' && profile !== 'protect') || memoryQosGateStatedTrue === true
     ? minor
     : Math.max(minor, DEFAULT_MINOR);
 }
@@ -151,6 +155,15 @@ export function followsUsage(policy: Reservation & Pick<MemoryQosPolicy, 'protec
 /** Whether pods have the protection of `protect`: a memory.low of their requests, under parents that follow their usage. */
 export function isSafeSoft(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
   return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
+}
+
+/** Whether `protect` would evict a pod that the kernel is about to swap out. */
+export function ignoresUsableSwap(
+  kubelet: KubeletSettings,
+  { profile, eviction, memoryQos }: NodeQosSettings,
+): boolean {
+  const maySwap = memoryQos.swap === undefined ? kubelet.podsMaySwap === true : memoryQos.swap !== 'NoSwap';
+  return maySwap && profile === 'protect' && eviction.enabled && eviction.swap !== 'count';
 }
 
 /** The thresholds in force on a node. */

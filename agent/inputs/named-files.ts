@@ -34,9 +34,15 @@ interface Naming {
   readonly root: InputRoot | undefined;
 }
 
-/** All that the agent would miss. */
+/** All that `check` and `doctor` report. */
 export function missingFiles(naming: Naming, params: NodeParams): readonly MissingFile[] {
-  return missingOf(naming, [...kubeletFiles(naming, params.files), ...peerFiles(naming, params)]);
+  return [...awaitedFiles(naming, params), ...missingOf(naming, peerFiles(naming, params))];
+}
+
+/** Those that the agent waits for: the kubelet's, and the pod list. Any other stops only what needs it. */
+export function awaitedFiles(naming: Naming, { files, pods }: NodeParams): readonly MissingFile[] {
+  const ofPods = pods.source === undefined ? podFiles(naming.nodeqos.pods.source, naming.root) : [];
+  return missingOf(naming, [...kubeletFiles(naming, files), ...ofPods]);
 }
 
 /** All that a command has to check. Any other file fails when it is read, but the kubelet's would give way to its defaults. */
@@ -78,11 +84,10 @@ function kubeletFiles({ nodeqos, root }: Naming, files: ConfigurationFiles): rea
 const KUBELET_CREDENTIALS = ['tokenFile', 'caFile', 'clientCertificateFile', 'clientKeyFile'] as const;
 
 function peerFiles({ nodeqos, root }: Naming, params: NodeParams): readonly NamedFile[] {
-  const { pods, stats, kubelet, api, runtime, taints } = nodeqos;
+  const { stats, kubelet, api, runtime, taints } = nodeqos;
   const summary = params.stats === undefined ? /^summary:(.+)$/s.exec(stats.source)?.[1] : undefined;
   const endpoint = runtime.endpoint && socketPath(runtime.endpoint, (path) => hostPath(root, path));
   return [
-    ...(params.pods.source === undefined ? podFiles(pods.source, root) : []),
     inRoot(root, 'stats.source', summary),
     ...KUBELET_CREDENTIALS.map((key) => inRoot(root, `kubelet.${key}`, kubelet[key])),
     inRoot(root, 'api.kubeconfig', api.kubeconfig),

@@ -1,3 +1,4 @@
+import { writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
@@ -85,6 +86,29 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
   return [
     ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
     ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),
+  ];
+}
+
+/** `protect` has no throttling factor, so it says when it takes the kubelet's, or cannot tell whether the node has one. */
+export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
+  const { memoryThrottlingFactor: factor } = policy;
+  const isOwn = (whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor) !== undefined;
+  if (nodeqos.profile !== 'protect' || isOwn) return [];
+  if (factor === null) {
+    const message =
+      "no memory.high is planned, since /configz shows a memoryThrottlingFactor of 0.9 even if none is set; if the kubelet's file does set it, the agent on the node throttles with it";
+    return kubelet.memoryThrottlingFactorMayBeDefault === true && !writesMemoryQos(kubelet)
+      ? [warning('throttling-not-known', message)]
+      : [];
+  }
+  const why = writesMemoryQos(kubelet)
+    ? "as the kubelet does; to stop that, turn off the kubelet's MemoryQoS gate and delete its memoryThrottlingFactor"
+    : 'because the KubeletConfiguration sets memoryThrottlingFactor, which the kubelet itself ignores with its MemoryQoS gate off; delete it unless you want that';
+  return [
+    warning(
+      'throttling-from-kubelet',
+      `profile protect throttles containers with a factor of ${factor}, ${why}`,
+    ),
   ];
 }
 

@@ -42,5 +42,6 @@ export function isFullOrReadOnly(code: string): boolean {
 
 /** A message for a failed call on `path`, with a remedy if there is one. */
 export function systemErrorMessage(path: string, code: string): string {
-  return `${path}: ${REASONS[code] ?? code}`;
+  const isRoot = isPermission(code) && process.geteuid?.() === 0;
+  return `${path}: ${isRoot ? 'permission denied, although nodeqos runs as root' : (REASONS[code] ?? code)}`;
 }

@@ -68,7 +68,7 @@ const RESERVATION_POLICIES = ['None', 'TieredReservation', 'Soft', 'Hard'] as co
 function reservationAndSwap(
   configuration: PlainRecord,
   minor: number,
-): Pick<KubeletSettings, 'memoryReservationPolicy' | 'unmodelled'> {
+): Pick<KubeletSettings, 'memoryReservationPolicy' | 'unmodelled' | 'podsMaySwap'> {
   const stated = textAt(configuration, 'memoryReservationPolicy');
   // A kubelet without the field drops it; TieredReservation is then still what nodeqos is asked for.
   const isDropped =
@@ -78,7 +78,11 @@ function reservationAndSwap(
   const unmodelled: UnmodelledFiles[] = [];
   if (policy === undefined && stated !== '') unmodelled.push('protection');
   if (!['', 'NoSwap', 'LimitedSwap'].includes(swap)) unmodelled.push('swap');
-  return { memoryReservationPolicy: policy ?? 'None', ...(unmodelled.length > 0 && { unmodelled }) };
+  return {
+    memoryReservationPolicy: policy ?? 'None',
+    ...(!['', 'NoSwap'].includes(swap) && { podsMaySwap: true }),
+    ...(unmodelled.length > 0 && { unmodelled }),
+  };
 }
 
 function reservedMemory(configuration: PlainRecord): Pick<KubeletSettings, 'reservedMemory'> {

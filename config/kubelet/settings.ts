@@ -29,6 +29,8 @@ export interface KubeletSettings {
   readonly memoryReservationPolicy: MemoryReservationPolicy;
   /** Absent if there are none. With `protection`, memoryReservationPolicy says None. */
   readonly unmodelled?: readonly UnmodelledFiles[];
+  /** Its swapBehavior is not NoSwap. */
+  readonly podsMaySwap?: true;
   /** True unless explicitly disabled. */
   readonly memoryQosGate: boolean;
   readonly memoryQosGateStatedFalse: boolean;

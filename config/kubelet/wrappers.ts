@@ -15,12 +15,21 @@ export interface Wrapper {
   readonly kind: 'file' | 'running' | 'patch';
   /** The platform's own hard thresholds, if it merges those of the patch into them by key. */
   readonly evictionHard?: PlainRecord;
+  /** The fields that the platform does not allow in a patch. */
+  readonly refused?: readonly string[];
+  /** The document's `kind`, where the name of the field is too common to tell by. */
+  readonly inKind?: string;
 }
 
 /** The fields at which a configuration is embedded as a map. */
 const EMBEDDED: Readonly<Record<string, Wrapper>> = {
   kubeletconfig: { description: "a kubelet's /configz", kind: 'running' },
-  'spec.kubeletConfig': { description: 'an OpenShift KubeletConfig', kind: 'patch' },
+  'spec.kubeletConfig': {
+    description: 'an OpenShift KubeletConfig',
+    kind: 'patch',
+    refused: ['featureGates', 'failSwapOn', 'memorySwap.swapBehavior'],
+  },
+  config: { description: 'a Talos KubeletConfig', kind: 'patch', inKind: 'KubeletConfig' },
   'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', kind: 'patch' },
   'spec.kubelet.config': {
     description: 'an EKS NodeConfig',
@@ -63,7 +72,10 @@ export function openKubeletFile(input: TextFile, role: 'main' | 'drop-in'): Open
   }
   return (
     versionError(taken) ??
-    nestedError([taken.source]) ?? { ...taken, warnings: documents.flatMap(unreadFlags) }
+    nestedError([taken.source]) ?? {
+      ...taken,
+      warnings: [...documents.flatMap(unreadFlags), ...refusedFields(taken)],
+    }
   );
 }
 
@@ -94,17 +106,26 @@ function unreadFlags(source: Source): readonly Finding[] {
   return path === undefined ? [] : [findingIn([source], { path, message })];
 }
 
+function refusedFields({ source, wrapper }: Candidate): readonly Finding[] {
+  const message = `the platform refuses this field in ${wrapper.description}; remove it`;
+  return (wrapper.refused ?? [])
+    .filter((field) => fieldAt(source.record, field) !== undefined)
+    .map((field) => findingIn([source], { path: field.split('.'), message }));
+}
+
 function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
   const { record } = source;
   if (record['kind'] === IDENTITY.kind)
     return [{ source, wrapper: { description: 'the KubeletConfiguration document', kind: 'file' } }];
   return [
-    ...Object.entries(EMBEDDED).flatMap(([field, wrapper]) =>
-      below(source, field.split('.'), fieldAt(record, field)).map((inner) => ({
-        source: { ...inner, record: completed(inner.record, wrapper) },
-        wrapper: { ...wrapper, description: `${field} of ${wrapper.description}` },
-      })),
-    ),
+    ...Object.entries(EMBEDDED)
+      .filter(([, { inKind = record['kind'] }]) => inKind === record['kind'])
+      .flatMap(([field, wrapper]) =>
+        below(source, field.split('.'), fieldAt(record, field)).map((inner) => ({
+          source: { ...inner, record: completed(inner.record, wrapper) },
+          wrapper: { ...wrapper, description: `${field} of ${wrapper.description}` },
+        })),
+      ),
     ...listAt(record, 'items')
       .flatMap((item, index) => below(source, ['items', index], item))
       .flatMap((item) => candidatesIn(item, fileText)),
@@ -124,7 +145,7 @@ function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
 
 function completed(record: PlainRecord, { kind, evictionHard }: Wrapper): PlainRecord {
   if (kind === 'running') return asRunning(record);
-  const stated = record['evictionHard'];
+  const stated = record['evictionHard'] ?? {};
   return evictionHard && isRecord(stated)
     ? { ...record, evictionHard: { ...evictionHard, ...stated } }
     : record;

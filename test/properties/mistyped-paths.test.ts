@@ -6,6 +6,8 @@ import { dirname } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Daemon } from '#agent/assembly/agent/daemon.ts';
+import { healthInput } from '#agent/assembly/agent/http.ts';
+import { health, readiness } from '#agent/report/http/health.ts';
 import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
 import { run } from '../fakes/program/run-command.ts';
 import { logOf } from '../fakes/program/ticking-agent.ts';
@@ -85,31 +87,86 @@ async function protectedNode(): Promise<BuiltNode> {
   return node;
 }
 
+/** The answers of /healthz and /readyz. */
+function probesOf(daemon: Daemon) {
+  const input = { ...healthInput(daemon), nowMs: daemon.agent.last?.atMs ?? 0 };
+  return [health(input), readiness(input)];
+}
+
 describe('a mistyped path', () => {
-  it.each(KEYS)('in %s removes no value and evicts no pod, at the start or in a reload', async (key) => {
+  it.each(KEYS.slice(0, 3))(
+    'in %s removes no value and evicts no pod, at the start or in a reload',
+    async (key) => {
+      const node = await protectedNode();
+      const before = limitsOf(node);
+      const reloadWith = (path: string) => (daemon: Daemon) => {
+        configure(node, key, path);
+        daemon.reload.request();
+      };
+      const property = fc.asyncProperty(typosOf(PATHS[key]), async (typo) => {
+        configure(node, key, typo);
+        const fault = `nodeqos.yaml:1:\\d+: ${key}: there is no \\w+ \\S*${typo}; check the path`;
+        const { status, stdout } = await node.run('check');
+        expect([status, stdout]).toEqual([1, expect.stringMatching(`error: \\S*${fault}`)]);
+        const log = await logOf(node, reloadWith(PATHS[key]), reloadWith(typo));
+        expect(log).toMatch(
+          new RegExp(
+            `${fault}\\. Until it appears.*configuration: recovered.*configuration rejected.*${fault}`,
+            's',
+          ),
+        );
+        expect(log).not.toMatch(/evicting|would evict|wrote|would write/);
+        expect(limitsOf(node)).toEqual(before);
+      });
+      await fc.assert(property, { numRuns: 2 });
+    },
+  );
+
+  it('puts the agent on hold, which fails its readiness', async () => {
     const node = await protectedNode();
-    const before = limitsOf(node);
-    const reloadWith = (path: string) => (daemon: Daemon) => {
-      configure(node, key, path);
-      daemon.reload.request();
-    };
-    const property = fc.asyncProperty(typosOf(PATHS[key]), async (typo) => {
-      configure(node, key, typo);
-      const fault = `nodeqos.yaml:1:\\d+: ${key}: there is no \\w+ \\S*${typo}; check the path`;
-      const { status, stdout } = await node.run('check');
-      expect([status, stdout]).toEqual([1, expect.stringMatching(`error: \\S*${fault}`)]);
-      const log = await logOf(node, reloadWith(PATHS[key]), reloadWith(typo));
-      expect(log).toMatch(
-        new RegExp(
-          `${fault}\\. Until it appears.*configuration: recovered.*configuration rejected.*${fault}`,
-          's',
-        ),
-      );
-      expect(log).not.toMatch(/evicting|would evict|wrote|would write/);
-      expect(limitsOf(node)).toEqual(before);
-    });
-    await fc.assert(property, { numRuns: 2 });
+    configure(node, 'kubeletConfiguration.dropInDir', '/etc/kubelet/cnof.d');
+    const answers = [];
+    const probe = (daemon: Daemon) => void answers.push(...probesOf(daemon));
+    await logOf(
+      node,
+      probe,
+      () => renameSync(`${node.root}/etc/kubelet/conf.d`, `${node.root}/etc/kubelet/cnof.d`),
+      probe,
+    );
+    const onHold = { ok: false, why: expect.stringMatching(/^on hold: .*no directory \S*cnof.d/) };
+    expect(answers).toEqual([{ ok: true }, onHold, { ok: true }, { ok: true }]);
   });
+
+  it.each(KEYS.slice(4, -1))(
+    'in %s, which this agent does not need, is only an error of check',
+    async (key) => {
+      const node = await fullNode();
+      configure(node, key, `${PATHS[key]}x`);
+      const { status, stdout } = await node.run('check');
+      expect([status, stdout]).toEqual([1, expect.stringContaining(`${key}: there is no`)]);
+      const look = async (daemon: Daemon) => {
+        await daemon.agent.idle();
+        expect([node.cgroupValue('memory.low'), daemon.agent.config.eviction.evictions]).toEqual([
+          1124 * MI,
+          'on',
+        ]);
+        expect(probesOf(daemon)).toEqual([{ ok: true }, { ok: true }]);
+        daemon.reload.request();
+      };
+      expect(await logOf(node, look, look)).not.toContain('rejected');
+    },
+  );
+
+  it.each(['stats.source', 'taints.node'] as const)(
+    'in %s, which it needs, is named, and evicts no pod',
+    async (key) => {
+      const node = await protectedNode();
+      const before = limitsOf(node);
+      configure(node, key, `${PATHS[key]}x`);
+      const { stderr } = await node.run('run', '--once', '--enforce', '--listen', 'none');
+      expect([stderr, limitsOf(node)]).toEqual([expect.stringContaining(`${PATHS[key]}x`), before]);
+    },
+  );
 
   it.each([['plan'], ['apply'], ['run', '--once', '--enforce', '--listen', 'none']])(
     'ends %s',

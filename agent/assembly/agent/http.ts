@@ -13,16 +13,27 @@ import { jsonText } from '#agent/text/json-text.ts';
 import { visibleJson } from '#agent/text/visible.ts';
 import { VERSION } from '#agent/version.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { formatFinding } from '#config/finding.ts';
 import type { OverviewReader } from '../overview/agent-view.ts';
 import type { Daemon } from './daemon.ts';
 
 /** What health is judged by at this moment. */
-export function healthInput({ env, createdAtMs, agent: { last, config } }: Daemon): HealthInput {
+export function healthInput({
+  env,
+  createdAtMs,
+  inputs,
+  access,
+  agent: { last, config },
+}: Daemon): HealthInput {
+  const [missing] = inputs.missing;
   return {
     record: last,
     startedAtMs: createdAtMs,
     nowMs: env.clock.nowMs(),
     intervalMs: config.intervals.intervalMs,
+    whyNotReady:
+      (missing && `on hold: ${formatFinding(missing.finding)}`) ??
+      (config.mode === 'enforce' ? access.lockFailure : undefined),
   };
 }
 
@@ -106,10 +117,11 @@ async function attachHttp(
 
 /** Copied to another thread, so without the pods of the record. */
 function heartbeat(daemon: Daemon): Heartbeat {
-  const { record, startedAtMs, intervalMs } = healthInput(daemon);
+  const { record, startedAtMs, intervalMs, whyNotReady } = healthInput(daemon);
   return {
     record: record && { atMs: record.atMs, tookMs: record.tookMs, agent: record.agent },
     startedAtMs,
     intervalMs,
+    whyNotReady,
   };
 }

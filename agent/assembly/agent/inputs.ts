@@ -10,7 +10,7 @@ import {
 } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { type MissingFile, missingFiles } from '#agent/inputs/named-files.ts';
+import { awaitedFiles, type MissingFile } from '#agent/inputs/named-files.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { createClients } from '#agent/inputs/pods.ts';
@@ -54,7 +54,7 @@ export interface AgentInputs {
   readonly node: NodeSetup;
   /** nodeqos.yaml with the command line's overrides. */
   readonly settings: NodeQosSettings;
-  /** The files that nodeqos.yaml names and the node lacks. If there is one, `settings` are on hold. */
+  /** The files that the agent cannot do without and the node lacks. If there is one, `settings` are on hold. */
   readonly missing: readonly MissingFile[];
   readonly pods: WatchedPods;
   /** The clients that list and evict pods. */
@@ -96,7 +96,7 @@ export function readSettings(
   const node = withPublishedKubelet(read, published, params);
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
-  const missing = missingFiles(node, params);
+  const missing = awaitedFiles(node, params);
   const [first] = missing;
   if (first !== undefined && params.once) throw new Failure(EXIT.noInput, formatFinding(first.finding));
   return { node, settings: first === undefined ? settings : onHold(settings), missing };

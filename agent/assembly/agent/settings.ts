@@ -24,7 +24,7 @@ export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): No
   };
 }
 
-/** The settings of an agent that has started without a file that nodeqos.yaml names. It changes nothing until that appears. */
+/** The settings of an agent that has started without the kubelet's files or its pod list. It changes nothing until that appears. */
 export function onHold(settings: NodeQosSettings): NodeQosSettings {
   const { memoryQos, eviction, taints } = settings;
   return {

@@ -9,7 +9,7 @@ import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { type NodeSetup, profileWarnings } from '#agent/inputs/node-setup.ts';
+import { factorWarnings, type NodeSetup, profileWarnings } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { namedPodFile } from '#agent/inputs/pods.ts';
 import { KUBELET_DIFFERS, withPublishedKubelet } from '#agent/inputs/published-kubelet.ts';
@@ -171,6 +171,7 @@ function startWarnings(
         ...missingServicesWarnings(node, root.cgroups),
         ...capacityWarning(machine.memoryCapacityBytes),
         ...profileWarnings(node, params.policy),
+        ...factorWarnings(node, params.policy),
         ...(settings.profile === 'protect' ? [] : noPolicyWarning(policy)),
       ]
     : [];

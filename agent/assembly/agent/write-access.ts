@@ -2,6 +2,7 @@ import type { WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
+import { foreignOwnerRemedy } from '#agent/observe/agent/state-directory.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
@@ -49,6 +50,7 @@ export class NodeWriteAccess {
   #triedAtMs: number | undefined;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #isNotPermitted = false;
+  #lockFailure: string | undefined;
 
   constructor(deps: WriteAccessDependencies) {
     this.#deps = deps;
@@ -67,6 +69,11 @@ export class NodeWriteAccess {
   /** undefined while the lock or the journal is unavailable. */
   get limits(): LockedLimits | undefined {
     return this.#limits;
+  }
+
+  /** Why the state directory's lock could not be taken at the last attempt. */
+  get lockFailure(): string | undefined {
+    return this.#lockFailure;
   }
 
   /** The exit status for the last failed attempt: 77 if permission was denied, else 74. */
@@ -139,13 +146,15 @@ export class NodeWriteAccess {
     const lock = this.#acquireLock();
     if (lock.kind === 'held') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
-    const message =
+    this.#lockFailure =
       lock.kind === 'held' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;
-    await this.#deps.reporter.reportFailure('lock', message);
+    await this.#deps.reporter.reportFailure('lock', this.#lockFailure);
   }
 
   #denialHint(): string {
-    const denial = this.#isNotPermitted ? writeDenial(readConfinement(this.#deps.root.files)) : undefined;
+    if (!this.#isNotPermitted) return '';
+    const { root, paths } = this.#deps;
+    const denial = foreignOwnerRemedy(paths.stateDirectory) ?? writeDenial(readConfinement(root.files));
     return denial === undefined ? '' : `; ${denial}`;
   }
 

@@ -9,6 +9,7 @@ export function stateDirectoryIn(
   stateDir: string,
 ): string | undefined {
   if (stateDirectory === undefined || capture !== undefined) return undefined;
+  // The root has the default directory, so what precedes that is where its paths begin.
   return `${stateDirectory.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`;
 }
 
@@ -25,5 +26,20 @@ export function canSeeStopFile(stateDirectory: string): boolean {
     return true;
   } catch {
     return false;
+  }
+}
+
+/**
+ * The remedy if root is denied a state directory because it belongs to another user. The systemd service leaves it so, and the
+ * DaemonSet has no CAP_DAC_OVERRIDE.
+ */
+export function foreignOwnerRemedy(stateDirectory: string): string | undefined {
+  try {
+    const { uid } = statSync(stateDirectory);
+    return uid === 0 || process.geteuid?.() !== 0
+      ? undefined
+      : `it belongs to user ${uid}, as after the systemd service; stop that service, and run chown -R root: ${stateDirectory} on the node`;
+  } catch {
+    return undefined;
   }
 }

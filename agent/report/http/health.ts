@@ -17,6 +17,8 @@ export interface HealthInput {
   readonly nowMs: number;
   /** The configured interval between ticks. */
   readonly intervalMs: number;
+  /** What keeps the agent from doing what it is configured to do, and would not end with a restart. */
+  readonly whyNotReady?: string;
 }
 
 /** An agent that has been blind for this many ticks no longer protects the node. */
@@ -44,10 +46,11 @@ export function health({ record, startedAtMs, nowMs, intervalMs }: HealthInput):
   return { ok: true };
 }
 
-/** Ready: healthy, and a tick has finished that saw memory and pods. */
+/** Ready: healthy, able to act, and a tick has finished that saw memory and pods. A rollout stops at an agent that is not. */
 export function readiness(input: HealthInput): Health {
   const state = health(input);
   if (!state.ok) return state;
+  if (input.whyNotReady !== undefined) return { ok: false, why: input.whyNotReady };
   if (input.record === undefined) return { ok: false, why: 'no tick has finished yet' };
   if (input.record.agent.blindTicks > 0) return { ok: false, why: `blind: ${blindness(input.record)}` };
   return { ok: true };

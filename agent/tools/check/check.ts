@@ -31,6 +31,7 @@ import type { NodeQosSettings, TaintSettings } from '#config/nodeqos/settings.ts
 import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import {
   evictionThresholds,
+  ignoresUsableSwap,
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
@@ -145,7 +146,7 @@ function checkFiles(
     withFindings(nodeqosReading, unfound, node === undefined && params.files.nodeqos !== undefined, [
       ...(unfound.some(({ path }) => path === 'taints.node') ? [] : taintWarnings(nodeqos.taints, root, own)),
       ...(own.skipped ?? []),
-      ...behindKubeletFindings(kubelet.settings, nodeqos, facts, own),
+      ...unsuitedFindings(kubelet.settings, nodeqos, facts, own),
     ]),
     node && readHiddenMemory(node),
     facts,
@@ -175,7 +176,8 @@ function withFindings(
   return { ...reading, warnings: [...warnings, ...ifHere] };
 }
 
-function behindKubeletFindings(
+/** The settings of nodeqos.yaml that do not suit this kubelet. */
+function unsuitedFindings(
   kubelet: KubeletSettings | undefined,
   nodeqos: NodeQosSettings,
   facts: NodeFacts,
@@ -183,7 +185,12 @@ function behindKubeletFindings(
 ): readonly Finding[] {
   if (kubelet === undefined) return [];
   const file = own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml';
-  return thresholdsBehindKubelet(kubelet, nodeqos, facts).map((one) => ({ ...one, file }));
+  const message =
+    'pods may swap, but swap is not counted, so a pod can be evicted before the kernel has swapped anything; set eviction.swap: count';
+  return [
+    ...thresholdsBehindKubelet(kubelet, nodeqos, facts),
+    ...(ignoresUsableSwap(kubelet, nodeqos) ? [{ path: 'eviction.swap', message }] : []),
+  ].map((one) => ({ ...one, file }));
 }
 
 /** Names the source that sets evictionSoft last: the flags, a drop-in, or the main file. */

@@ -12,6 +12,7 @@ import { HOST_PATHS, readInputFile } from '#agent/observe/files/input-file.ts';
 import { likelyWord } from '#agent/text/near-names.ts';
 import type { TextFile } from '#config/finding.ts';
 import { textAt } from '#config/kubelet/values.ts';
+import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
 import { NODEQOS_SCHEMA } from '#config/nodeqos/schema.ts';
 import { readFirstDocument } from '#config/text/document.ts';
 import { asRecord } from '#config/text/plain-value.ts';
@@ -66,6 +67,7 @@ function nodeqosRole(input: TextFile): 'main' | 'drop-in' | undefined {
   const value = 'finding' in reading ? undefined : reading.document?.value;
   const identity = textAt(value, 'apiVersion') + textAt(value, 'kind');
   if (identity !== '') return /nodeqos/i.test(identity) ? 'main' : undefined;
+  if (unwrappedConfiguration(input) !== undefined) return undefined;
   if (basename(input.file).includes('nodeqos.yaml')) return 'main';
   const keys = Object.keys(asRecord(value) ?? {});
   const known = keys.filter(

@@ -10,7 +10,7 @@ import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
-import { memoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { ignoresUsableSwap, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import type { DoctorContext } from './context.ts';
 import { probeStateDirectory } from './probes/access.ts';
@@ -45,6 +45,7 @@ export function ownFacts(context: DoctorContext): NodeqosFacts {
       isSoft: policy.memoryReservationPolicy === 'Soft',
     },
     areServicesProtected: areServicesProtected(context),
+    ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
     signals: {
       wanted: sorted(thresholds.map(({ signal }) => signal)),

@@ -17,7 +17,7 @@ import { ownerField } from '#cgroup/write/journal-record.ts';
 import { coverageOf, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
-import { planOfNode } from './load-plan.ts';
+import { forPlanning, planOfNode } from './load-plan.ts';
 import { stallWarnings } from './outlook-text.rules.ts';
 import { runPlan } from './plan-command.ts';
 
@@ -48,7 +48,10 @@ export const applyCommand = defineCommand({
  * nodeqos writes in between. Throws Failure; 65 for a list of pods that is not this node's.
  */
 async function applyPlan(params: OnNodeParams, io: Io): Promise<ApplyReport> {
-  const node = await loadNode(params, { pods: 'required', cgroups: 'required' }, io);
+  const node = await forPlanning(
+    await loadNode(params, { pods: 'required', cgroups: 'required' }, io),
+    params,
+  );
   const { root } = node;
   const paths = writablePaths(root, node.nodeqos.stateDir);
   const { foreign } = coverageOf(node);

@@ -4,7 +4,7 @@ import { foreignListWarnings } from '#agent/decide/pods/list-coverage.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
 import { Failure } from '#agent/exit.ts';
-import { profileWarnings } from '#agent/inputs/node-setup.ts';
+import { factorWarnings, profileWarnings } from '#agent/inputs/node-setup.ts';
 import type { ClusterTarget, LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { readSummaryText } from '#agent/inputs/summary.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
@@ -40,7 +40,7 @@ export async function loadPlan(
     { pods: 'required', cgroups: 'required', cgroupPaths: true, ...statistics },
     context,
   );
-  const node = { ...loaded, hasAgent: await hasEnforcingAgent(loaded) };
+  const node = await forPlanning(loaded, params);
   checkSummary(node, context);
   let { plan } = planOfNode(node);
   // Only a memory.high is worth a request for usage.
@@ -49,6 +49,15 @@ export async function loadPlan(
   }
   if (acceptsApplied && plan.summary.write > 0) plan = fulfilledPlanOfApply(node, params) ?? plan;
   return { plan, node };
+}
+
+/** Adds what only a plan has to know and to say. */
+export async function forPlanning(
+  node: LoadedNode,
+  { policy }: NodeParams,
+): Promise<LoadedNode & { readonly hasAgent: boolean }> {
+  const warnings = [...node.warnings, ...factorWarnings(node, policy)];
+  return { ...node, warnings, hasAgent: await hasEnforcingAgent(node) };
 }
 
 /** Only under `protection: safe` does a plan depend on that. */

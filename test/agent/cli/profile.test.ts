@@ -8,7 +8,7 @@ import { run } from '#test/fakes/program/run-command.ts';
 
 const PROTECT = ['--profile', 'protect'];
 const FACTOR = ['--throttling-factor', '0.9'];
-/** A kubelet that throttles by default. */
+const THROTTLES_BY_DEFAULT = { featureGates: { MemoryQoS: true } };
 const OLDER = [...PROTECT, '--kubelet-version', '1.36'];
 const ENFORCE_ONCE = ['run', '--enforce', '--once', '--listen', 'none'];
 /** 100Mi + 0.9 x (1100Mi - 100Mi). */
@@ -121,7 +121,7 @@ describe('--profile', () => {
 
 describe('profile protect without an agent', () => {
   it('has apply protect, but not throttle by the default of an older kubelet, and say why', async () => {
-    const node = await webNode();
+    const node = await webNode(THROTTLES_BY_DEFAULT);
     const trial = await node.run('apply', '--dry-run', ...OLDER);
     const { warnings } = await node.run('apply', ...OLDER);
     expect(trial.stdout).not.toContain('1000Mi');
@@ -137,7 +137,7 @@ describe('profile protect without an agent', () => {
   });
 
   it('leaves that default out of the script of plan, but not out of the plan', async () => {
-    const node = await webNode();
+    const node = await webNode(THROTTLES_BY_DEFAULT);
     const script = await node.run('plan', '-o', 'sh', ...OLDER);
     expect(script.stdout).toContain('memory.low');
     expect(script.stdout).not.toContain(`${HIGH}`);
@@ -160,5 +160,87 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
       expect(said).toMatch(/nodeqos\.yaml:62:3: memoryQos\.protection: .*; delete this line/);
       expect(said).toMatch(/nodeqos\.yaml:164:3: stuckContainers\.mode: .*; delete this line/);
     }
+  });
+});
+
+describe("profile protect and the kubelet's throttling factor", () => {
+  const planOf = async (kubelet: object, ...argv: string[]) => {
+    const { policy, warnings } = await (await webNode(kubelet)).ask('plan', ...PROTECT, ...argv);
+    return {
+      policy,
+      said: warnings.filter(({ code }) => code.startsWith('throttling')).map(({ message }) => message),
+    };
+  };
+  const factor = (memoryThrottlingFactor: number, MemoryQoS: boolean) => ({
+    memoryThrottlingFactor,
+    featureGates: { MemoryQoS },
+  });
+
+  it.each([
+    [factor(0.8, false), /throttles containers with a factor of 0.8, because .* the kubelet itself ignores/],
+    [factor(0.8, true), /with a factor of 0.8, as the kubelet does/],
+    [THROTTLES_BY_DEFAULT, /with a factor of 0.9, as the kubelet does/],
+  ])('says why it throttles under %j', async (kubelet, why) => {
+    expect((await planOf(kubelet, '--kubelet-version', '1.34')).said).toEqual([expect.stringMatching(why)]);
+  });
+
+  it('says nothing without a factor, or of its own', async () => {
+    expect([
+      (await planOf({})).said,
+      (await planOf({ memoryThrottlingFactor: 0.8 }, ...FACTOR)).said,
+    ]).toEqual([[], []]);
+  });
+
+  it('says that a /configz cannot tell whether the node throttles', async () => {
+    const configz = (await webNode()).json('configz.json', { kubeletconfig: factor(0.9, false) });
+    const { policy, said } = await planOf({}, '--kubelet-config', configz, '--kubelet-version', '1.34');
+    expect([policy.memoryThrottlingFactor, said]).toEqual([
+      null,
+      [expect.stringContaining('the agent on the node throttles')],
+    ]);
+  });
+
+  it.each(['1.33', '1.34', '1.36', '1.37'])(
+    'has one policy for %s, whether an option or the Node names it',
+    async (release) => {
+      const status = { nodeInfo: { kubeletVersion: `v${release}.1` } };
+      const file = (await webNode()).json('node.json', {
+        apiVersion: 'v1',
+        kind: 'Node',
+        metadata: { name: 'n' },
+        status,
+      });
+      const { policy } = await planOf({}, '--kubelet-version', release);
+      expect(policy).toEqual((await planOf({}, '--node', file)).policy);
+      expect(policy).toMatchObject({ memoryReservationPolicy: 'Soft', memoryThrottlingFactor: null });
+    },
+  );
+});
+
+describe('profile protect where pods may swap', () => {
+  it.each([
+    ['LimitedSwap', 'ignore', true],
+    ['LimitedSwap', 'count', false],
+    ['NoSwap', 'ignore', false],
+  ])(
+    'with %s and eviction.swap: %s, check and doctor suggest counting it: %s',
+    async (swapBehavior, swap, suggests) => {
+      const node = await webNode({ failSwapOn: false, memorySwap: { swapBehavior } });
+      node.edit('proc/meminfo', (text) => text.replace(/^SwapTotal:.*/m, 'SwapTotal: 4194304 kB'));
+      node.write('etc/nodeqos/nodeqos.yaml.d/swap.yaml', `{ profile: protect, eviction: { swap: ${swap} } }`);
+      for (const command of ['check', 'doctor'])
+        expect(/set\s+eviction.swap:\s+count/.test((await node.run(command)).stdout)).toBe(suggests);
+    },
+  );
+});
+
+it('check takes a /configz for what it is', async () => {
+  const node = await webNode();
+  const configz = node.json('configz.json', {
+    kubeletconfig: { evictionHard: { 'memory.available': '234Mi' } },
+  });
+  expect(await node.run('check', configz)).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('234Mi'),
   });
 });

@@ -18,6 +18,8 @@ import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
 import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
 import type { CgroupHandle } from '#cgroup/tree/control-port.ts';
 
+const DENIED = `permission denied${process.geteuid?.() === 0 ? ', although nodeqos runs as root' : '; run nodeqos as root, or as the owner of the file'}`;
+
 const POD = 'kubepods/pod1';
 
 let top: string;
@@ -272,12 +274,12 @@ describe('a control file is left alone', () => {
     expect(await held.write('cgroup.kill', '1')).toEqual({
       kind: 'failed',
       code: 'EACCES',
-      error: `${name(`${POD}/cgroup.kill`)}: permission denied; run nodeqos as root, or as the owner of the file`,
+      error: `${name(`${POD}/cgroup.kill`)}: ${DENIED}`,
     });
     expect(held.children()).toEqual({
       kind: 'failed',
       code: 'EACCES',
-      error: `${name(POD)}: permission denied; run nodeqos as root, or as the owner of the file`,
+      error: `${name(POD)}: ${DENIED}`,
     });
     held.release();
   });

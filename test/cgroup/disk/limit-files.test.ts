@@ -21,6 +21,8 @@ import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
 import type { PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 
+const DENIED = `permission denied${process.geteuid?.() === 0 ? ', although nodeqos runs as root' : '; run nodeqos as root, or as the owner of the file'}`;
+
 let top: string;
 let mountPath: string;
 let mounts: Mount[];
@@ -357,8 +359,8 @@ describe('what is left alone', () => {
 
 describe('what the system refuses', () => {
   it.each([
-    ['EACCES', 'permission denied; run nodeqos as root, or as the owner of the file'],
-    ['EPERM', 'permission denied; run nodeqos as root, or as the owner of the file'],
+    ['EACCES', DENIED],
+    ['EPERM', DENIED],
     ['EROFS', 'the filesystem is read-only'],
     ['ENOSPC', 'no space left; free some and run again'],
     ['EDQUOT', 'no space left; free some and run again'],

@@ -33,7 +33,7 @@ const TAKEN = [
   ['files[1].contents.source of a MachineConfig', machineConfig(`data:text/plain;base64,${btoa(PLAIN)}`)],
   ['files[1].contents.source of a MachineConfig', machineConfig(`data:,${encodeURIComponent(PLAIN)}`)],
   ['machine.kubelet.extraConfig', `machine: {kubelet: {extraConfig: {${SETTING}}}}`],
-  ['spec.kubelet.config', `kind: NodeConfig\nspec: {kubelet: {config: {${SETTING}}}}`],
+  ['config of a Talos KubeletConfig', `kind: KubeletConfig\nconfig: {${SETTING}}`],
 ] as const;
 
 const REFUSED = [
@@ -58,6 +58,26 @@ describe('a wrapped configuration', () => {
     ['the KubeletConfiguration document', `kind: InitConfiguration\n---\n${PLAIN}---\nkind: Other`],
   ] as const)('is taken from %s', (note, text) => {
     expect(read(text)).toEqual({ ...read(PLAIN), notes: [expect.stringContaining(note)] });
+  });
+
+  it("of EKS has the platform's thresholds, which leave out imagefs", () => {
+    const { settings } = read('kind: NodeConfig\nspec: {kubelet: {config: {maxPods: 50}}}');
+    expect(settings?.evictionThresholds.filter(({ derived }) => !derived).map(({ id }) => id)).toEqual([
+      'memory.available hard 100Mi',
+      'nodefs.available hard 10%',
+      'nodefs.inodesFree hard 5%',
+    ]);
+  });
+
+  it('of OpenShift gets a warning for each field that the platform refuses', () => {
+    const patch =
+      '{featureGates: {NodeSwap: true}, failSwapOn: false, memorySwap: {swapBehavior: LimitedSwap}, maxPods: 5}';
+    const { warnings } = read(`kind: KubeletConfig\nspec: {kubeletConfig: ${patch}}`);
+    expect(warnings.filter(({ message }) => message.includes('refuses')).map(({ path }) => path)).toEqual([
+      'featureGates',
+      'failSwapOn',
+      'memorySwap.swapBehavior',
+    ]);
   });
 
   it.each(REFUSED)('is refused with the key %s', (path, text) => {

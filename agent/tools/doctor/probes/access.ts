@@ -1,5 +1,6 @@
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { foreignOwnerRemedy } from '#agent/observe/agent/state-directory.ts';
 import { isSharedDirectory, isWritableByOthers } from '#cgroup/disk/directories.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
@@ -33,7 +34,12 @@ function accessError(path: string, mode: number, overrides: boolean): string | u
 export function probeStateDirectory(path: string, overrides: boolean): StateDirectoryFacts {
   const what = kindOf(path);
   if (what === 'folder')
-    return { path, state: stateOf(writeAccessError(path, overrides), 'writable'), ...riskOf(path) };
+    return {
+      path,
+      state: stateOf(writeAccessError(path, overrides), 'writable'),
+      ...riskOf(path),
+      ownerRemedy: foreignOwnerRemedy(path),
+    };
   if (what === 'other') return { path, state: 'no-folder' };
   if (what !== 'missing') return { path, state: { code: what.code } };
   let nearest = dirname(path);
@@ -105,10 +111,15 @@ const DEFAULT_CANDIDATES: readonly NamedSocket[] = DEFAULT_SOCKETS.map((socket) 
 export function runtimeSockets(stated: readonly NamedSocket[], overrides: boolean): readonly SocketFacts[] {
   const named = stated.map((socket) => ({
     ...socket,
-    runtime: DEFAULT_CANDIDATES.find(({ path }) => path === socket.path)?.runtime ?? socket.runtime,
+    runtime: DEFAULT_CANDIDATES.find((one) => isSameSocket(one, socket))?.runtime ?? socket.runtime,
   }));
-  const others = DEFAULT_CANDIDATES.filter(({ path }) => named.every((socket) => socket.path !== path));
+  const others = DEFAULT_CANDIDATES.filter((one) => !named.some((socket) => isSameSocket(one, socket)));
   return [...named, ...others].map((socket) => ({ ...socket, state: socketState(socket.path, overrides) }));
+}
+
+/** /var/run is a link to /run. */
+function isSameSocket(a: NamedSocket, b: NamedSocket): boolean {
+  return a.path.replace(/^\/var(?=\/run\/)/, '') === b.path.replace(/^\/var(?=\/run\/)/, '');
 }
 
 function socketState(path: string, overrides: boolean): SocketFacts['state'] {

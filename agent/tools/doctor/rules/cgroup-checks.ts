@@ -16,9 +16,9 @@ const UNIFIED_REMEDY = 'boot with systemd.unified_cgroup_hierarchy=1';
 
 /** Checks the node's cgroup v2 mount, controllers, interface files and the parents of kubepods. */
 export function cgroupChecks(facts: DoctorFacts): readonly DoctorCheck[] {
-  const { cgroup, kernel, own } = facts;
+  const { cgroup, kernel } = facts;
   return [
-    mountCheck(cgroup, own.settings.mode === 'dry-run'),
+    mountCheck(cgroup, isTrialMount(facts)),
     controllerCheck(cgroup),
     subtreeControlCheck(cgroup),
     ...MOUNT_OPTIONS.map((option) => optionCheck(option, cgroup)),
@@ -32,7 +32,22 @@ const ON_V1: Readonly<Record<'hybrid' | 'v1', string>> = {
   v1: 'a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
 };
 
-function mountCheck(cgroup: CgroupFacts, isDryRun: boolean): DoctorCheck {
+/** A pod in dry-run is given the node's cgroups read-only on purpose, and gets them writable when it enforces. */
+export function isTrialMount({ cgroup: { options, mountPoint }, own }: DoctorFacts): boolean {
+  return (
+    options?.includes('ro') === true && own.settings.mode === 'dry-run' && mountPoint !== '/sys/fs/cgroup'
+  );
+}
+
+/** Why cgroups could not be written in enforce mode; undefined if nothing is known to prevent it. */
+export function cgroupWriteError(facts: DoctorFacts): { readonly code: string } | undefined {
+  const { limitWrite } = facts.cgroup;
+  return typeof limitWrite !== 'object' || (limitWrite.code === 'EROFS' && isTrialMount(facts))
+    ? undefined
+    : limitWrite;
+}
+
+function mountCheck(cgroup: CgroupFacts, isTrial: boolean): DoctorCheck {
   const { hierarchy, fault, mountPoint, options, rootRead } = cgroup;
   const consequence =
     'memory.high, memory.min and memory.low exist only in cgroup v2: nothing can be planned or written';
@@ -51,9 +66,11 @@ function mountCheck(cgroup: CgroupFacts, isDryRun: boolean): DoctorCheck {
     });
   }
   const isReadOnly = options?.includes('ro') === true;
-  // A pod in dry-run is given the node's mount this way on purpose.
-  if (isReadOnly && isDryRun && mountPoint !== '/sys/fs/cgroup')
-    return ok(MOUNT, `${mountPoint} is a read-only cgroup2 mount, which is enough for dry-run`);
+  if (isTrial)
+    return ok(
+      MOUNT,
+      `${mountPoint} is a read-only cgroup2 mount, which is enough for dry-run; the features below are those of enforce mode, which mounts it writable`,
+    );
   return isReadOnly
     ? problem(MOUNT, 'warning', `${mountPoint} is mounted read-only`, {
         consequence: 'no limit can be written and no pod can be evicted through it from here',

@@ -4,6 +4,7 @@ import {
   evictionMode,
   evictorSetting,
 } from '#agent/decide/node/eviction-mode.ts';
+import { cgroupWriteError } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { chosenSocket } from './runtime-checks.ts';
@@ -83,12 +84,11 @@ function wakeUpFeature({ pressure, own, root }: DoctorFacts): DoctorFeature {
     : partly(WAKE_UP, 'triggers can only be checked on the node');
 }
 
-function cgroupFeature(
-  { cgroup, own, kernel, root }: DoctorFacts,
-  blocker: string | undefined,
-): DoctorFeature {
+function cgroupFeature(facts: DoctorFacts, blocker: string | undefined): DoctorFeature {
+  const { cgroup, own, kernel, root } = facts;
   if (blocker !== undefined) return no(BY_CGROUP, blocker);
-  if (typeof cgroup.limitWrite === 'object') return no(BY_CGROUP, unwritable(cgroup.limitWrite));
+  const denied = cgroupWriteError(facts);
+  if (denied !== undefined) return no(BY_CGROUP, unwritable(denied));
   if (own.user?.capabilities.includes('CAP_KILL') === false)
     return no(BY_CGROUP, 'it needs CAP_KILL to send pods SIGTERM; the other evictors do not');
   if (root.kind === 'capture')
@@ -109,11 +109,13 @@ function unwritable({ code }: { readonly code: string }): string {
 }
 
 /** Judged by permissions alone: no pod is frozen to find out. */
-function freezingFeature({ cgroup, own }: DoctorFacts, { name, unavailable }: ChosenEvictor): DoctorFeature {
+function freezingFeature(facts: DoctorFacts, { name, unavailable }: ChosenEvictor): DoctorFeature {
+  const { cgroup, own } = facts;
   const { evictor } = own.settings.eviction;
   if (evictor !== 'auto') return no(FREEZING, `it needs eviction.evictor: auto, and that is ${evictor}`);
   if (cgroup.files['cgroup.freeze'] === false) return no(FREEZING, 'there is no cgroup.freeze');
-  if (typeof cgroup.limitWrite === 'object') return no(FREEZING, unwritable(cgroup.limitWrite));
+  const denied = cgroupWriteError(facts);
+  if (denied !== undefined) return no(FREEZING, unwritable(denied));
   if (own.stateDirectory === undefined || cgroup.limitWrite === undefined)
     return partly(FREEZING, "it can only be checked on a node that has pods' cgroups");
   const { path, state } = own.stateDirectory;

@@ -226,6 +226,8 @@ export interface NodeqosFacts {
   readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
+  /** Pods may swap, and `protect` does not count that. */
+  readonly ignoresUsableSwap?: boolean;
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
   readonly memoryRoom?: MemoryHeadroom | null;
   /** Absent in a capture, which does not include it. */
@@ -260,6 +262,8 @@ export interface StateDirectoryFacts {
   readonly path: string;
   /** `to-be-made`: it does not exist, and its nearest existing ancestor is writable. */
   readonly state: 'writable' | 'to-be-made' | 'no-folder' | { readonly code: string };
+  /** What root has to do if it is denied the directory because another user owns it. */
+  readonly ownerRemedy?: string;
   /** How another user could have tampered with it. */
   readonly risk?: 'writable-by-others' | 'foreign-links';
 }

@@ -34,7 +34,7 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
     ...containerChecks(kernel, own),
     pageSizeCheck(kernel),
     ...lruChecks(kernel, own),
-    swapCheck(kernel),
+    swapCheck(kernel, own.ignoresUsableSwap === true),
     pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
   ];
 }
@@ -128,13 +128,24 @@ function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly D
   ];
 }
 
-function swapCheck({ swapTotalBytes }: KernelFacts): DoctorCheck {
+function swapCheck({ swapTotalBytes }: KernelFacts, isIgnored: boolean): DoctorCheck {
   if (swapTotalBytes === undefined) {
     return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
       consequence:
         'without swap, memory.high can reclaim only page cache from a process, and throttles it instead',
       remedy: 'look at SwapTotal in /proc/meminfo on the node',
     });
+  }
+  if (swapTotalBytes > 0n && isIgnored) {
+    return problem(
+      SWAP,
+      'warning',
+      `${humanBytes(swapTotalBytes)}, which pods may use and evictions do not count`,
+      {
+        consequence: 'a pod can be evicted before the kernel has swapped anything',
+        remedy: 'set eviction.swap: count in nodeqos.yaml',
+      },
+    );
   }
   return swapTotalBytes === 0n
     ? ok(SWAP, 'none: memory.high reclaims page cache, and throttles a process that has none')

@@ -1,7 +1,7 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXPOSED, isExposed } from '#agent/decide/node/exposed-node.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
-import { unprotectedAncestors } from './cgroup-checks.ts';
+import { cgroupWriteError, isTrialMount, unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';
@@ -33,11 +33,12 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
   if (!own.settings.memoryQos.enabled) return no(WRITES, 'memoryQos.enabled is false');
   if (root.kind === 'capture')
     return partly(WRITES, 'a capture is read-only and does not record permissions');
-  if (cgroup.options?.includes('ro') === true) return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
-  const { limitWrite } = cgroup;
-  if (typeof limitWrite === 'object') {
+  if (cgroup.options?.includes('ro') === true && !isTrialMount(facts))
+    return no(WRITES, `${cgroup.mountPoint} is mounted read-only`);
+  const denied = cgroupWriteError(facts);
+  if (denied !== undefined) {
     const remedy = writeDenial(own.confinement) ?? 'try another user, such as root';
-    return no(WRITES, `this user may not write limits (${limitWrite.code}); ${remedy}`);
+    return no(WRITES, `this user may not write limits (${denied.code}); ${remedy}`);
   }
   const { stateDirectory } = own;
   if (typeof stateDirectory?.state === 'object') {
@@ -52,7 +53,7 @@ function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorF
       `${stateDirectory.path} is not a directory, and nothing is written without its journal`,
     );
   }
-  return limitWrite === undefined
+  return cgroup.limitWrite === undefined
     ? partly(WRITES, `there is no cgroup ${cgroup.kubepods} to write to yet`)
     : writerFeature(facts);
 }

@@ -80,7 +80,7 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
 function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck {
   const consequence = 'without its journal no limit is written, because it could not be restored';
   if (stateDirectory === undefined) return onlyOnNode(STATE, consequence, 'not part of a capture');
-  const { path, state, risk } = stateDirectory;
+  const { path, state, risk, ownerRemedy } = stateDirectory;
   if (state === 'writable' && risk !== undefined) {
     const found =
       risk === 'foreign-links' ? 'belongs to another user and holds links' : 'is writable by other users';
@@ -97,13 +97,18 @@ function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck 
       remedy: 'move the file away, or set stateDir in nodeqos.yaml',
     });
   }
-  return problem(STATE, 'warning', `${path} may not be written (${state.code})`, {
-    consequence,
-    remedy:
-      state.code === 'EROFS'
-        ? 'mount its filesystem writable, or set stateDir in nodeqos.yaml to a place that is'
-        : (writeDenial(confinement) ?? 'run nodeqos as root or as the user of its service'),
-  });
+  return problem(
+    STATE,
+    ownerRemedy === undefined ? 'warning' : 'missing',
+    `${path} may not be written (${state.code})`,
+    {
+      consequence,
+      remedy:
+        state.code === 'EROFS'
+          ? 'mount its filesystem writable, or set stateDir in nodeqos.yaml to a place that is'
+          : (ownerRemedy ?? writeDenial(confinement) ?? 'run nodeqos as root or as the user of its service'),
+    },
+  );
 }
 
 function lockCheck({ lock }: NodeqosFacts): DoctorCheck {

@@ -221,3 +221,11 @@ describe('whether the address is in use', () => {
     expect(probeListenAddress(files, listen)).toEqual(look);
   });
 });
+
+it('a socket that is named through /var/run is the one at its usual place', () => {
+  const sockets = runtimeSockets(
+    [{ path: '/var/run/crio/crio.sock', runtime: 'the runtime', from: 'KubeletConfiguration' }],
+    false,
+  );
+  expect(sockets.filter(({ path }) => path.endsWith('crio.sock'))).toMatchObject([{ runtime: 'CRI-O' }]);
+});

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type FactsChange, toldOf } from '#test/fakes/program/doctor-facts.ts';
+import { type FactsChange, settings, toldOf } from '#test/fakes/program/doctor-facts.ts';
 
 const ROOT = { cgroup: '', role: 'root', isThere: true } as const;
 const PODS = { cgroup: 'kubepods', role: 'kubepods', isThere: true } as const;
@@ -72,7 +72,7 @@ describe('cgroup v2', () => {
       'the read-only mount of a pod in dry-run',
       'cgroup-mount',
       { cgroup: { options: ['ro'], mountPoint: '/host/sys/fs/cgroup' } },
-      'ok: /host/sys/fs/cgroup is a read-only cgroup2 mount, which is enough for dry-run',
+      'ok: /host/sys/fs/cgroup is a read-only cgroup2 mount, which is enough for dry-run; the features below are those of enforce mode, which mounts it writable',
     ],
     [
       'a mount of unknown options',
@@ -327,5 +327,27 @@ describe('cgroup v2', () => {
     ],
   ])('%s', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);
+  });
+});
+
+describe('in a pod during a trial, whose cgroups are read-only', () => {
+  const cgroup = { options: ['ro'], mountPoint: '/host/sys/fs/cgroup', limitWrite: { code: 'EROFS' } };
+  const features = (change: FactsChange) => ['memory-qos-writes', 'freezing'].map((id) => toldOf(id, change));
+
+  it('the features are those of enforce mode', () => {
+    expect(features({ cgroup })).toEqual(features({}));
+    expect(features({ cgroup, own: { settings: settings('mode: enforce') } })[0]).toMatch(
+      /^no: .* is mounted read-only/,
+    );
+  });
+
+  it("another user's state directory rules them out", () => {
+    const own = {
+      stateDirectory: { path: '/var/lib/nodeqos', state: { code: 'EACCES' }, ownerRemedy: 'run chown' },
+    };
+    expect(features({ cgroup, own })).toEqual(
+      [0, 1].map(() => expect.stringMatching(/^no: .*may not be written/)),
+    );
+    expect(toldOf('state-folder', { cgroup, own })).toMatch(/^missing: .* run chown$/);
   });
 });
