@@ -1,6 +1,6 @@
 // The tenth guarantee, story by story: an eviction must help, and one that would help is not withheld.
 import { describe, expect, it } from 'vitest';
-import { evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { container } from '../fakes/cluster/pods.ts';
@@ -213,8 +213,15 @@ describe('tmpfs that outlives the processes of an evicted pod', () => {
     const story = storyOf();
     const bystander = pod('bystander', 48);
     expect(tick(story, 0, 490, [pod('leak', 1000), bystander])).toEqual(['leak 1']);
-    const end = { outcome: { kind: 'gone' }, atMs: 200, awaitsUnmount } as const;
-    for (const order of story.orders) story.state = evictionEnded(story.state, order, end, story.policy);
+    const end = { outcome: { kind: 'gone' }, atMs: 200 } as const;
+    for (const order of story.orders) {
+      const started = evictionStarted(
+        story.state,
+        { ...order, awaitsUnmount: awaitsUnmount || undefined },
+        0,
+      );
+      story.state = evictionEnded(started, order, end, story.policy);
+    }
     const killed = used('leak', { terminating, usage: { memoryWorkingSetBytes: 1000n * MI, taskCount: 0n } });
     expect(tick(story, 0.3, 485, [killed, bystander])).toEqual(expected);
   });

@@ -24,6 +24,8 @@ const WITHDRAWN = 'the API server did not get the request of an earlier run, so 
 interface ResumedEviction {
   readonly eviction: StartedEviction;
   readonly outcome?: EvictionOutcome;
+  /** Only its volumes are still awaited, for which pods may be frozen. */
+  readonly hasExited?: true;
 }
 
 interface ResumeContext {
@@ -83,10 +85,10 @@ export class InheritedEvictions {
 function resumeEviction(pending: PendingEviction, context: ResumeContext): ResumedEviction | undefined {
   const { atMs, pods } = context.observation;
   const { evictor } = context.rules;
-  const { usage, gracePeriodSeconds, unfinished, evictedAtMs } = pending;
+  const { usage, gracePeriodSeconds, unfinished, evictedAtMs, goneAtMs, awaitsUnmount } = pending;
   const pod = pods.find((candidate) => podKey(candidate) === podKey(pending));
   if (pod === undefined || unfinished === undefined) return undefined;
-  if (isOverdue(pending, atMs) || pending.goneAtMs !== undefined) return undefined;
+  if (isOverdue(pending, atMs) || (goneAtMs !== undefined && awaitsUnmount !== true)) return undefined;
 
   const place = context.reader.placeOf(pod);
   const room = context.state.rooms.find((one) => hasVictim(one, podKey(pod)));
@@ -96,6 +98,7 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
       pod,
       gracePeriodSeconds,
       usage,
+      awaitsUnmount,
       candidates: [],
       message: RESUMED_MESSAGE,
       cause: unfinished.cause,
@@ -108,6 +111,7 @@ function resumeEviction(pending: PendingEviction, context: ResumeContext): Resum
     startedAtMs: atMs,
     reactionMs: undefined,
   };
+  if (goneAtMs !== undefined) return { eviction, hasExited: true };
   // If the pod is not terminating, the API server never accepted the request. Do not resend it: the shortage may be over by now.
   if (evictor.name === 'api' && !pod.terminating)
     return { eviction: { ...eviction, isWithdrawn: true }, outcome: { kind: 'refused', why: WITHDRAWN } };

@@ -321,7 +321,7 @@ export class EvictionStep {
     if (rules.evictions !== 'on') return;
     const { readings, layout } = input.signals;
     const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };
-    for (const { eviction, outcome } of this.#inherited.resume({
+    for (const { eviction, outcome, hasExited } of this.#inherited.resume({
       state: this.#state,
       observation,
       reader,
@@ -333,7 +333,7 @@ export class EvictionStep {
       }
       // The pod is terminating because of this eviction, so it has no earlier grace period to cut short.
       if (this.#addVictim(eviction, rules, false)) this.#deps.reporter.hurry(0);
-      this.#running.start(eviction, this.#trend);
+      if (hasExited !== true) this.#running.start(eviction, this.#trend);
     }
   }
 
@@ -345,8 +345,7 @@ export class EvictionStep {
     for (const { order, startedAtMs } of this.#running.takeEmptied(
       (one) => this.#keeper?.hasExited(one) === true,
     )) {
-      const awaitsUnmount = hasMemoryVolume(order.pod);
-      const end = { outcome: { kind: 'gone' }, atMs: list.atMs, startedAtMs, awaitsUnmount } as const;
+      const end = { outcome: { kind: 'gone' }, atMs: list.atMs, startedAtMs } as const;
       this.#state = evictionEnded(this.#state, order, end, policy);
     }
     const ended = this.#running.take();
@@ -354,8 +353,7 @@ export class EvictionStep {
       const { order, outcome, startedAtMs, endedAtMs: atMs, isFallback } = one;
       // An eviction that a shutdown interrupts has not failed: the next run resumes it.
       if (signal.aborted || one.isEmptied === true) continue;
-      const awaitsUnmount = one.evictor.name === 'api' && hasMemoryVolume(order.pod);
-      const end = { outcome, atMs, startedAtMs, isFallback, awaitsUnmount };
+      const end = { outcome, atMs, startedAtMs, isFallback };
       this.#state =
         one.isWithdrawn === true
           ? evictionWithdrawn(this.#state, order)
@@ -431,12 +429,19 @@ export class EvictionStep {
     const { evictor: configured, fallbacks = [], policy } = tick.rules;
     const place = tick.reader.placeOf(decided.pod);
     const startedAtMs = clock.nowMs();
-    const { order, fallback, timeoutMs } = planAttempt(this.#state, decided, {
+    const {
+      order: planned,
+      fallback,
+      timeoutMs,
+    } = planAttempt(this.#state, decided, {
       atMs: startedAtMs,
       fallbackCount: fallbacks.length,
     });
     const isFallback = fallback !== undefined;
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
+    // Only the API has a pod deleted, and with it its volumes.
+    const order: EvictionOrder =
+      evictor.name === 'api' && hasMemoryVolume(planned.pod) ? { ...planned, awaitsUnmount: true } : planned;
     this.#state = withRoom(
       withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place),
       order,

@@ -52,10 +52,10 @@ export async function loadPlan(
 }
 
 /** Adds what only a plan has to know and to say. */
-export async function forPlanning(
-  node: LoadedNode,
+export async function forPlanning<T extends LoadedNode>(
+  node: T,
   { policy }: NodeParams,
-): Promise<LoadedNode & { readonly hasAgent: boolean }> {
+): Promise<T & { readonly hasAgent: boolean }> {
   const warnings = [...node.warnings, ...factorWarnings(node, policy)];
   return { ...node, warnings, hasAgent: await hasEnforcingAgent(node) };
 }

@@ -1,5 +1,4 @@
 import { podName } from '#agent/decide/pods/pod.ts';
-import { availableInForce } from '#agent/decide/signals/own-pages.ts';
 import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
@@ -7,7 +6,7 @@ import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
-import { isOverdue, listedKeys } from './pending.ts';
+import { isOverdue, listedKeys, pendingEviction } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
 /**
@@ -19,32 +18,6 @@ export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs
   // Evicting a terminating pod again does not clear the failure of its first eviction.
   if (!order.pod.terminating) failures.delete(podKey(order.pod));
   return { ...state, failures, pending: [...others(state, order.pod), pendingEviction(order, atMs)] };
-}
-
-function pendingEviction(
-  { pod, cause, gracePeriodSeconds, usage, podUsage }: EvictionOrder,
-  atMs: number,
-): PendingEviction {
-  const { namespace, name, uid, cgroupUid } = pod;
-  const shortage =
-    cause.kind === 'threshold'
-      ? {
-          signal: cause.threshold.signal,
-          available: availableInForce(cause),
-          back: 0n,
-          podUsage,
-        }
-      : undefined;
-  return {
-    namespace,
-    name,
-    uid,
-    cgroupUid,
-    evictedAtMs: atMs,
-    gracePeriodSeconds,
-    usage,
-    shortage,
-  };
 }
 
 /** Records the eviction's cause and the pod's cgroup, so that a restarted agent can resume it. */
@@ -104,7 +77,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
 function settlingEviction(
   state: EvictionState,
   order: EvictionOrder,
-  { outcome, atMs, awaitsUnmount }: AttemptEnd,
+  { outcome, atMs }: AttemptEnd,
 ): readonly PendingEviction[] {
   const key = podKey(order.pod);
   const known = pendingOf(key, state);
@@ -113,7 +86,7 @@ function settlingEviction(
   const late = state.backOffUntilMs.has(key) ? pendingEviction(order, atMs) : undefined;
   const eviction = known ?? late;
   if (outcome.kind !== 'gone' || eviction?.shortage === undefined) return [];
-  return [{ ...eviction, goneAtMs: atMs, awaitsUnmount: awaitsUnmount === true || undefined }];
+  return [{ ...eviction, goneAtMs: atMs }];
 }
 
 /** An eviction whose evictor has not returned yet. */
@@ -165,7 +138,9 @@ function syncRunning(
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
   const { place, evictedAtMs } = running;
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };
-  const again = pendingEviction(order, known?.evictedAtMs ?? evictedAtMs);
+  // The kubelet's time begins when a late request is accepted.
+  const sinceMs = state.failures.get(key)?.kind === 'unanswered' ? atMs : evictedAtMs;
+  const again = pendingEviction(order, known?.evictedAtMs ?? sinceMs);
   if (isBack && !isOverdue(again, atMs)) {
     // The pod was briefly missing from the pod list and is back, so its eviction is pending again.
     return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
@@ -204,7 +179,10 @@ export function adoptPending(
   const adopted = pending
     .filter((eviction) => !known.has(podKey(eviction)))
     // Drop pods that vanished while no agent ran, or a crash-looping agent would wait for their memory after every restart.
-    .filter((eviction) => eviction.goneAtMs !== undefined || (listed?.has(podKey(eviction)) ?? true))
+    // A volume is awaited for a moment only.
+    .filter(
+      (one) => one.goneAtMs !== undefined || one.awaitsUnmount === true || (listed?.has(podKey(one)) ?? true),
+    )
     .map((eviction) => clampedToNow(eviction, atMs));
   return { ...state, pending: [...adopted, ...state.pending] };
 }

@@ -2,14 +2,14 @@ import { isFinished } from '#agent/decide/pods/pod.ts';
 import { countedMemoryBytes, type MemoryAccounting, residentOnly } from '#agent/decide/signals/accounting.ts';
 import { availableInForce, usable, usableWithReserve } from '#agent/decide/signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '#agent/decide/signals/usage.ts';
-import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
 import type { FilesystemLayout, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { type EvictionState, podKey } from '../state/state.ts';
+import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { isMemoryBack } from './emptied.ts';
 
 /** How long a pod may outlive its grace period before its eviction counts as failed. */
@@ -27,6 +27,28 @@ export interface PendingUpdate {
   readonly failed: readonly PendingEviction[];
 }
 
+export function pendingEviction(
+  { pod, cause, gracePeriodSeconds, usage, podUsage, awaitsUnmount }: EvictionOrder,
+  atMs: number,
+): PendingEviction {
+  const { namespace, name, uid, cgroupUid } = pod;
+  const shortage =
+    cause.kind === 'threshold'
+      ? { signal: cause.threshold.signal, available: availableInForce(cause), back: 0n, podUsage }
+      : undefined;
+  return {
+    namespace,
+    name,
+    uid,
+    cgroupUid,
+    evictedAtMs: atMs,
+    gracePeriodSeconds,
+    usage,
+    shortage,
+    awaitsUnmount,
+  };
+}
+
 /**
  * Updates the pending evictions from the pod list and the signals. An eviction ends once its pod is gone and the signal has
  * recovered, or SETTLING_MS later. If the pod does not exit in time, the eviction fails and the pod enters backoff.
@@ -37,12 +59,12 @@ export function updatePending(
   policy: EvictionPolicy,
 ): PendingUpdate {
   if (policy.compat === 'kubelet') return { pending: [], backOffUntilMs: new Map(), failed: [] };
-  if (state.pending.length === 0 && state.backOffUntilMs.size === 0) {
+  if (state.pending.length + state.backOffUntilMs.size + state.failures.size === 0) {
     return { pending: state.pending, backOffUntilMs: state.backOffUntilMs, failed: [] };
   }
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
-  const unsettled = state.pending
+  const unsettled = [...state.pending, ...takenByOthers(state, observation, isListed)]
     .map((eviction) =>
       withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
     )
@@ -59,6 +81,22 @@ export function updatePending(
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
+}
+
+/** The refused pods that have left the list, as when the kubelet has evicted them, and whose volumes are still to be unmounted. */
+function takenByOthers(
+  state: EvictionState,
+  { atMs, readings }: Observation,
+  isListed: (key: string) => boolean,
+): readonly PendingEviction[] {
+  return [...state.failures].flatMap(([key, { refusedOrder }]) => {
+    if (refusedOrder?.cause.kind !== 'threshold' || isListed(key) || pendingOf(key, state) !== undefined)
+      return [];
+    const { signal } = refusedOrder.cause.threshold;
+    const reading = readings.get(signal);
+    const shortage = reading && { signal, available: availableInForce(reading), back: 0n };
+    return { ...pendingEviction(refusedOrder, atMs), shortage };
+  });
 }
 
 /**

@@ -69,8 +69,6 @@ export function planAttempt(
 
 /** How and when an attempt ended. */
 export interface AttemptEnd {
-  /** The pod's containers were killed, and the kubelet has yet to unmount its memory volumes. */
-  readonly awaitsUnmount?: boolean;
   readonly outcome: EvictionOutcome;
   readonly atMs: number;
   /** Defaults to `atMs`. */
@@ -122,9 +120,10 @@ export function outageAfter(
 /** Records a failed eviction, or clears the record on success. A refusal by a disruption budget may also get a retry time. */
 export function failuresAfter(
   before: EvictionState['failures'],
-  { pod, retry, gracePeriodSeconds, usage }: EvictionOrder,
+  order: EvictionOrder,
   end: AttemptEnd,
 ): EvictionState['failures'] {
+  const { pod, retry, gracePeriodSeconds, usage } = order;
   const { outcome, atMs } = end;
   const failures = new Map(before);
   if (outcome.kind === 'gone' || outcome.kind === 'dry-run') {
@@ -143,6 +142,7 @@ export function failuresAfter(
     atMs,
     attempts: retry?.attempt ?? 1,
     outlived,
+    ...(order.awaitsUnmount && !wasAccepted && { refusedOrder: order }),
   };
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);
