@@ -1,5 +1,5 @@
 // The files that each released build left when it was killed during an eviction, as test/fixtures/releases/record.sh stores them.
-import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { dayOf } from '#agent/decide/sizing/history.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
@@ -73,6 +73,23 @@ describe.each(RELEASES)('after an upgrade from %s', (release) => {
     expect(leftLimits).not.toEqual(originalLimits);
     expect((await run('reset', '--root', root)).status).toBe(0);
     expect(limits()).toEqual(originalLimits);
+  });
+
+  it('the old nodeqos.yaml protects a node that lacks the credentials and the socket that it names but does not use', async () => {
+    const { root, mount } = await nodeLeftBy(release);
+    rmSync(`${root}/var/lib/nodeqos`, { recursive: true });
+    writeFileSync(`${mount}/${LEAK}/memory.low`, '0\n');
+    const named = read(`${stored}/nodeqos.yaml`).replaceAll(
+      /# ((tokenFile|caFile|kubeconfig|endpoint): )/g,
+      '$1',
+    );
+    expect(named).toMatch(/^ +tokenFile: \//m);
+    writeFileSync(`${root}/nodeqos.yaml`, named);
+    const { status, stderr } = await run(
+      ...['run', '--once', '--enforce', '--root', root, '--pods', `${root}/pods.json`],
+      ...['--config', `${root}/nodeqos.yaml`, '--listen', 'none'],
+    );
+    expect([status, Number(read(`${mount}/${LEAK}/memory.low`)) > 0], stderr).toEqual([0, true]);
   });
 
   it('explain finds the eviction in the audit log', async () => {

@@ -147,6 +147,12 @@ function peakBeside(others: readonly Workload[], mibPerSecond: 5 | 40): Story {
   };
 }
 
+/** The same for a pod whose main container alone has a limit. Any three of its neighbours hold less than it gains. */
+function limitedPeak(mibPerSecond: 5 | 40): Story {
+  const story = peakBeside(lowPods(12, 30), mibPerSecond);
+  return { ...story, pods: story.pods.map((pod) => ({ ...pod, limitMib: 600, hasOtherContainers: true })) };
+}
+
 /** Every container of a Deployment leaks, beside neighbours of the default priority. */
 function comeback(setting: Pick<Workload, 'delaySeconds' | 'priority'>): Story {
   const load = { kind: 'leak', requestMib: 128, heldMib: 100, mibPerSecond: 30 } as const;
@@ -222,6 +228,8 @@ export const STORIES = {
   'fast-peak-limited': peak(40, 700),
   'slow-small-pods': peakBeside(SIX_SMALL, 5),
   'fast-small-pods': peakBeside(SIX_SMALL, 40),
+  'slow-sidecar': limitedPeak(5),
+  'fast-sidecar': limitedPeak(40),
   'slow-levels': peakBeside(THREE_LEVELS, 5),
   'fast-levels': peakBeside(THREE_LEVELS, 40),
   'slow-peak-budget': peakBeside(HELD_BY_BUDGET, 5),

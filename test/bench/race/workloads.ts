@@ -27,6 +27,8 @@ interface Setting {
   readonly preStop?: 'quick' | 'long';
   /** An init container writes this much to an emptyDir on disk, at the pace of a download, in files of 50 MiB. */
   readonly unpackMib?: number;
+  /** It also has an init container and an idle sidecar, both without a limit. */
+  readonly hasOtherContainers?: true;
   /** What the container runs, if it does more than `loads`. It has /data. */
   readonly script?: string;
   /** Paths of the node, by where the container has them. */
@@ -102,13 +104,27 @@ function podSpec(plan: Workload): object {
     ),
     lifecycle: undefined,
   });
+  const { image, imagePullPolicy } = container;
+  const others = [
+    { name: 'prepare', image, imagePullPolicy, command: shell('true') },
+    {
+      name: 'sidecar',
+      image,
+      imagePullPolicy,
+      command: shell('trap exit TERM; sleep 3600 & wait'),
+      restartPolicy: 'Always',
+    },
+  ];
   return {
     ...(plan.isScheduled ? {} : PAST_THE_SCHEDULER),
     hostNetwork: true,
     automountServiceAccountToken: false,
     restartPolicy: owner === 'Deployment' ? 'Always' : 'Never',
     priorityClassName: priority,
-    initContainers: unpackMib === undefined ? [] : [unpack(unpackMib)],
+    initContainers: [
+      ...(unpackMib === undefined ? [] : [unpack(unpackMib)]),
+      ...(plan.hasOtherContainers ? others : []),
+    ],
     containers: [container],
     volumes: [
       ...hostPaths.map(([, path], index) => ({ name: `host-${index}`, hostPath: { path } })),
