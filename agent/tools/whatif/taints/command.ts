@@ -136,7 +136,7 @@ function editsOf(args: TaintsArguments): TaintEdits {
 }
 
 const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'];
-const RIGHT = [2];
+const NUMERIC_COLUMNS = [HEAD.indexOf('AVOIDED')];
 const AVOIDED = 'AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.';
 
 /** The taints, their drift from the conditions, then each pod. */
@@ -150,7 +150,7 @@ function taintsTable(report: TaintReport, screen: Screen): string {
     ...driftText('Present, but not expected from its conditions', drift.unexpected, screen),
     pods.length === 0
       ? ''
-      : `\n${drawTable(HEAD, pods.flatMap(rows), { right: RIGHT, fit: { column: 0, screen } })}`,
+      : `\n${drawTable(HEAD, pods.flatMap(rows), { right: NUMERIC_COLUMNS, fit: { column: 0, screen } })}`,
     ...[...summary(pods), ...legend, ...notes].map((note) => `\n${paragraph(note, screen, 0)}`),
   ].join('');
 }
