@@ -38,7 +38,20 @@ export function withoutPullReport(text: string): string {
 /** The likely cause of a syntax error; the error itself if there is no better explanation. */
 export function explainSyntaxError(input: TextFile, error: Finding): Finding {
   if (error.line === undefined) return error;
-  return strayLine(input) ?? oddSpaceInSyntax(input) ?? error;
+  return templateAction(input) ?? strayLine(input) ?? oddSpaceInSyntax(input) ?? error;
+}
+
+/** The first `{{` outside a string or a comment. A rendered chart may have them inside, as in an alerting rule. */
+function templateAction({ file, text }: TextFile): Finding | undefined {
+  if (!text.includes('{{')) return undefined;
+  for (const { word, offset } of tokens(text)) {
+    if (word !== '{' || !/^\{\{[^\n]*\}\}|^\{\{-?\s*\/\*/.test(text.slice(offset, offset + HEAD_CHARACTERS)))
+      continue;
+    const message =
+      'this is a Helm template, not a manifest; render the chart with helm template, and pass its output';
+    return { file, ...positionAt(text, offset), path: '', message };
+  }
+  return undefined;
 }
 
 /** The first line that a terminal or a web page has added. Only for a text that is unusable as it is. */
@@ -73,8 +86,8 @@ export function oddSpaceInSyntax(
   scope: 'all' | 'keys' = 'all',
 ): Finding | undefined {
   if (!ODD_SPACE.test(text)) return undefined;
-  for (const { word, offset, startsLine } of plainScalars(text)) {
-    const match = scope === 'all' || startsLine ? IN_SYNTAX.exec(word)?.[0] : undefined;
+  for (const { word, offset, startsLine, isPlainScalar } of tokens(text)) {
+    const match = isPlainScalar && (scope === 'all' || startsLine) ? IN_SYNTAX.exec(word)?.[0] : undefined;
     if (match === undefined) continue;
     const message = `"${showOddSpaces(match)}" has ${oddSpaceName(match) ?? ''}, which YAML and JSON do not treat as whitespace; replace each one with a plain space`;
     return { file, ...positionAt(text, offset + match.length - 1), path: '', message };
@@ -82,21 +95,22 @@ export function oddSpaceInSyntax(
   return undefined;
 }
 
-interface PlainScalar {
+interface Token {
   readonly word: string;
   readonly offset: number;
   readonly startsLine: boolean;
+  readonly isPlainScalar: boolean;
 }
 
-function* plainScalars(text: string): Generator<PlainScalar> {
+function* tokens(text: string): Generator<Token> {
   const markers: readonly string[] = [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END];
   let offset = 0;
   let previous = '';
   let isBlock = false;
   let startsLine = true;
   for (const word of new Lexer().lex(text)) {
+    yield { word, offset, startsLine, isPlainScalar: previous === CST.SCALAR && !isBlock };
     if (previous === CST.SCALAR) {
-      if (!isBlock) yield { word, offset, startsLine };
       isBlock = false;
     } else {
       isBlock ||= CST.tokenType(word) === 'block-scalar-header';

@@ -58,6 +58,9 @@ describe('an error names', () => {
     ['a warning', `Warning: old\n${pod('a')}`, 'f:1:1: the line "Warning: old" is a kubectl warning'],
     ['an error', 'Error from server (Forbidden): pods is forbidden: no\n', 'is a kubectl error'],
     ['a code fence', `\`\`\`yaml\n${YAML}\`\`\`\n`, 'f:1:1: the line "```yaml" is a Markdown code fence'],
+    ['a Helm condition', `{{- if .Values.on }}\n${YAML}{{- end }}\n`, 'f:1:1: this is a Helm template'],
+    ['a Helm value', `${YAML}  priority: {{ .Values.priority }}\n`, 'f:7:13: this is a Helm template'],
+    ['no template where the braces are in a string', `a: "{{ b }}"\nc: |\n  {{ d }}\ne: [\n`, 'is not YAML'],
     ['a last prompt', `${YAML}me@box:~$\n`, 'f:7:1: the line "me@box:~$" is a shell prompt'],
     [
       'a prompt, without its token',
