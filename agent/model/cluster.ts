@@ -35,6 +35,8 @@ interface PendingFields {
   readonly spreadConstraints?: readonly SpreadConstraint[];
   /** What it uses that a node has to declare support for (scheduler: NodeDeclaredFeatures). */
   readonly nodeFeatures?: readonly string[];
+  /** Why it is not known what its RuntimeClass does to it. */
+  readonly runtimeClassUnknown?: string;
   /** Its controller creates the next pod only once this one runs, so its victims have gone by then. */
   readonly isAwaited?: true;
   /** One for each container and image volume, with a tag or digest. */

@@ -18,6 +18,16 @@ export function lacksHelm(): boolean {
   return true;
 }
 
+/** The environment of a shell that finds helm, with the kubeconfig in `home` and no other. */
+export function shellWithHelm(home: string): NodeJS.ProcessEnv {
+  if (HELM === undefined) throw new Error(MISSING);
+  return {
+    HOME: home,
+    KUBECONFIG: join(home, 'kubeconfig'),
+    PATH: `${dirname(HELM)}:${process.env['PATH'] ?? ''}`,
+  };
+}
+
 /** Runs helm with the kubeconfig in `home` and no other. Throws if it fails. */
 export async function helm(home: string, ...args: readonly string[]): Promise<string> {
   if (HELM === undefined) throw new Error(MISSING);

@@ -7,7 +7,8 @@ it("the README's commands print what it shows, and only the two warnings that it
 });
 
 it.each(['what-if'])('the examples in the guide to %s print what it shows, and no warning', (page) => {
-  const sessions = sessionsIn(`docs/guide/${page}.md`);
+  // test/cluster/ has helm, and runs the others.
+  const sessions = sessionsIn(`docs/guide/${page}.md`).filter((session) => !session.includes('$ helm '));
   expect(sessions).not.toEqual([]);
   // 1 is the answer "no".
   expect(expectSession(sessions.join(''), '.', [0, 1])).toEqual([]);

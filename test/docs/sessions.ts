@@ -23,13 +23,18 @@ const ALIAS = `alias nodeqos="'$PWD/dist/nodeqos.mjs'"\n`;
  * Types a session into bash. Each command must end with one of the `statuses`, and print the lines that the session shows,
  * in that order. Returns the distinct warnings.
  */
-export function expectSession(session: string, directory = '.', statuses = [0]): readonly string[] {
+export function expectSession(
+  session: string,
+  directory = '.',
+  statuses = [0],
+  variables: NodeJS.ProcessEnv = {},
+): readonly string[] {
   const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });
   symlinkSync(process.execPath, place.path('node'));
-  const env = { PATH: `${place.folder}:${process.env['PATH'] ?? ''}` };
+  const env = { ...variables, PATH: `${place.folder}:${variables['PATH'] ?? process.env['PATH'] ?? ''}` };
   const [, ...steps] = session
     .replace(`$ ${ALIAS}`, '')
     .replaceAll('\\\n', '')

@@ -124,6 +124,10 @@ const PREEMPTION_PLAN = fields({
       latestStartTime: text.nullable(),
     }),
   ),
+  workloadVictims: z.array(text).optional(),
+  workloads: z
+    .array(fields({ ...pod, kind: text, outcome, reason: text.min(1), victims: z.array(text) }))
+    .optional(),
   placement: placement.optional(),
   shortfalls: z
     .array(fields({ ...pod, kind: text, minimum: z.int(), scheduled: z.int(), topologyKey: text.nullable() }))
@@ -233,6 +237,12 @@ const devices = files.write('devices.json', {
 
 const cluster = 'test/fixtures/cluster/bakery.yaml';
 const preempt = (...who: readonly string[]) => ['preempt', '--snapshot', cluster, ...who];
+const TWO_PODS = JSON.stringify({
+  kind: 'List',
+  items: ['a', 'b'].map((name) =>
+    object('Pod', name, { apiVersion: 'v1', spec: { containers: [{ name: 'c' }] } }),
+  ),
+});
 
 describe('the documents of what-if commands are as promised', () => {
   it.each<[string, z.ZodObject, readonly string[], number]>([
@@ -248,6 +258,7 @@ describe('the documents of what-if commands are as promised', () => {
     ['preempt for a pod', PREEMPTION_PLAN, preempt('--pod', 'bakery/loaf'), 0],
     ['preempt for a group', PREEMPTION_PLAN, preempt('--group', 'bakery/cakes'), 0],
     ['preempt for a member of a group', PREEMPTION_PLAN, preempt('--pod', 'bakery/cake-1'), 1],
+    ['preempt for a file on stdin', PREEMPTION_PLAN, preempt('--pod', '-'), 0],
     ['preempt at the kubelet', PREEMPTION_PLAN, preempt('--pod', 'bakery/loaf', '--kubelet', 'oven-1'), 1],
     [
       'admit of a pod that is refused',
@@ -256,7 +267,7 @@ describe('the documents of what-if commands are as promised', () => {
       1,
     ],
   ])('%s', (_what, shape, args, status) => {
-    const run = nodeqos([...args, '-o', 'json']);
+    const run = nodeqos([...args, '-o', 'json'], { input: TWO_PODS });
     const document = JSON.parse(run.stdout) as object;
     const { error } = shape.safeParse(document);
     expect(error?.issues.map(({ path, message }) => `${path.join('.')}: ${message}`) ?? []).toEqual([]);

@@ -83,7 +83,13 @@ export interface ManifestCase extends RecordedCluster {
   readonly expected: { readonly outcome: string; readonly victims: readonly string[] };
 }
 
-export type Case = PodCase | GroupCase | TaintCase | ManifestCase;
+/** A workload that was applied again. The cluster's version of it is the only one of the `objects`. */
+export interface TemplateCase extends RecordedCluster {
+  readonly reapplied: Manifest;
+  readonly startsRollout: boolean;
+}
+
+export type Case = PodCase | GroupCase | TaintCase | ManifestCase | TemplateCase;
 
 export const HOSTNAME = 'kubernetes.io/hostname';
 

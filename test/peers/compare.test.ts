@@ -57,6 +57,6 @@ describe('the comparison with a scheduler', () => {
 
   it.each(FAMILIES)('makes $name cases from the seed alone', (family) => {
     expect(questionOf(family, 1)).toEqual(questionOf(family, 1));
-    expect(questionOf(family, 1).pods).not.toEqual(questionOf(family, 2).pods);
+    expect({ ...questionOf(family, 1), name: '' }).not.toEqual({ ...questionOf(family, 2), name: '' });
   });
 });

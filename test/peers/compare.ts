@@ -1,9 +1,10 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
-import { simulatePreemption } from '#agent/tools/whatif/preempt/preempt.ts';
-import { preemptorIn } from '#agent/tools/whatif/preempt/preemptor.ts';
+import { manifestParams, simulatePreemption } from '#agent/tools/whatif/preempt/preempt.ts';
+import { workloadsIn } from '#agent/tools/whatif/preempt/preemptor.ts';
 import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
+import { isChanged } from '#agent/tools/whatif/read/workload-change.ts';
 import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
 import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
 import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
@@ -18,6 +19,7 @@ import {
   type SchedulerAnswer,
   snapshotText,
   type TaintCase,
+  type TemplateCase,
 } from './case.ts';
 import { ordersOfEqualPods, preemptionCost } from './ties.ts';
 
@@ -46,7 +48,7 @@ export function compare(recorded: Case): Comparison {
 function compareManifest(recorded: ManifestCase): Comparison {
   const manifest = { file: 'manifest', text: manifestText(recorded.applied), isManifest: true };
   const read = readSnapshotTexts([manifest, { file: recorded.name, text: snapshotText(recorded) }]);
-  const params = { kind: 'pod', pod: preemptorIn(manifest), isManifest: true, release: RELEASE } as const;
+  const params = manifestParams(workloadsIn(manifest), { release: RELEASE });
   const { outcome, reason, workloadVictims } = simulatePreemption(params, read, recorded.name, RELEASE).plan;
   if (workloadVictims === undefined) return { verdict: 'not known', differences: [] };
   const differences = [
@@ -58,7 +60,14 @@ function compareManifest(recorded: ManifestCase): Comparison {
     : { verdict: 'different', differences: [...differences, reason] };
 }
 
+function templateDifferences(recorded: TemplateCase): readonly string[] {
+  const manifest = { file: 'manifest', text: manifestText([recorded.reapplied]), isManifest: true };
+  const { workloads } = readSnapshotTexts([manifest, { file: recorded.name, text: snapshotText(recorded) }]);
+  return differ('starts a rollout', workloads.map(isChanged).map(String), [String(recorded.startsRollout)]);
+}
+
 function differencesOf(recorded: Exclude<Case, ManifestCase>): readonly string[] {
+  if ('reapplied' in recorded) return templateDifferences(recorded);
   const { snapshot } = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
   if ('group' in recorded) return groupDifferences(snapshot, recorded);
   if (!('pod' in recorded)) return taintDifferences(snapshot, recorded);

@@ -10,6 +10,7 @@ import { FAMILIES, type Family, type Params, questionOf } from './generate/famil
 import { withControllers } from './real/controllers.ts';
 import { create } from './real/objects.ts';
 import type { Peer } from './real/peer.ts';
+import { withRevisions } from './real/revisions.ts';
 import { withScheduler } from './real/scheduler.ts';
 import { withTaintController } from './real/taint-controller.ts';
 import { printDifference, Tally } from './report.ts';
@@ -82,7 +83,8 @@ function optionsOf(args: string[]): Options {
   return {
     families: FAMILIES.filter(({ name }) => wanted.includes(name)),
     firstSeed: Number(seed),
-    countOf: ({ fullCount }) => Number(cases ?? Math.round(fullCount * (full ? 1 : SHORT_SHARE))),
+    countOf: ({ fullCount, shortCount = Math.round(fullCount * SHORT_SHARE) }) =>
+      Number(cases ?? (full ? fullCount : shortCount)),
     record,
     replay,
   };
@@ -97,7 +99,7 @@ function replay(path: string, tally: Tally): void {
 }
 
 async function askPeers(options: Options, tally: Tally): Promise<void> {
-  const plane = await ControlPlane.startBare();
+  const plane = await ControlPlane.startBare({ 'feature-gates': 'ImageVolume=true' });
   for (const signal of ['SIGINT', 'SIGTERM']) {
     process.once(signal, () => void plane.stop().finally(() => process.exit(1)));
   }
@@ -107,6 +109,7 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
     for (const [name, withPeer] of [
       ['scheduler', withScheduler],
       ['controllers', withControllers],
+      ['revisions', withRevisions],
       ['taint-controller', withTaintController],
     ] as const) {
       const families = options.families.filter(({ peer }) => peer === name);

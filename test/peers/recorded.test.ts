@@ -11,8 +11,12 @@ describe.each(readdirSync(FOLDER))('the recorded answers in %s', (file) => {
   });
 });
 
-it('nodeqos can tell what at least 85 of 100 manifests do', () => {
-  const verdicts = readCases(`${FOLDER}/manifests.jsonl`).map((recorded) => compare(recorded).verdict);
-  expect(verdicts).toHaveLength(100);
-  expect(verdicts.filter((verdict) => verdict === 'not known').length).toBeLessThanOrEqual(15);
+it.each([
+  ['manifests', 100, 15],
+  ['charts', 50, 10],
+  ['crowded-charts', 50, 20],
+])('of the recorded %s, which are %i, at most %i are not known', (family, count, most) => {
+  const verdicts = readCases(`${FOLDER}/${family}.jsonl`).map((recorded) => compare(recorded).verdict);
+  expect(verdicts).toHaveLength(count);
+  expect(verdicts.filter((verdict) => verdict === 'not known').length).toBeLessThanOrEqual(most);
 });

@@ -40,6 +40,7 @@ export class Tally {
 
 function outcomeOf(recorded: Case): string {
   if ('expected' in recorded) return recorded.expected.outcome;
+  if ('reapplied' in recorded) return recorded.startsRollout ? 'rollout' : 'no rollout';
   if (recorded.evictedAfterSeconds === null) return 'stay';
   return recorded.evictedAfterSeconds === 0 ? 'evict-now' : 'evict-after';
 }
@@ -66,11 +67,9 @@ function commandFor(recorded: Case): string {
     const node = save('-node', JSON.stringify(recorded.nodes.map(nodeManifest)[0]));
     return `nodeqos taints --node ${node} --pods ${save('-pod', JSON.stringify(recorded.pods.map(podManifest)[0]))}`;
   }
-  if ('applied' in recorded) {
-    const manifest = save(
-      '-manifest',
-      JSON.stringify({ apiVersion: 'v1', kind: 'List', items: recorded.applied }),
-    );
+  if ('applied' in recorded || 'reapplied' in recorded) {
+    const items = 'applied' in recorded ? recorded.applied : [recorded.reapplied];
+    const manifest = save('-manifest', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} --pod ${manifest} --compat ${RELEASE}`;
   }
   const subject =

@@ -207,13 +207,15 @@ export const POD_SPEC: Shape = {
       ...doubt(
         spec,
         'runtimeClassName',
-        runtimeClass !== undefined &&
-          !spec.has('overhead') &&
-          `any overhead of RuntimeClass ${runtimeClass} is not counted; copy its overhead.podFixed to overhead, or write overhead: {}`,
+        runtimeClass !== undefined && !spec.has('overhead') && uncountedOverhead(runtimeClass),
       ),
     ];
   },
 };
+
+export function uncountedOverhead(runtimeClass: string): string {
+  return `any overhead of RuntimeClass ${runtimeClass} is not counted; copy its overhead.podFixed to overhead, or write overhead: {}`;
+}
 
 function hostPortMistakes(spec: Fields): readonly Mistake[] {
   const isOnHostNetwork = spec.flag('hostNetwork') === true;

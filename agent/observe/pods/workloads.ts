@@ -164,16 +164,17 @@ export function createdClaims(
 }
 
 /**
- * The PodGroup that the Job controller of 1.37 creates for `spec.scheduling`, here named after the Job. A gang's minimum is
- * by default all the pods that run at once. Throws FieldFault.
+ * The PodGroup that the Job controller of 1.37 creates for `spec.scheduling`, here named after the Job. It creates none for
+ * a Job that another controller owns, such as a CronJob. A gang's minimum is by default the parallelism, even if there are fewer
+ * completions. Throws FieldFault.
  */
 export function podGroupOf(object: ManifestObject): ManifestObject | undefined {
-  if (object.kind !== 'Job' && object.kind !== 'CronJob') return undefined;
+  if (object.kind !== 'Job' || hasController(object)) return undefined;
   const scheduling = controllerSpec(object).map('scheduling');
   const pod = templateOf(object)?.map('spec');
   if (scheduling.keys().length === 0 || pod === undefined || pod.has('schedulingGroup')) return undefined;
   const policy = scheduling.map('schedulingPolicy');
-  const minCount = policy.map('gang').plain('minCount') ?? parallelismOf(object);
+  const minCount = policy.map('gang').plain('minCount') ?? controllerSpec(object).plain('parallelism') ?? 1;
   const schedulingPolicy: PlainRecord = policy.has('gang') ? { gang: { minCount } } : { basic: {} };
   const spec = defined({
     schedulingPolicy,
@@ -184,6 +185,12 @@ export function podGroupOf(object: ManifestObject): ManifestObject | undefined {
   });
   const metadata = namespacedName(new Fields(object.value, object.path), object.kind);
   return { kind: 'PodGroup', value: { metadata, spec }, path: scheduling.path };
+}
+
+/** Whether another object controls this one. Throws FieldFault. */
+function hasController({ value, path }: ManifestObject): boolean {
+  const owners = new Fields(value, path).map('metadata').maps('ownerReferences');
+  return owners.some((owner) => owner.flag('controller') === true);
 }
 
 /** How many pods a workload runs at once; undefined for a DaemonSet, which has one on each node. Throws FieldFault. */
@@ -206,14 +213,18 @@ export function isZero(value: PlainValue | undefined): boolean | undefined {
 }
 
 /** What a warning calls an object that is left out: its kind, and also its name if it looks like a workload. */
-export function leftOutLabel({ kind, value }: ManifestObject): string {
-  const label = unlessMalformed(() => {
-    const object = new Fields(value);
-    const isWorkload =
-      TEMPLATE_PATHS.has(kind) || object.map('spec').map('template').map('spec').has('containers');
-    return isWorkload ? `${kind} ${podName(namespacedName(object, kind))}` : kind;
-  });
-  return label ?? kind;
+export function leftOutLabel(object: ManifestObject): string {
+  const { kind, value } = object;
+  const read = (): string => `${kind} ${podName(namespacedName(new Fields(value), kind))}`;
+  return (TEMPLATE_PATHS.has(kind) || hasPodTemplate(object) ? unlessMalformed(read) : undefined) ?? kind;
+}
+
+/** Whether an object of any kind has a pod template where a Deployment has it. */
+export function hasPodTemplate({ value }: ManifestObject): boolean {
+  return (
+    unlessMalformed(() => new Fields(value).map('spec').map('template').map('spec').has('containers')) ??
+    false
+  );
 }
 
 /** Whether objects of this kind are pods or create them. */
@@ -232,14 +243,17 @@ export interface Workload {
 
 /** Throws FieldFault. */
 export function workloadOf(object: ManifestObject, template: Pod): Workload {
-  const metadata = new Fields(object.value, object.path).map('metadata');
-  const owners = metadata
-    .maps('ownerReferences')
-    .map((owner) => `${owner.text('kind') ?? ''} ${template.namespace}/${owner.text('name') ?? ''}`);
+  const fields = new Fields(object.value, object.path);
   return {
     template,
-    owners,
-    hasUid: metadata.has('uid'),
+    owners: ownersOf(fields, template.namespace),
+    hasUid: fields.map('metadata').has('uid'),
     replicas: unlessMalformed(() => replicasOf(object)),
   };
+}
+
+/** Each as `Kind namespace/name`. Throws FieldFault. */
+export function ownersOf(object: Fields, namespace: string): readonly string[] {
+  const owners = object.map('metadata').maps('ownerReferences');
+  return owners.map((owner) => `${owner.text('kind') ?? ''} ${namespace}/${owner.text('name') ?? ''}`);
 }

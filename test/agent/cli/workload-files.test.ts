@@ -102,7 +102,9 @@ describe('objects with one name', () => {
   });
 
   it('make preempt ask, and offer names that work', async () => {
-    expect((await ask(PREEMPT, both)).said).toContain('shop/web.daemonset, shop/web.deployment;');
+    expect((await ask(`${PREEMPT} --kubelet n1`, both)).said).toContain(
+      'shop/web.daemonset, shop/web.deployment,',
+    );
     expect(await ask(`${BY_NAME} shop/web`, both)).toMatchObject({
       status: 65,
       said: containing('--pod shop/web.daemonset or --pod shop/web.deployment'),

@@ -154,6 +154,27 @@ describe('--from-cluster', () => {
     ]);
   });
 
+  it('fetches the workloads of each namespace of a file, and the RuntimeClass that one of them names', async () => {
+    kubectl(`case "$2" in
+      nodes,*) echo '{kind: Node, metadata: {name: n1}, status: {allocatable: {memory: 1G, pods: 9}}}';;
+      runtimeclasses) echo '{kind: RuntimeClass, metadata: {name: vm}, overhead: {podFixed: {memory: 2G}}}';;
+      *) echo '{kind: List, items: []}';;
+    esac`);
+    const pods = `{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {runtimeClassName: vm, containers: [{name: app, image: app}]}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: b, namespace: lab}, spec: {containers: [{name: app, image: app}]}}`;
+    const { stdout, stderr } = await run(
+      'preempt',
+      '--cluster',
+      '--pod',
+      place.write('pods.yaml', pods),
+      '-n',
+      'shop',
+    );
+    expect(stdout).toContain('Pod shop/a cannot be scheduled');
+    expect(stderr.match(/statefulsets \S*\s?(?:shop|lab)/g)).toHaveLength(2);
+  });
+
   it('does not take pods that kubectl cannot discover for an empty cluster', async () => {
     kubectl(`case "$2" in
       nodes,*) echo '{kind: Node, metadata: {name: n1}}';;
@@ -164,7 +185,11 @@ describe('--from-cluster', () => {
   });
 
   it.each([
-    ['two.yaml', ['Pod', 'Pod'], 'the file contains default/a0, default/a1; pass it with --snapshot'],
+    [
+      'two.yaml',
+      ['Pod', 'Pod'],
+      'the file contains default/a0, default/a1, and a kubelet admits pods one by one',
+    ],
     ['none.yaml', ['ConfigMap'], 'the file contains no pod or workload'],
   ])('asks no cluster about %s, which has not one pod', async (name, kinds, message) => {
     const documents = kinds.map(
@@ -176,6 +201,8 @@ describe('--from-cluster', () => {
       '--cluster',
       '--pod',
       place.write(name, documents.join('\n---\n')),
+      '--kubelet',
+      'n1',
     );
     expect([status, stderr]).toEqual([65, expect.stringContaining(message)]);
     expect(stderr).not.toContain('+ kubectl');

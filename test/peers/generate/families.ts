@@ -1,4 +1,5 @@
 import type { CaseCluster } from '../case.ts';
+import { chartCase } from './charts.ts';
 import {
   affinity,
   antiAffinity,
@@ -30,6 +31,7 @@ import {
   resizes,
   withoutRequests,
 } from './pod-states.ts';
+import { templateCase } from './templates.ts';
 import { exclusiveVolume, unboundClaims, volumeLimits, zonalVolume } from './volumes.ts';
 import { type WorkloadCluster, workloadCase } from './workloads.ts';
 
@@ -51,9 +53,11 @@ function mix(
 /** A kind of random case. */
 export interface Family {
   readonly name: string;
-  readonly peer: 'scheduler' | 'controllers' | 'taint-controller';
+  readonly peer: 'scheduler' | 'controllers' | 'revisions' | 'taint-controller';
   /** The number of cases in a full run. */
   readonly fullCount: number;
+  /** The same by default, if a share of those would take too long. The ordinary tests replay recorded ones. */
+  readonly shortCount?: number;
   readonly generate: (dice: Dice) => WorkloadCluster;
 }
 
@@ -156,6 +160,21 @@ export const FAMILIES: readonly Family[] = [
       ),
   },
   { name: 'manifests', peer: 'controllers', fullCount: 100, generate: workloadCase },
+  {
+    name: 'charts',
+    peer: 'controllers',
+    fullCount: 50,
+    shortCount: 1,
+    generate: (dice) => chartCase(dice, 3),
+  },
+  {
+    name: 'crowded-charts',
+    peer: 'controllers',
+    fullCount: 50,
+    shortCount: 0,
+    generate: (dice) => chartCase(dice, 1),
+  },
+  { name: 'templates', peer: 'revisions', fullCount: 300, shortCount: 3, generate: templateCase },
   { name: 'no-execute', peer: 'taint-controller', fullCount: 400, generate: taintedNode },
 ];
 

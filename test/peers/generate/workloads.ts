@@ -12,25 +12,26 @@ import { type Dice, timestamp, ZONE, ZONES } from './draft.ts';
 
 export const WORKLOAD_NAMESPACE = 'c';
 const PRIORITY = 100;
-const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 
-/** The last object of a manifest is its workload. `installed` is the version that is applied beforehand. */
+/** `installed` is the version of the manifest that is applied beforehand. */
 export interface WorkloadCluster extends CaseCluster {
   readonly applied?: readonly Manifest[];
   readonly installed?: readonly Manifest[];
 }
 
-type Kind = 'Deployment' | 'Job' | 'StatefulSet' | 'DaemonSet';
+export type Kind = 'Deployment' | 'Job' | 'StatefulSet' | 'DaemonSet';
 
 /** What an update may change. */
-interface Version {
+export interface Version {
   readonly replicas: number;
   readonly memoryMi: number;
   readonly image: string;
 }
 
 /** What it does not. */
-interface Traits {
+export interface Traits {
+  readonly name: string;
   readonly kind: Kind;
   readonly spec: object;
   readonly podSpec: object;
@@ -41,6 +42,7 @@ export function workloadCase(dice: Dice): WorkloadCluster {
   const { nodes, pods } = neighbourhood(dice);
   const storage = dice.chance(kind === 'StatefulSet' ? 0.8 : 0.3) ? storageOf(dice, kind) : undefined;
   const traits = {
+    name: 'app',
     kind,
     spec: { ...strategyOf(dice, kind), ...storage?.spec },
     podSpec: { ...placementOf(dice, kind), ...storage?.podSpec },
@@ -65,14 +67,14 @@ export function workloadCase(dice: Dice): WorkloadCluster {
 }
 
 /** No two nodes are of one size, and no two pods of one priority, so that the scheduler seldom draws lots. */
-function neighbourhood(dice: Dice): { nodes: CaseNode[]; pods: CasePod[] } {
+export function neighbourhood(dice: Dice, scale = 1): { nodes: CaseNode[]; pods: CasePod[] } {
   const zones = ZONES.slice(0, dice.whole(1, 3));
   const levels = Array.from({ length: 30 }, (_, index) => index * 4 + 1);
   const priorities = dice.some(levels, levels.length);
   const pods: CasePod[] = [];
   const nodes = dice.times(3, 5, (index): CaseNode => {
     const name = `n${index + 1}`;
-    const sizesMi = dice.times(1, 3, () => dice.whole(400, 1800));
+    const sizesMi = dice.times(1, 3, () => dice.whole(400 * scale, 1800 * scale));
     for (const sizeMi of sizesMi) {
       pods.push({
         name: `${WORKLOAD_NAMESPACE}/p${pods.length + 1}`,
@@ -83,14 +85,17 @@ function neighbourhood(dice: Dice): { nodes: CaseNode[]; pods: CasePod[] } {
         start: timestamp(pods.length),
       });
     }
-    const memoryMi = sizesMi.reduce((sum, one) => sum + one, dice.whole(0, dice.one([600, 1500, 3000])));
+    const memoryMi = sizesMi.reduce(
+      (sum, one) => sum + one,
+      dice.whole(0, dice.one([600, 1500, 3000]) * scale),
+    );
     const labels = { [ZONE]: zones[index % zones.length] ?? '' };
     return { name, labels, allocatable: { cpu: '8', memory: `${memoryMi}Mi`, pods: '110' } };
   });
   return { nodes, pods };
 }
 
-function strategyOf(dice: Dice, kind: Kind): object {
+export function strategyOf(dice: Dice, kind: Kind): object {
   const rolling = (maxSurge: number, maxUnavailable: number): object => ({
     type: 'RollingUpdate',
     rollingUpdate: { maxSurge, maxUnavailable },
@@ -162,11 +167,14 @@ function storageClass(name: string, volumeBindingMode: string): Manifest {
   };
 }
 
-function workload({ kind, spec, podSpec }: Traits, { replicas, memoryMi, image }: Version): Manifest {
-  const labels = { app: 'app' };
+export function workload(
+  { name, kind, spec, podSpec }: Traits,
+  { replicas, memoryMi, image }: Version,
+): Manifest {
+  const labels = { app: name };
   const containers = [{ name: 'main', image, resources: { requests: { memory: `${memoryMi}Mi` } } }];
   const pod = { priority: PRIORITY, containers, ...podSpec };
-  const metadata = { namespace: WORKLOAD_NAMESPACE, name: 'app' };
+  const metadata = { namespace: WORKLOAD_NAMESPACE, name };
   if (kind === 'Job') {
     const template = { spec: { ...pod, restartPolicy: 'Never' } };
     const counts = { parallelism: replicas, completions: replicas };

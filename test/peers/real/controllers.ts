@@ -8,12 +8,12 @@ import { type Labels, type Manifest, type ManifestCase, nodeManifest, podManifes
 import { ZONE } from '../generate/draft.ts';
 import type { Params } from '../generate/families.ts';
 import { WORKLOAD_NAMESPACE } from '../generate/workloads.ts';
-import { create, pathOf, remove } from './objects.ts';
+import { apply, create, isObserved, pathOf, remove, trimmed } from './objects.ts';
 import type { Peer } from './peer.ts';
 
 const RATES = { kubeconfig: 'kubeconfig', 'kube-api-qps': 1000, 'kube-api-burst': 1000 };
 const CONTROLLERS =
-  'deployment,replicaset,statefulset,daemonset,job,ephemeral-volume,persistentvolume-binder';
+  'deployment,replicaset,statefulset,daemonset,job,ephemeral-volume,persistentvolume-binder,horizontalpodautoscaling';
 
 const IN_NAMESPACE = `namespaces/${WORKLOAD_NAMESPACE}`;
 const PODS = `/api/v1/${IN_NAMESPACE}/pods`;
@@ -39,23 +39,27 @@ export async function withControllers(
   await plane.whileRunning('kube-scheduler', RATES, async (schedulerLog) => {
     await plane.whileRunning(
       'kube-controller-manager',
-      { ...RATES, controllers: CONTROLLERS },
+      { ...RATES, controllers: CONTROLLERS, 'horizontal-pod-autoscaler-sync-period': '1s' },
       async (log) => {
         schedulerLog.resume();
         log.resume();
-        await use({ ask: (params, settleMs) => new Trial(plane.api, params, settleMs).run() });
+        await use({ ask: (params, settleMs) => new Trial(plane, params, settleMs).run() });
       },
     );
   });
 }
 
 class Trial {
+  readonly #plane: ControlPlane;
   readonly #api: Api;
+  /** Includes the manifest's own pods, which their controllers replace. */
+  readonly #preempted = new Set<string>();
   readonly #params: Params;
   readonly #settleMs: number;
 
-  constructor(api: Api, params: Params, settleMs: number) {
-    this.#api = api;
+  constructor(plane: ControlPlane, params: Params, settleMs: number) {
+    this.#plane = plane;
+    this.#api = plane.api;
     this.#params = params;
     this.#settleMs = settleMs;
   }
@@ -65,20 +69,23 @@ class Trial {
     const setting = [...objects, ...nodes.map(nodeManifest)];
     await Promise.all([...setting, ...pods.map(podManifest)].map((object) => create(this.#api, object)));
     await sleep(QUIET_MS + this.#settleMs);
-    for (const object of installed) await create(this.#api, object);
-    const before = await this.#settled(installed.at(-1));
+    await apply(this.#plane, installed);
+    const before = await this.#settled(installed);
     const exported = [
-      ...(await Promise.all(installed.slice(-1).map((one) => this.#api.send<Stored>('GET', pathOf(one))))),
+      ...(await Promise.all(
+        installed.filter(isWorkload).map((one) => this.#api.send<Stored>('GET', pathOf(one))),
+      )),
       ...(await this.#list(CLAIMS, 'PersistentVolumeClaim')),
       ...(await this.#list(VOLUMES, 'PersistentVolume')),
       ...before.filter(isReplica),
     ];
     const neighbours = pods.filter((pod) => before.some((one) => nameOf(one) === pod.name));
-    if (installed.length === 0) for (const object of applied) await create(this.#api, object);
-    else for (const object of applied.slice(-1)) await this.#api.send('PATCH', pathOf(object), object);
-    const after = await this.#settled(applied.at(-1));
+    this.#preempted.clear();
+    await apply(this.#plane, applied);
+    const after = await this.#settled(applied);
     await this.#clear(applied, setting);
-    const victims = neighbours.map((pod) => pod.name).filter((one) => !after.map(nameOf).includes(one));
+    const gone = neighbours.map((pod) => pod.name).filter((one) => !after.map(nameOf).includes(one));
+    const victims = [...new Set([...gone, ...this.#preempted])];
     const outcome = victims.length > 0 ? 'planned' : 'not-needed';
     return {
       name,
@@ -95,12 +102,16 @@ class Trial {
   }
 
   /** Plays the kubelets until nothing changes any more, and returns the pods. */
-  async #settled(workload: Manifest | undefined): Promise<readonly Stored[]> {
-    if (workload !== undefined) await until('its controller has seen it', () => this.#isObserved(workload));
+  async #settled(manifest: readonly Manifest[]): Promise<readonly Stored[]> {
+    for (const autoscaler of manifest.filter(({ kind }) => kind === 'HorizontalPodAutoscaler'))
+      await until('its autoscaler has seen it', () => this.#isScaled(autoscaler));
+    for (const workload of manifest.filter(isWorkload))
+      await until('its controller has seen it', () => isObserved(this.#api, workload));
     let [state, sinceMs] = ['', 0];
     for (;;) {
       const pods = await this.#list(PODS, 'Pod');
-      if (workload === undefined) return pods;
+      if (manifest.length === 0) return pods;
+      for (const pod of pods.filter(isPreempted)) this.#preempted.add(nameOf(pod));
       const claims = await this.#list(CLAIMS, 'PersistentVolumeClaim');
       const now = JSON.stringify([pods, claims]);
       if (now !== state) [state, sinceMs] = [now, performance.now()];
@@ -113,9 +124,11 @@ class Trial {
     }
   }
 
-  async #isObserved(workload: Manifest): Promise<boolean> {
-    const { metadata, status = {} } = await this.#api.send<Stored>('GET', pathOf(workload));
-    return 'startTime' in status || status['observedGeneration'] === metadata['generation'];
+  /** An autoscaler may take a second to raise the replicas. */
+  async #isScaled({ metadata, spec = {} }: Manifest): Promise<boolean> {
+    const path = `/apis/apps/v1/${IN_NAMESPACE}/deployments/${metadata.name}`;
+    const target = await this.#api.send<Manifest>('GET', path);
+    return Number(target.spec?.['replicas']) >= Number(spec['minReplicas']);
   }
 
   async #advance(pods: readonly Stored[]): Promise<void> {
@@ -167,8 +180,8 @@ class Trial {
   }
 
   async #clear(applied: readonly Manifest[], setting: readonly Manifest[]): Promise<void> {
-    for (const workload of applied.slice(-1))
-      await this.#api.send('DELETE', `${pathOf(workload)}?propagationPolicy=Background`);
+    for (const object of applied.filter(({ kind }) => kind !== 'PersistentVolumeClaim'))
+      await this.#api.send('DELETE', `${pathOf(object)}?propagationPolicy=Background`);
     await remove(this.#api, setting);
     await until('the pods of the case have gone', async () => {
       for (const path of [...LEFT_BEHIND, PODS, CLAIMS, VOLUMES])
@@ -195,10 +208,10 @@ function isStarting(pod: Manifest): boolean {
   return !isPending(pod) && pod.status?.['phase'] === 'Pending';
 }
 
-/** Without what only takes room in a recording. */
-function trimmed(object: Stored): Manifest {
-  const omitted = new Set(['managedFields', 'conditions', 'finalizers']);
-  return JSON.parse(
-    JSON.stringify(object, (key, value: unknown) => (omitted.has(key) ? undefined : value)),
-  ) as Manifest;
+function isWorkload({ spec = {} }: Manifest): boolean {
+  return 'template' in spec;
+}
+
+function isPreempted({ status }: Manifest): boolean {
+  return JSON.stringify(status).includes('PreemptionByScheduler');
 }

@@ -1,4 +1,7 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Api } from '#test/cluster/api.ts';
+import type { ControlPlane } from '#test/cluster/control-plane.ts';
 import type { Manifest } from '../case.ts';
 
 function collectionOf({ apiVersion, kind, metadata: { namespace } }: Manifest): string {
@@ -30,4 +33,33 @@ export async function remove(api: Api, objects: readonly Manifest[]): Promise<vo
     await api.send('PATCH', pathOf(claim), { metadata: { finalizers: null } });
   }
   await Promise.all(objects.map((object) => api.send('DELETE', `${pathOf(object)}?gracePeriodSeconds=0`)));
+}
+
+/** Applies the objects as one file, with kubectl. */
+export async function apply(plane: ControlPlane, items: readonly Manifest[]): Promise<void> {
+  if (items.length === 0) return;
+  const file = join(plane.folder, 'applied.json');
+  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await plane.kubectl('apply', '--validate=false', '--filename', file);
+}
+
+/** Whether a workload's controller has seen its latest version. */
+export async function isObserved(api: Api, workload: Manifest): Promise<boolean> {
+  const { kind, metadata, status = {} } = await api.send<Manifest>('GET', pathOf(workload));
+  if (kind === 'Job') return 'startTime' in status || 'conditions' in status;
+  return status['observedGeneration'] === metadata['generation'];
+}
+
+const BULKY: ReadonlySet<string> = new Set([
+  'managedFields',
+  'conditions',
+  'finalizers',
+  'kubectl.kubernetes.io/last-applied-configuration',
+]);
+
+/** Without what only takes room in a recording. */
+export function trimmed(object: Manifest): Manifest {
+  return JSON.parse(
+    JSON.stringify(object, (key, value: unknown) => (BULKY.has(key) ? undefined : value)),
+  ) as Manifest;
 }

@@ -26,13 +26,14 @@ const FOR_PODS: readonly {
     lists: ['resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses', 'devicetaintrules'],
     isNeeded: (pod) => pod.nodeName === undefined && pod.resourceClaims !== undefined,
   },
+  { lists: ['runtimeclasses'], isNeeded: (pod) => pod.runtimeClassUnknown !== undefined },
   { lists: ['podgroups', 'compositepodgroups'], isNeeded: (pod) => pod.podGroupName !== undefined },
 ];
 
 /** The cluster with the objects of `files` added. Throws Failure 65, 69 and 77. */
 export async function clusterSnapshot(
   files: readonly SnapshotFile[],
-  preemptor: PodReference,
+  preemptors: readonly PodReference[],
   access: ClusterAccess,
   context: LoadContext,
 ): Promise<SnapshotRead> {
@@ -48,17 +49,26 @@ export async function clusterSnapshot(
     failures.push(answer);
     return [];
   };
+  const inNamespaces = async (
+    kinds: string,
+    objects: readonly PodReference[],
+  ): Promise<readonly ListFile[]> => {
+    const lists: ListFile[] = [];
+    for (const namespace of new Set(objects.map((one) => one.namespace)))
+      lists.push(...(await optional(kinds, namespace)));
+    return lists;
+  };
   const inputs = [
     await required('nodes,pdb,priorityclasses,namespaces'),
     ...files,
     await required('pods'),
-    ...(await optional(WORKLOADS, preemptor.namespace)),
+    ...(await inNamespaces(WORKLOADS, preemptors)),
   ];
   const first = readSnapshotTexts(inputs);
   const templates = first.workloads
     .filter(
       ({ isToApply, template }) =>
-        [template.name, qualifiedName(template)].includes(preemptor.name) ||
+        preemptors.some(({ name }) => [template.name, qualifiedName(template)].includes(name)) ||
         (isToApply && template.podGroupName !== undefined),
     )
     .map(({ template }) => template);
@@ -66,7 +76,7 @@ export async function clusterSnapshot(
   const more: ListFile[] = [];
   // To tell whether the manifest changes it.
   if (templates.some(({ controllerKind }) => controllerKind === 'DaemonSet'))
-    more.push(...(await optional('daemonsets', preemptor.namespace)));
+    more.push(...(await inNamespaces('daemonsets', preemptors)));
   for (const kinds of FOR_PODS.filter(({ isNeeded }) => pods.some(isNeeded)).flatMap(({ lists }) => lists))
     more.push(...(await optional(kinds)));
   const read = more.length === 0 ? first : readSnapshotTexts([...more, ...inputs]);

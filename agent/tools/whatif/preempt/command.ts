@@ -3,7 +3,10 @@ import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
 import { optionValue } from '#agent/cli/parse-params.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
-import { type ListFile, readListFile } from '#agent/observe/files/list-file.ts';
+import { STANDARD_INPUT } from '#agent/observe/files/input-file.ts';
+import { readListFile } from '#agent/observe/files/list-file.ts';
+import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '#agent/tools/shared/options.ts';
 import { printDocument } from '#agent/tools/shared/print.ts';
 import { withProgress } from '#agent/tools/shared/progress.ts';
@@ -16,8 +19,8 @@ import {
 } from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
-import { type PreemptionParams, simulatePreemption } from './preempt.ts';
-import { groupIn, inItsNamespace, preemptorIn } from './preemptor.ts';
+import { manifestParams, type PreemptionParams, simulatePreemption } from './preempt.ts';
+import { choicesOf, groupIn, inItsNamespace, workloadsIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
 
 const OPTIONS = {
@@ -33,14 +36,21 @@ const OPTIONS = {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('pod'),
-    describe: '[NAMESPACE/]NAME of a pending pod or a workload, or a .yaml or .json file with its manifest',
+    describe:
+      '[NAMESPACE/]NAME of a pending pod or a workload, or a .yaml or .json file with one or more of them; - is stdin',
   },
   group: {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('group'),
     describe:
-      '[NAMESPACE/]NAME of a PodGroup or CompositePodGroup, or a .yaml or .json file with it and its members',
+      '[NAMESPACE/]NAME of a PodGroup or CompositePodGroup, or a .yaml or .json file with it and its members; - is stdin',
+  },
+  namespace: {
+    type: 'string',
+    alias: 'n',
+    requiresArg: true,
+    describe: 'Namespace of a NAME, and of the objects in the file that state none [default: default]',
   },
   kubelet: {
     type: 'string',
@@ -84,10 +94,10 @@ export const preemptCommand = defineCommand({
 async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
   rejectConflicts(args);
   const subject = args.pod ?? args.group ?? '';
-  const manifest = isManifest(subject) ? readListFile(subject) : undefined;
+  const manifest = isManifest(subject) ? { ...readListFile(subject), namespace: args.namespace } : undefined;
   const asked = preemptionParams(args, manifest);
   const read = await snapshotOf(args, asked, manifest === undefined ? [] : [manifest], io);
-  const isBare = manifest === undefined && !subject.includes('/');
+  const isBare = manifest === undefined && !subject.includes('/') && args.namespace === undefined;
   const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
   const { params, plan } = simulatePreemption(
     isBare ? withNamespace(asked, read) : asked,
@@ -103,6 +113,8 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
 
 /** A pod's name may end like a file's, but then it has a namespace before it. */
 function isManifest(text: string): boolean {
+  // A shell passes <(helm template) as such a path.
+  if (text === STANDARD_INPUT || /^\/(?:dev|proc)\/./.test(text)) return true;
   return /\.(?:ya?ml|json)$/i.test(text) && (text.split('/').length !== 2 || existsSync(text));
 }
 
@@ -113,44 +125,57 @@ function isCluster({ cluster, context, kubeconfig }: PreemptArguments): boolean 
 async function snapshotOf(
   args: PreemptArguments,
   params: PreemptionParams,
-  manifests: readonly ListFile[],
+  manifests: readonly SnapshotFile[],
   io: Io,
 ): Promise<SnapshotRead> {
-  const { snapshot: paths = [], context, kubeconfig } = args;
+  const { snapshot: paths = [], context, kubeconfig, namespace } = args;
   if (!isCluster(args))
     return withProgress(io, 'Reading the snapshot', (show) =>
       readSnapshotTexts([...manifests.map(toApply), ...snapshotFiles(paths, show)]),
     );
   const { clusterSnapshot } = await import('./cluster-snapshot.ts');
-  const preemptor = params.kind === 'group' ? params.group : params.pod;
   return await clusterSnapshot(
-    [...manifests, ...snapshotFiles(paths)].map(toApply),
-    preemptor,
+    [...manifests, ...snapshotFiles(paths).map((file) => ({ ...file, namespace }))].map(toApply),
+    preemptorsOf(params),
     { context, kubeconfig },
     io,
   );
 }
 
-function toApply(file: ListFile): SnapshotFile {
+function preemptorsOf(params: PreemptionParams): readonly PodReference[] {
+  if (params.kind === 'chart') return params.workloads;
+  return [params.kind === 'group' ? params.group : params.pod];
+}
+
+function toApply(file: SnapshotFile): SnapshotFile {
   return { ...file, isManifest: true };
 }
 
-/** Throws Failure 64 for malformed names, and 65 for a manifest without exactly one pod. */
-function preemptionParams(args: PreemptArguments, manifest: ListFile | undefined): PreemptionParams {
+/** Throws Failure 64 for malformed names, and 65 for a manifest without a pod, or with several for a kubelet. */
+function preemptionParams(args: PreemptArguments, manifest: SnapshotFile | undefined): PreemptionParams {
   const release = args.compat === '1.36' ? '1.36' : '1.37';
   if (args.group !== undefined) {
-    const group = manifest === undefined ? referenceOf('group', args.group) : groupIn(manifest);
+    const group = manifest === undefined ? referenceOf('group', args) : groupIn(manifest);
     const params = { kind: 'group', group, release, schedulerName: args.schedulerName } as const;
     if (args.placement === undefined) return params;
     return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
   }
-  const pod = manifest === undefined ? referenceOf('pod', args.pod ?? '') : preemptorIn(manifest);
-  return args.kubelet === undefined
-    ? { kind: 'pod', pod, isManifest: manifest !== undefined, release, schedulerName: args.schedulerName }
-    : { kind: 'kubelet', pod, node: args.kubelet };
+  const scheduler = { release, schedulerName: args.schedulerName } as const;
+  const params: PreemptionParams =
+    manifest === undefined
+      ? { kind: 'pod', pod: referenceOf('pod', args), ...scheduler }
+      : manifestParams(workloadsIn(manifest), scheduler);
+  if (args.kubelet === undefined) return params;
+  if (params.kind === 'pod') return { kind: 'kubelet', pod: params.pod, node: args.kubelet };
+  const names = truncatedList(params.kind === 'chart' ? choicesOf(params.workloads) : []);
+  throw new Failure(
+    EXIT.badData,
+    `${manifest?.file ?? ''}: the file contains ${names}, and a kubelet admits pods one by one; pass it with --snapshot, and choose one of them with --pod`,
+  );
 }
 
 function withNamespace(params: PreemptionParams, { snapshot, workloads }: SnapshotRead): PreemptionParams {
+  if (params.kind === 'chart') return params;
   const templates = workloads.map(({ template }) => template);
   return params.kind === 'group'
     ? {
@@ -161,7 +186,7 @@ function withNamespace(params: PreemptionParams, { snapshot, workloads }: Snapsh
 }
 
 function rejectConflicts(args: PreemptArguments): void {
-  const { snapshot, pod, group, kubelet, compat, placement } = args;
+  const { snapshot, pod, group, kubelet, compat, placement, namespace } = args;
   if (snapshot === undefined && !isCluster(args)) {
     throw new Failure(EXIT.usage, 'use --cluster to read the cluster through kubectl, or --snapshot FILE');
   }
@@ -177,13 +202,24 @@ function rejectConflicts(args: PreemptArguments): void {
   if (kubelet !== undefined && args.schedulerName !== undefined) {
     throw new Failure(EXIT.usage, '--scheduler-name cannot be combined with --kubelet');
   }
+  if (namespace !== undefined && !isDnsSubdomain(namespace)) {
+    throw new Failure(EXIT.usage, `--namespace ${namespace}: give the name of one namespace`);
+  }
   if (placement !== undefined && group === undefined) {
     throw new Failure(EXIT.usage, '--placement requires --group: a single pod is tried on every node');
   }
 }
 
-function referenceOf(option: string, text: string): PodReference {
-  const [namespace = '', name = '', ...more] = text.includes('/') ? text.split('/') : ['default', text];
-  if (namespace !== '' && name !== '' && more.length === 0) return { namespace, name };
-  throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME or NAME`);
+function referenceOf(option: 'pod' | 'group', args: PreemptArguments): PodReference {
+  const text = args[option] ?? '';
+  const [namespace = '', name = '', ...more] = text.includes('/')
+    ? text.split('/')
+    : [args.namespace ?? 'default', text];
+  if (namespace === '' || name === '' || more.length > 0)
+    throw new Failure(EXIT.usage, `--${option}: ${JSON.stringify(text)} is not NAMESPACE/NAME or NAME`);
+  if (namespace === (args.namespace ?? namespace)) return { namespace, name };
+  throw new Failure(
+    EXIT.usage,
+    `--${option} ${text} and --namespace name different namespaces; give only one`,
+  );
 }

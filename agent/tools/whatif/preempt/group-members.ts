@@ -13,7 +13,7 @@ import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { ROLLOUT } from '../rules/preempt/plan-workload.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { JUST_CREATED, type Planner } from '../rules/preempt/replicas.ts';
-import { isInSteps, startOf, withPods } from '../rules/preempt/workload-change.ts';
+import { isInSteps, noPodReason, startOf, withPods } from '../rules/preempt/workload-change.ts';
 
 /** Of one workload. A gang cannot be judged by a part of its members. */
 const MAX_MEMBERS = 10_000;
@@ -39,10 +39,12 @@ export function planWithMembers(
       isToApply && tree.groupsOf(template).some((one) => podName(one) === podName(group)),
   );
   let { snapshot } = read;
+  const idle: string[] = [];
   for (const workload of workloads) {
     const change = changeOf(workload, snapshot, MAX_MEMBERS);
     const label = workloadLabel(workload.template);
-    if (isInSteps(change))
+    if (change.count === 0 && change.heldBy !== undefined) idle.push(noPodReason(change));
+    if (isInSteps(change) || change.unknown !== undefined)
       return unknown(ROLLOUT, `the result depends on the rolling update of ${label}, which is not simulated`);
     if (workload.template.controllerKind === 'DaemonSet' || change.count > MAX_MEMBERS)
       return unknown(
@@ -52,7 +54,9 @@ export function planWithMembers(
     const members = change.newPods.map((pod, index) => ({ ...pod, createdAt: JUST_CREATED + BigInt(index) }));
     snapshot = withPods(startOf(change), members);
   }
-  return planOn(snapshot);
+  if (idle.length === 0 || idle.length < workloads.length) return planOn(snapshot);
+  const reason = [...new Set(idle)].join('; ');
+  return parsed({ ...emptyGroupPlan('not-needed', reason), notModelled: [], warnings: [] });
 }
 
 function unknown(subject: string, reason: string): Parsed<PreemptionPlan> {

@@ -18,11 +18,14 @@ import { planWorkload } from '../rules/preempt/plan-workload.ts';
 import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
 import { withPods } from '../rules/preempt/workload-change.ts';
+import { type ChartParams, planWorkloads } from './chart.ts';
 import { planWithMembers, rootGroupOf } from './group-members.ts';
-import { findPreemptor, type PreemptorReference } from './preemptor.ts';
+import { findPreemptor, type ListedWorkload, type PreemptorReference } from './preemptor.ts';
 
-/** Preemption by the scheduler for a pod or a group, or by the kubelet of one node. */
-export type PreemptionParams =
+/** Preemption by the scheduler for a pod, a group or several workloads, or by the kubelet of one node. */
+export type PreemptionParams = PreemptorParams | ({ readonly kind: 'chart' } & ChartParams);
+
+type PreemptorParams =
   | {
       readonly kind: 'pod';
       readonly pod: PreemptorReference;
@@ -33,6 +36,17 @@ export type PreemptionParams =
     }
   | ({ readonly kind: 'group' } & GroupParams)
   | { readonly kind: 'kubelet'; readonly pod: PreemptorReference; readonly node: string };
+
+/** The question about the pods and workloads of a file. */
+export function manifestParams(
+  workloads: readonly ListedWorkload[],
+  scheduler: Omit<ChartParams, 'workloads'>,
+): PreemptionParams {
+  const [pod] = workloads;
+  return pod !== undefined && workloads.length === 1
+    ? { kind: 'pod', pod, isManifest: true, ...scheduler }
+    : { kind: 'chart', workloads, ...scheduler };
+}
 
 /** A plan, and the question that it answers: a workload in a group is asked about as that group. */
 export interface Simulation {
@@ -53,11 +67,16 @@ export function simulatePreemption(
   const { snapshot } = read;
   const { params, workload, warnings } = questionOf(asked, read);
   const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
-  const planOn: Planner = (cluster) => planFor(params, isNewer ? asNewerSchedulerReads(cluster) : cluster);
-  const plan =
-    params.kind === 'group'
+  const asRead = (cluster: ClusterSnapshot): ClusterSnapshot =>
+    isNewer ? asNewerSchedulerReads(cluster) : cluster;
+  const answer = (): Parsed<PreemptionPlan> => {
+    if (params.kind === 'chart') return planWorkloads(params, { ...read, snapshot: asRead(snapshot) });
+    const planOn: Planner = (cluster) => planFor(params, asRead(cluster));
+    return params.kind === 'group'
       ? planWithMembers(params.group, read, planOn)
       : planPod(params, workload, snapshot, planOn);
+  };
+  const plan = answer();
   if (!plan.ok) {
     const pods = [...snapshot.pods, ...read.workloads.map(({ template }) => template)];
     const hasPlace = pods.some(({ refusal }) => refusal === plan.message);
@@ -79,7 +98,7 @@ function questionOf(
   asked: PreemptionParams,
   read: SnapshotRead,
 ): { params: PreemptionParams; workload?: SnapshotWorkload; warnings: readonly Warning[] } {
-  if (asked.kind === 'group') return { params: asked, warnings: [] };
+  if (asked.kind === 'group' || asked.kind === 'chart') return { params: asked, warnings: [] };
   const { pod, workload, warnings } = findPreemptor(asked.pod, read);
   const root = workload?.isToApply === true ? rootGroupOf(workload, read.snapshot) : undefined;
   if (root === undefined || asked.kind === 'kubelet')
@@ -110,7 +129,7 @@ function planPod(
   return plan.ok ? parsed({ ...plan.value, warnings: [ONE_REPLICA, ...plan.value.warnings] }) : plan;
 }
 
-function planFor(params: PreemptionParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
+function planFor(params: PreemptorParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
   switch (params.kind) {
     case 'pod':
       return planPodPreemption(snapshot, params.pod, params.release, params.schedulerName);

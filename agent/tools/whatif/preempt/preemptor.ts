@@ -4,11 +4,22 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import { qualifiedName, workloadLabel } from '#agent/decide/pods/templates.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import type { ListFile } from '#agent/observe/files/list-file.ts';
+import { Fields } from '#agent/observe/files/fields.ts';
+import {
+  type ManifestObject,
+  namespacedName,
+  objectsOf,
+  unlessMalformed,
+} from '#agent/observe/files/manifest-objects.ts';
+import { ManifestCheck } from '#agent/observe/manifests/manifest-check.ts';
+import { hasPodTemplate, ownersOf } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { asString } from '#config/text/plain-value.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
-import { readSnapshotTexts, type SnapshotRead } from '../read/read-snapshot.ts';
+import { inNamespace } from '../read/precedence.ts';
+import { readSnapshotTexts, type SnapshotFile, type SnapshotRead } from '../read/read-snapshot.ts';
+import { snapshotDocuments } from '../read/snapshot-documents.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 
 export interface PreemptorReference extends PodReference {
@@ -23,32 +34,71 @@ interface Preemptor {
   readonly warnings: readonly Warning[];
 }
 
-const ALL_REPLICAS =
-  '. That tries one replica; to try them all, save the workload to a file of its own, as helm template --show-only does';
+/** A pod or workload of a manifest. */
+export interface ListedWorkload extends PodReference {
+  readonly kind: string;
+  /** The events of a Helm hook that neither an install nor an upgrade creates. */
+  readonly hook?: string;
+}
 
-/** The one pod or workload of a manifest. Throws Failure 65. */
-export function preemptorIn(manifest: ListFile): PreemptorReference {
-  const { snapshot, workloads } = readSnapshotTexts([manifest], 'pass the manifest of a pod or a workload');
-  const templates = workloads.map(({ template }) => template);
-  const pods = [...snapshot.pods, ...templates];
-  const [pod] = pods;
-  if (pod !== undefined && pods.length === 1)
-    return { namespace: pod.namespace, name: pod.name, kind: templates[0]?.controllerKind ?? 'Pod' };
-  const names = pods.map(podName);
+const WORKLOAD_HINT = 'pass the manifest of a pod or a workload';
+
+/**
+ * The pods and workloads of a manifest in its order, but for those whose owner is there too. Objects of other kinds count if they
+ * have a pod template. Throws Failure 65 if none is of a known kind.
+ */
+export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
+  const { snapshot, workloads } = readSnapshotTexts([manifest], WORKLOAD_HINT);
+  const known = new Set([
+    ...snapshot.pods.map((pod) => `Pod ${podName(pod)}`),
+    ...workloads.map(({ template }) => workloadLabel(template)),
+  ]);
+  if (known.size === 0) {
+    const remedy = 'the file contains no pod or workload; check its apiVersion and kind';
+    throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
+  }
+  const names = new ManifestCheck();
+  const found = new Map<string, { readonly listed: ListedWorkload; readonly owners: readonly string[] }>();
+  for (const { document, items } of snapshotDocuments(manifest, 'whole')) {
+    for (const stated of objectsOf(document.value, WORKLOAD_HINT, items)) {
+      const object = names.named(inNamespace(stated, manifest));
+      const one = unlessMalformed(() => listing(object));
+      if (one !== undefined && (known.has(one.label) || hasPodTemplate(object))) found.set(one.label, one);
+    }
+  }
+  const all = [...found.values()];
+  const unowned = all.filter(({ owners }) => !owners.some((owner) => found.has(owner)));
+  return (unowned.length > 0 ? unowned : all).map(({ listed }) => listed);
+}
+
+/** Throws FieldFault. */
+function listing({ kind, value }: ManifestObject): {
+  label: string;
+  listed: ListedWorkload;
+  owners: readonly string[];
+} {
+  const object = new Fields(value);
+  const id = namespacedName(object, kind);
+  const events = asString(object.map('metadata').map('annotations').plain('helm.sh/hook'));
+  const hook = events === undefined || /install|upgrade/.test(events) ? undefined : events;
+  return {
+    label: `${kind} ${podName(id)}`,
+    listed: { kind, ...id, hook },
+    owners: ownersOf(object, id.namespace),
+  };
+}
+
+/** What `--pod` takes for each. Workloads that share a name get their kind. */
+export function choicesOf(workloads: readonly ListedWorkload[]): readonly string[] {
+  const names = workloads.map(podName);
   const isShared = (name: string): boolean => names.indexOf(name) !== names.lastIndexOf(name);
-  const choices = [
-    ...snapshot.pods,
-    ...templates.map((one) => (isShared(podName(one)) ? qualified(one) : one)),
-  ];
-  const remedy =
-    pod === undefined
-      ? 'the file contains no pod or workload; check its apiVersion and kind'
-      : `the file contains ${truncatedList(choices.map(podName))}; pass it with --snapshot, and choose one of them with --pod${templates.length === 0 ? '' : ALL_REPLICAS}`;
-  throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
+  return workloads.map((one) =>
+    one.kind !== 'Pod' && isShared(podName(one)) ? `${podName(one)}.${one.kind.toLowerCase()}` : podName(one),
+  );
 }
 
 /** The one group of a manifest that has no parent there. A Job with `spec.scheduling` makes one. Throws Failure 65. */
-export function groupIn(manifest: ListFile): PodReference {
+export function groupIn(manifest: SnapshotFile): PodReference {
   const { snapshot } = readSnapshotTexts([manifest], 'pass the manifest of a group and its members');
   const groups = [...snapshot.podGroups, ...snapshot.compositePodGroups];
   const roots = groups.filter(({ parent }) => !groups.some(({ name }) => name === parent));

@@ -3,6 +3,7 @@ import type { Screen } from '#agent/io.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
+import type { ChartPlan } from '../rules/chart/plan-chart.ts';
 import type { CheaperPlacement, GroupPreemptionPlan, Shortfall } from '../rules/group/group-plan.ts';
 import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
 import type {
@@ -20,7 +21,7 @@ import type { PreemptionParams } from './preempt.ts';
  */
 export function preemptionText(
   params: PreemptionParams,
-  plan: PreemptionPlan | GroupPreemptionPlan,
+  plan: PreemptionPlan | GroupPreemptionPlan | ChartPlan,
   screen: Screen,
 ): string {
   const line = (text: string): string => paragraph(text, screen);
@@ -37,6 +38,7 @@ export function preemptionText(
       'Other changes that would help:',
       advice.slice(1).map(({ change, result }) => `${change}: ${result}`),
     ),
+    list('Workloads, in the order assumed:', 'workloads' in plan ? plan.workloads.map(workloadText) : []),
     list('Ahead in the queue:', firstOf(queue.map(queuedText))),
     podSection(`Victims, ${orderOf(params)} first:`, victims, BUDGET, screen),
     list(
@@ -108,6 +110,10 @@ function folded(items: readonly (readonly [name: string, text: string])[]): read
   return [...groupedBy(items, ([, text]) => text)].map(
     ([text, same]) => `${truncatedList(same.map(([name]) => name))}: ${text}`,
   );
+}
+
+function workloadText(workload: ChartPlan['workloads'][number]): string {
+  return `${workload.kind} ${podName(workload)} ${VERDICTS[workload.outcome]}: ${workload.reason}`;
 }
 
 function queuedText(pod: QueuedPod): string {
@@ -185,6 +191,8 @@ function preemptorText(params: PreemptionParams, { replica }: PreemptionPlan): s
       return replica === undefined || replica.of === 1
         ? `Pod ${podName(params.pod)}`
         : `New replica ${replica.number} of ${replica.of} of ${podName(params.pod)}`;
+    case 'chart':
+      return 'The file';
     case 'group':
       return `Group ${podName(params.group)}`;
     case 'kubelet':

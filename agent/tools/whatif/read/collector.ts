@@ -12,6 +12,7 @@ import type {
 import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '#agent/model/selector.ts';
 import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
+import { isFromCluster } from '#agent/observe/manifests/manifest-check.ts';
 import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
 import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
@@ -19,6 +20,7 @@ import { createdClaims, podGroupOf, replicasOf, templatePod } from '#agent/obser
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { isToApply, type Origin, Precedence } from './precedence.ts';
+import { type RuntimeClass, readRuntimeClass } from './runtime-classes.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
 import { checkedClaims, STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
@@ -29,6 +31,8 @@ export interface SnapshotWorkload {
   /** The cluster's version, if this is a manifest that replaces it. */
   readonly installed?: ManifestObject;
   readonly isToApply: boolean;
+  /** The minimum of its autoscaler. */
+  readonly minReplicas?: number;
   /** A new pod of it, named after it. */
   readonly template: SchedulingPod;
 }
@@ -50,6 +54,11 @@ export class SnapshotCollector {
   readonly namespaces = new Map<string, Labels>();
   readonly podSelectors: PodSelector[] = [];
   readonly images = new Map<string, { readonly sizeBytes: number; readonly nodeNames: string[] }>();
+  readonly runtimeClasses = new Map<string, RuntimeClass>();
+  /** The autoscalers' minimums, by the labels of their workloads. */
+  readonly minReplicas = new Map<string, number>();
+  /** The pods and templates that admission is yet to see, and whether they state an overhead. */
+  readonly withRuntimeClass = new Map<SchedulingPod, { readonly statesOverhead: boolean }>();
   /** They are not applied, only warned of. */
   readonly limitRanges: ManifestObject[] = [];
   readonly storage = new StorageCollector();
@@ -97,6 +106,13 @@ export class SnapshotCollector {
       case 'CompositePodGroup':
         this.compositePodGroups.set(podName(id), readCompositePodGroup(fields));
         break;
+      case 'RuntimeClass':
+        this.runtimeClasses.set(id.name, readRuntimeClass(fields));
+        break;
+      case 'HorizontalPodAutoscaler':
+      case 'ScaledObject':
+        this.#addAutoscaler(id.namespace, fields.map('spec'));
+        break;
       case 'Namespace':
         this.namespaces.set(
           id.name,
@@ -107,6 +123,21 @@ export class SnapshotCollector {
         if (SELECTING_KINDS.has(kind)) this.podSelectors.push(...readPodSelector(kind, fields));
         else (STORAGE_KINDS.has(kind) ? this.storage : this.devices).add(kind, fields);
     }
+  }
+
+  /** KEDA's ScaledObject has other names and defaults than the HorizontalPodAutoscaler that it creates. */
+  #addAutoscaler(namespace: string, spec: Fields): void {
+    const target = spec.map('scaleTargetRef');
+    const label = `${target.text('kind') ?? 'Deployment'} ${namespace}/${target.text('name') ?? ''}`;
+    this.minReplicas.set(
+      label,
+      Number(spec.integer('minReplicas', 32) ?? spec.integer('minReplicaCount', 32) ?? 0n),
+    );
+  }
+
+  #awaitAdmission(pod: SchedulingPod, { value, path }: ManifestObject): void {
+    if (pod.runtimeClassName !== undefined)
+      this.withRuntimeClass.set(pod, { statesOverhead: new Fields(value, path).map('spec').has('overhead') });
   }
 
   #addImages(node: Fields): void {
@@ -140,6 +171,7 @@ export class SnapshotCollector {
     const template = { ...pod, tolerations: withAutomaticTolerations(pod).tolerations };
     const workload = { object, installed: earlier?.object, isToApply: isToApply(object, origin), template };
     this.workloads.set(workloadLabel(pod), workload);
+    this.#awaitAdmission(template, made);
     const group = workload.isToApply ? podGroupOf(object) : undefined;
     if (group !== undefined)
       this.podGroups.set(podName(pod), readPodGroup(new Fields(group.value, group.path)));
@@ -158,6 +190,7 @@ export class SnapshotCollector {
     if (pod.uid !== undefined) this.#uids.set(pod.uid, name);
     if (pod.volumeClaims !== undefined && isToApply(object, origin))
       this.createdClaims.push(...checkedClaims(createdClaims(object)));
+    if (pod.nodeName === undefined && !isFromCluster(object)) this.#awaitAdmission(pod, object);
     this.pods.set(name, pod);
     return pod;
   }
@@ -181,6 +214,9 @@ const API_GROUPS: ReadonlyMap<string, string> = new Map([
   ['PodGroup', 'scheduling.k8s.io'],
   ['CompositePodGroup', 'scheduling.k8s.io'],
   ['Namespace', ''],
+  ['RuntimeClass', 'node.k8s.io'],
+  ['HorizontalPodAutoscaler', 'autoscaling'],
+  ['ScaledObject', 'keda.sh'],
   ...SELECTING_KINDS,
   ...STORAGE_KINDS,
   ...DEVICE_KINDS,

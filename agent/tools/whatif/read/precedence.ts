@@ -2,12 +2,15 @@ import { FieldFault, Fields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, namespacedName } from '#agent/observe/files/manifest-objects.ts';
 import { isFromCluster } from '#agent/observe/manifests/manifest-check.ts';
 import { isPodOrWorkload } from '#agent/observe/pods/workloads.ts';
+import { asRecord, valueAt } from '#config/text/plain-value.ts';
 
 /** The file that an object is read from. */
 export interface Origin {
   readonly file: string;
   /** The file is about to be applied, wherever its objects were copied from. */
   readonly isManifest?: boolean;
+  /** For its objects that state none. */
+  readonly namespace?: string;
 }
 
 /** Whether an object is something to apply, and not something that a cluster has. */
@@ -15,14 +18,27 @@ export function isToApply(object: ManifestObject, { isManifest }: Origin): boole
   return isManifest === true || !isFromCluster(object);
 }
 
+/** The object in the namespace of its file, unless it states one or its kind has none. */
+export function inNamespace(object: ManifestObject, { namespace }: Origin): ManifestObject {
+  if (namespace === undefined || CLUSTER_SCOPED.has(object.kind)) return object;
+  const record = asRecord(object.value);
+  const metadata = asRecord(valueAt(record, 'metadata'));
+  if (metadata === undefined || (valueAt(metadata, 'namespace') ?? '') !== '') return object;
+  return { ...object, value: { ...record, metadata: { ...metadata, namespace } } };
+}
+
 /** These may be repeated within a file. */
 function isRepeatable(kind: string): boolean {
   return kind === 'Service' || (kind !== 'Pod' && isPodOrWorkload(kind));
 }
 
+function isReplacedByManifest(kind: string): boolean {
+  return isPodOrWorkload(kind) || ['HorizontalPodAutoscaler', 'ScaledObject', 'RuntimeClass'].includes(kind);
+}
+
 /**
- * Decides between objects of one kind and name. A manifest's pod or workload takes the place of the cluster's. Of any other
- * object the cluster's counts, since it has a status. Otherwise the first counts.
+ * Decides between objects of one kind and name. A manifest's pod, workload, autoscaler or RuntimeClass takes the place of the
+ * cluster's. Of any other object the cluster's counts, since it has a status. Otherwise the first counts.
  */
 export class Precedence {
   /** By kind and namespace, then by name. */
@@ -49,7 +65,7 @@ export class Precedence {
         'it is defined twice; each object may appear only once in a snapshot',
       );
     }
-    if (earlier !== undefined && (isPodOrWorkload(kind) ? rank <= earlier.rank : rank >= earlier.rank))
+    if (earlier !== undefined && (isReplacedByManifest(kind) ? rank <= earlier.rank : rank >= earlier.rank))
       return false;
     this.#seen.set(place, names.set(name, { rank, origin }));
     return true;
@@ -57,6 +73,12 @@ export class Precedence {
 }
 
 const CLUSTER_SCOPED: ReadonlySet<string> = new Set([
+  'Node',
+  'RuntimeClass',
+  'CSINode',
+  'VolumeAttachment',
+  'ResourceSlice',
+  'DeviceTaintRule',
   'Namespace',
   'PriorityClass',
   'PersistentVolume',

@@ -6,12 +6,14 @@ import {
   type Resolved,
   resolvedPod,
 } from '#agent/decide/pods/priority.ts';
+import { workloadLabel } from '#agent/decide/pods/templates.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Pod, Resources } from '#agent/model/pod.ts';
 import { FieldFault } from '#agent/observe/files/fields.ts';
 import { type ListFile, readListFile } from '#agent/observe/files/list-file.ts';
 import { findingOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
+import { uncountedOverhead } from '#agent/observe/manifests/pod-shape.ts';
 import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
 import { leftOutLabel } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
@@ -22,8 +24,9 @@ import { scaledUp } from '#config/numbers/quantity.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
-import type { Origin } from './precedence.ts';
+import { inNamespace, type Origin } from './precedence.ts';
 import { RefusedPods } from './refused-pods.ts';
+import { withRuntimeClass } from './runtime-classes.ts';
 import { InvalidListItem, SNAPSHOT_HINT, snapshotDocuments } from './snapshot-documents.ts';
 import { withCreatedClaims } from './storage-collector.ts';
 
@@ -80,14 +83,22 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   const stated = [...collected.pods.values()];
   const priorityClasses = [...collected.priorityClasses.values()];
   const classes = knownClasses(priorityClasses);
-  const admitted = (pod: SchedulingPod): Resolved<SchedulingPod> =>
-    resolvedPod(refused.marked(pod, classes), classes);
+  const { runtimeClasses, minReplicas } = collected;
+  const admitted = (pod: SchedulingPod): Resolved<SchedulingPod> => {
+    const marked = refused.marked(pod, classes);
+    const awaited = collected.withRuntimeClass.get(pod);
+    return resolvedPod(
+      awaited ? withRuntimeClass(marked, runtimeClasses, awaited.statesOverhead) : marked,
+      classes,
+    );
+  };
   const pods = stated.map(admitted);
   const workloads = [...collected.workloads.values()];
   const podGroups = [...collected.podGroups.values()].map((group) => resolvedGroup(group, classes));
   const compositePodGroups = [...collected.compositePodGroups.values()].map((group) =>
     resolvedGroup(group, classes),
   );
+  const counted = [...runtimeClasses.keys()].map(uncountedOverhead);
   return {
     snapshot: {
       nodes,
@@ -102,9 +113,15 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
       storage: withCreatedClaims(collected.storage, collected.createdClaims),
       devices: collected.devices.collected(),
     },
-    workloads: workloads.map((one) => ({ ...one, template: admitted(one.template).value })),
+    workloads: workloads.map((one) => ({
+      ...one,
+      template: admitted(one.template).value,
+      minReplicas: minReplicas.get(workloadLabel(one.template)),
+    })),
     warnings: [
-      ...refused.manifests.warnings,
+      ...refused.manifests.warnings.filter(
+        ({ message }) => !counted.some((doubt) => message.endsWith(doubt)),
+      ),
       ...warnings,
       ...limitRangeWarnings(collected.limitRanges, [...stated, ...workloads.map(({ template }) => template)]),
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
@@ -130,13 +147,14 @@ function collectFile(
   for (const { document, items } of documents) {
     placed({ input, document, wanted }, () => {
       for (const stated of objectsOf(document.value, wanted, items)) {
-        const object = refused.manifests.named(stated);
+        const object = refused.manifests.named(inNamespace(stated, input));
         const added = withName(object, () => collected.add(object, input));
         if (added === 'unused') skipped.push(leftOutLabel(object));
         if (added !== 'superseded')
           refused.check(
             { file: input.file, document, object },
             typeof added === 'string' ? undefined : added,
+            input.isManifest === true,
           );
       }
     });

@@ -1,4 +1,5 @@
-import { admitPriority } from '#agent/decide/pods/priority.ts';
+import { admitPriority, hasUnresolvedClass } from '#agent/decide/pods/priority.ts';
+import { SYSTEM_CLASSES } from '#agent/decide/pods/priority-class.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { PriorityClass, SchedulingPod } from '#agent/model/cluster.ts';
 import {
@@ -18,22 +19,39 @@ export class RefusedPods {
   readonly #refusals = new Map<SchedulingPod, string>();
   /** Manifests whose priority or preemption policy has to agree with a class, which may come later. */
   readonly #withPriority = new Map<SchedulingPod, PlacedObject>();
+  /** Manifests that name a class, which may come later. */
+  readonly #withClass = new Map<SchedulingPod, PlacedObject>();
 
   /** `pod` is the one that the object is or makes. Throws Failure 65 for an invalid object without one. */
-  check(placed: PlacedObject, pod: SchedulingPod | undefined): void {
+  check(placed: PlacedObject, pod: SchedulingPod | undefined, isManifest: boolean): void {
     const refusal = this.manifests.check(placed);
     if (refusal !== undefined) {
       if (pod === undefined) throw new Failure(EXIT.badData, refusal);
       this.#refusals.set(pod, refusal);
     } else if (pod !== undefined && statesPriority(pod) && !isFromCluster(placed.object)) {
       this.#withPriority.set(pod, placed);
+    } else if (pod !== undefined && isManifest && hasUnresolvedClass(pod) && !pod.isStatic) {
+      this.#withClass.set(pod, placed);
     }
   }
 
   /** The pod with its `refusal`, if it has one. Without `classes`, a stated priority stands in for them. */
   marked(pod: SchedulingPod, classes: readonly PriorityClass[]): SchedulingPod {
-    const refusal = this.#refusals.get(pod) ?? this.#priorityRefusal(pod, classes);
+    const refusal =
+      this.#refusals.get(pod) ?? this.#priorityRefusal(pod, classes) ?? this.#classRefusal(pod, classes);
     return refusal === undefined ? pod : { ...pod, refusal };
+  }
+
+  #classRefusal(pod: SchedulingPod, classes: readonly PriorityClass[]): string | undefined {
+    const placed = this.#withClass.get(pod);
+    if (
+      placed === undefined ||
+      [...classes, ...SYSTEM_CLASSES].some(({ name }) => name === pod.priorityClassName)
+    )
+      return undefined;
+    const { path } = templatePod(placed.object) ?? placed.object;
+    const message = `there is no PriorityClass ${pod.priorityClassName ?? ''} in the input, and the API refuses a pod whose class does not exist; correct the name, or add what this prints: kubectl get priorityclasses -o yaml`;
+    return mistakeText(placed, { path: [...path, 'spec', 'priorityClassName'], message, isAccepted: true });
   }
 
   #priorityRefusal(pod: SchedulingPod, classes: readonly PriorityClass[]): string | undefined {

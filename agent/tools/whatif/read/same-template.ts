@@ -1,49 +1,76 @@
-import { compareQuantities, parseQuantity } from '#config/numbers/quantity.ts';
-import { asList, asRecord, type PlainValue, valueAt } from '#config/text/plain-value.ts';
+// Whether applying a workload leaves the cluster's pod template as it is, and so starts no rollout.
 
-/** What the API server fills in, and what `kubectl rollout restart` leaves. */
-const ADDED: ReadonlySet<string> = new Set(
-  `apiVersion defaultMode divisor dnsPolicy expirationSeconds failureThreshold imagePullPolicy periodSeconds protocol
-  restartPolicy schedulerName scheme serviceAccount successThreshold terminationGracePeriodSeconds terminationMessagePath
-  terminationMessagePolicy timeoutSeconds volumeMode kubectl.kubernetes.io/restartedAt`.split(/\s+/),
-);
+import { formatQuantity, parseQuantity, quantityToMilli } from '#config/numbers/quantity.ts';
+import { asList, asRecord, type PlainRecord, type PlainValue, valueAt } from '#config/text/plain-value.ts';
+import { asStored } from './template-defaults.ts';
 
-/** What it does not store if it is false or 0. */
-const DROPPED: ReadonlySet<string> = new Set(
-  'hostIPC hostNetwork hostPID initialDelaySeconds readOnly stdin tty'.split(' '),
-);
+/** `kubectl rollout restart` adds it, and applying a manifest leaves it alone. */
+const RESTARTED_AT = 'kubectl.kubernetes.io/restartedAt';
 
-/** Whether applying a pod template leaves the stored one as it is, and so starts no rollout. */
+const QUANTITY_MAPS: ReadonlySet<string> = new Set(['limits', 'overhead', 'requests']);
+const QUANTITY_FIELDS: ReadonlySet<string> = new Set(['divisor', 'sizeLimit']);
+
+/** A Deployment compares the values of quantities. The other controllers compare their text, so 1Gi is not 1073741824. */
 export function isSameTemplate(
   stated: PlainValue | undefined,
   stored: PlainValue | undefined,
-  key = '',
+  kind: string,
 ): boolean {
-  if (isEmpty(stated) && (isEmpty(stored) || ADDED.has(key))) return true;
-  if (stored === undefined && DROPPED.has(key)) return ['false', '0'].includes(scalarText(stated));
-  const [ours, theirs] = [asList(stated), asList(stored)];
-  if (ours !== undefined || theirs !== undefined)
-    return (
-      ours?.length === theirs?.length && (ours ?? []).every((one, at) => isSameTemplate(one, theirs?.[at]))
-    );
-  const [own, other] = [asRecord(stated), asRecord(stored)];
-  if (own === undefined && other === undefined) return isSameScalar(scalarText(stated), scalarText(stored));
-  return Object.keys({ ...own, ...other }).every((name) =>
-    isSameTemplate(valueAt(own, name), valueAt(other, name), name),
-  );
+  const isSame = (ours: PlainValue | undefined, theirs: PlainValue | undefined, name: string): boolean => {
+    const [items, otherItems] = [asList(ours), asList(theirs)];
+    if (items !== undefined && otherItems !== undefined)
+      return (
+        items.length === otherItems.length && items.every((one, at) => isSame(one, otherItems[at], name))
+      );
+    const [own, other] = [asRecord(ours), asRecord(theirs)];
+    if (own === undefined || other === undefined) return isSameScalar(ours, theirs);
+    return Object.keys({ ...own, ...other }).every((key) => {
+      const [one, another] = [valueAt(own, key), valueAt(other, key)];
+      return QUANTITY_MAPS.has(name) || QUANTITY_FIELDS.has(key)
+        ? quantityText(one, kind) === quantityText(another, kind)
+        : isSame(one, another, key);
+    });
+  };
+  const before = withLeftovers(stored, undefined);
+  return isSame(asStored(withLeftovers(stated, before)), asStored(before), '');
 }
 
-function isEmpty(value: PlainValue | undefined): boolean {
-  return (value ?? '') === '' || (typeof value === 'object' && Object.keys(value ?? {}).length === 0);
+/**
+ * The template with what applying it does not remove from the `stored` one. That includes the service account, which the
+ * API server restores from the deprecated `serviceAccount`.
+ */
+function withLeftovers(template: PlainValue | undefined, stored: PlainRecord | undefined): PlainRecord {
+  const below = (record: PlainRecord | undefined, key: string): PlainRecord =>
+    asRecord(valueAt(record, key)) ?? {};
+  const [metadata, spec] = [below(asRecord(template), 'metadata'), below(asRecord(template), 'spec')];
+  const restartedAt = valueAt(below(below(stored, 'metadata'), 'annotations'), RESTARTED_AT);
+  const annotations = {
+    ...(restartedAt !== undefined && { [RESTARTED_AT]: restartedAt }),
+    ...below(metadata, 'annotations'),
+  };
+  const account = [spec, below(stored, 'spec')]
+    .flatMap((one) => [valueAt(one, 'serviceAccountName'), valueAt(one, 'serviceAccount')])
+    .find((name) => (name ?? '') !== '');
+  return {
+    metadata: { ...metadata, annotations },
+    spec: { ...spec, serviceAccountName: account ?? null, serviceAccount: null },
+  };
 }
 
-function scalarText(value: PlainValue | undefined): string {
-  return value === undefined || typeof value === 'object' ? '' : String(value);
+/** An integer may be a number on one side and a bigint on the other. */
+function isSameScalar(ours: PlainValue | undefined, theirs: PlainValue | undefined): boolean {
+  const exact = (value: PlainValue | undefined): unknown =>
+    typeof value === 'bigint' ? Number(value) : value;
+  return exact(ours) === exact(theirs);
 }
 
-/** Quantities are stored in their shortest form. */
-function isSameScalar(stated: string, stored: string): boolean {
-  if (stated === stored) return true;
-  const [ours, theirs] = [parseQuantity(stated), parseQuantity(stored)];
-  return ours.ok && theirs.ok && compareQuantities(ours.value, theirs.value) === 0;
+/** The API server rounds a resource up to a thousandth, and stores it in its shortest form. */
+function quantityText(value: PlainValue | undefined, kind: string): string | undefined {
+  if (value === undefined || typeof value === 'object') return undefined;
+  const quantity = parseQuantity(String(value));
+  if (!quantity.ok) return String(value);
+  const unscaled = quantityToMilli(quantity.value);
+  return kind === 'Deployment'
+    ? String(unscaled)
+    : formatQuantity({ ...quantity.value, unscaled, exponent: -3 });
 }

@@ -4,7 +4,6 @@ import { isFinished } from '#agent/decide/pods/pod.ts';
 import { isReplicaOf, REVISION_LABELS } from '#agent/decide/pods/templates.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Container } from '#agent/model/pod.ts';
-import { Fields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
 import {
   createdClaims,
@@ -18,6 +17,7 @@ import { compareQuantities, ZERO } from '#config/numbers/quantity.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
 import type { Rollout, TemplateState, WorkloadChange } from '../rules/preempt/workload-change.ts';
 import type { SnapshotWorkload } from './collector.ts';
+import { isPaused, isSuspended, isUpdated, partitionOf, resumesRollout, specOf } from './rollout-holds.ts';
 import { isSameTemplate } from './same-template.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { withCreatedClaims } from './storage-collector.ts';
@@ -28,21 +28,59 @@ export function changeOf(
   snapshot: ClusterSnapshot,
   limit: number,
 ): WorkloadChange {
+  const { object } = workload;
   const own = runningPods(workload, snapshot);
-  const wanted = wantedReplicas(workload);
+  const wanted = wantedReplicas(workload, own);
   const state = templateState(workload, own);
   const isUpdate = state === 'changed' || (state === 'unknown' && own.length >= wanted);
-  const rollout = rolloutOf(workload.object, wanted, own.length);
-  const oldPods = isUpdate && rollout !== 'none' ? own : [];
-  const kept = oldPods.length > 0 ? [] : own;
-  const count = workload.object.kind === 'DaemonSet' ? 1 : Math.max(0, wanted - kept.length);
+  const outdated = isUpdate ? outdatedPods(workload, own) : [];
+  const rollout = rolloutOf(object, wanted - own.length + outdated.length, outdated.length);
+  const oldPods = rollout === 'none' ? [] : outdated;
+  const replaced = new Set(oldPods);
+  const kept = own.filter((pod) => !replaced.has(pod));
+  const count = object.kind === 'DaemonSet' ? 1 : Math.max(0, wanted - kept.length);
+  const indexes = freeIndexes(workload, kept, Math.min(count, limit), wanted);
   return {
-    ...newPodsOf(workload, snapshot, freeIndexes(workload, kept, Math.min(count, limit), wanted), isUpdate),
+    ...newPodsOf(workload, snapshot, indexes, isUpdate),
     count,
     oldPods,
+    surplusPods: object.kind !== 'DaemonSet' && kept.length + count > wanted ? kept : [],
     rollout,
     state,
+    heldBy: heldBy(object, isUpdate),
+    unknown: state === 'changed' ? oldTemplateUnknown(object, indexes) : undefined,
   };
+}
+
+/** The pods that a new template replaces, if the strategy replaces any. */
+function outdatedPods(workload: SnapshotWorkload, own: readonly SchedulingPod[]): readonly SchedulingPod[] {
+  const { object, installed } = workload;
+  if (isPaused(object)) return [];
+  const held = firstNames(object, Math.min(partitionOf(object), MAX_HELD));
+  const isResumed = installed !== undefined && !isChanged(workload);
+  return own.filter((pod) => !held.has(pod.name) && !(isResumed && isUpdated(pod, installed)));
+}
+
+/** More than any StatefulSet has. A partition may be any number. */
+const MAX_HELD = 100_000;
+
+function firstNames(object: ManifestObject, count: number): ReadonlySet<string> {
+  return new Set(Array.from({ length: Math.max(0, count) }, (_, index) => replicaName(object, index)));
+}
+
+function heldBy(object: ManifestObject, isUpdate: boolean): string | undefined {
+  if (isSuspended(object)) return 'it is suspended';
+  if (isPaused(object)) return 'it is paused';
+  const partition = partitionOf(object);
+  return isUpdate && partition > 0 ? `its partition of ${partition} holds the update back` : undefined;
+}
+
+/** A missing pod that is held back gets the earlier template, which only a ReplicaSet or a ControllerRevision has. */
+function oldTemplateUnknown(object: ManifestObject, indexes: readonly number[]): string | undefined {
+  const isHeld = (index: number): boolean => isPaused(object) || index < partitionOf(object);
+  return indexes.some(isHeld)
+    ? `${heldBy(object, true) ?? ''}, so its missing pods get the earlier pod template, which is not simulated`
+    : undefined;
 }
 
 /** What happens when the workload gets one more pod. */
@@ -52,6 +90,7 @@ export function oneMorePod(workload: SnapshotWorkload, snapshot: ClusterSnapshot
     ...newPodsOf(workload, snapshot, freeIndexes(workload, own, 1, Infinity), false),
     count: 1,
     oldPods: [],
+    surplusPods: [],
     rollout: rolloutOf(workload.object, 1, 0),
     state: 'unknown',
   };
@@ -60,11 +99,7 @@ export function oneMorePod(workload: SnapshotWorkload, snapshot: ClusterSnapshot
 /** Whether the snapshot has another version of the workload, which this one would replace. */
 export function isChanged({ object, installed }: SnapshotWorkload): boolean {
   const templateOf = (one: ManifestObject): PlainValue | undefined => specOf(one).plain('template');
-  return installed !== undefined && !isSameTemplate(templateOf(object), templateOf(installed));
-}
-
-function specOf({ value, path }: ManifestObject): Fields {
-  return new Fields(value, path).map('spec');
+  return installed !== undefined && !isSameTemplate(templateOf(object), templateOf(installed), object.kind);
 }
 
 /** A CronJob's next Job gets all of its pods anew. */
@@ -73,15 +108,24 @@ function runningPods({ template }: SnapshotWorkload, { pods }: ClusterSnapshot):
   return pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
 }
 
-/** A manifest that leaves the number to an autoscaler keeps the cluster's. A DaemonSet's depends on the nodes. */
-function wantedReplicas({ object, installed = object }: SnapshotWorkload): number {
-  const isStated = specOf(object).has('replicas') || !specOf(installed).has('replicas');
-  return unlessMalformed(() => replicasOf(isStated ? object : installed)) ?? 1;
+/**
+ * A manifest without a number keeps the cluster's, and an autoscaler raises any but 0 to its minimum. A DaemonSet's depends on
+ * the nodes.
+ */
+function wantedReplicas(workload: SnapshotWorkload, own: readonly SchedulingPod[]): number {
+  const { object, installed, minReplicas = 0 } = workload;
+  // A Deployment that is paused from the start gets no ReplicaSet.
+  if (isSuspended(object) || (isPaused(object) && installed === undefined && own.length === 0)) return 0;
+  const isStated =
+    installed === undefined || specOf(object).has('replicas') || !specOf(installed).has('replicas');
+  const replicas = unlessMalformed(() => replicasOf(isStated ? object : installed)) ?? 1;
+  return replicas === 0 ? 0 : Math.max(replicas, minReplicas);
 }
 
 /** Without the cluster's version of the workload, only a change of resources or priority shows in its pods. */
 function templateState(workload: SnapshotWorkload, own: readonly SchedulingPod[]): TemplateState {
-  if (workload.installed !== undefined) return isChanged(workload) ? 'changed' : 'same';
+  if (workload.installed !== undefined)
+    return isChanged(workload) || resumesRollout(workload) ? 'changed' : 'same';
   const { containers, priorityClassName } = workload.template;
   const isAlike = (pod: SchedulingPod): boolean =>
     (priorityClassName ?? pod.priorityClassName) === pod.priorityClassName &&
@@ -97,12 +141,12 @@ function hasRequestsOf({ name, requests }: Container, stated: Container): boolea
   );
 }
 
-function rolloutOf(object: ManifestObject, wanted: number, running: number): Rollout {
+function rolloutOf(object: ManifestObject, created: number, replaced: number): Rollout {
   const { kind } = object;
   const read = (): Rollout => {
     const strategy = specOf(object).map(kind === 'Deployment' ? 'strategy' : 'updateStrategy');
     const isNone = (key: string): boolean | undefined => isZero(strategy.map('rollingUpdate').plain(key));
-    const isSingle = wanted === 1 && running === 1;
+    const isSingle = created === 1 && replaced === 1;
     if (strategy.text('type') === 'OnDelete') return 'none';
     if (strategy.text('type') === 'Recreate') return 'old-first';
     if (kind === 'DaemonSet') return isNone('maxSurge') === false ? 'new-first' : 'old-first';

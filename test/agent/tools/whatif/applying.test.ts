@@ -1,102 +1,23 @@
 /** A manifest is first turned into what the API server and its controller make of it. */
 
-import { afterAll, describe, expect, it } from 'vitest';
-import { runProgram } from '#agent/program.ts';
-import { isSameTemplate } from '#agent/tools/whatif/read/same-template.ts';
-import { TempFolder } from '#test/fakes/files/temp-folder.ts';
-import { RecordingIo } from '#test/fakes/program/recording-io.ts';
+import { describe, expect, it } from 'vitest';
+import {
+  commands,
+  HOST,
+  installed,
+  job,
+  low,
+  node,
+  pod,
+  STORED,
+  spec,
+  workload,
+} from './applied-manifests.ts';
 
-const place = new TempFolder();
-afterAll(() => {
-  place.remove();
-});
+const { place, file, run, ask, apply } = commands();
 
-const HOST = 'kubernetes.io/hostname';
 const ZONE = 'topology.kubernetes.io/zone';
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
-const STORED = { resourceVersion: '7' };
-
-let files = 0;
-function file(objects: readonly object[]) {
-  files += 1;
-  return place.write(`${files}.yaml`, objects.map((one) => JSON.stringify(one)).join('\n---\n'));
-}
-
-async function run(...args: string[]) {
-  const io = new RecordingIo();
-  const status = await runProgram(args, io);
-  return { status, stdout: io.stdout, stderr: [...io.warnings, io.stderr].join('\n') };
-}
-
-interface Answer {
-  outcome: string;
-  reason: string;
-  workloadVictims?: string[];
-  victims: { name: string }[];
-}
-
-async function ask(cluster: readonly object[], ...subject: string[]) {
-  const { stdout, stderr } = await run('preempt', '--snapshot', file(cluster), ...subject, '-o', 'json');
-  expect(stdout, stderr).not.toBe('');
-  return JSON.parse(stdout) as Answer;
-}
-
-/** The outcome and all victims, in one line. */
-async function apply(cluster: readonly object[], ...manifest: object[]) {
-  const { outcome, workloadVictims, victims } = await ask(cluster, '--pod', file(manifest));
-  const names =
-    workloadVictims?.map((name) => name.replace('default/', '')) ?? victims.map(({ name }) => name);
-  return [outcome, ...names].join(' ');
-}
-
-function node(name: string, labels = {}) {
-  const status = { allocatable: { cpu: '8', memory: '4Gi', pods: '110' } };
-  return { apiVersion: 'v1', kind: 'Node', metadata: { name, labels: { [HOST]: name, ...labels } }, status };
-}
-
-function spec(memory: string, more = {}, image = 'app:1') {
-  return {
-    priority: 100,
-    containers: [{ name: 'main', image, resources: { requests: { memory } } }],
-    ...more,
-  };
-}
-
-function pod(name: string, podSpec: object, metadata = {}) {
-  return { apiVersion: 'v1', kind: 'Pod', metadata: { name, ...metadata }, spec: podSpec };
-}
-
-const low = (name: string, memory: string, nodeName: string) =>
-  pod(name, spec(memory, { nodeName, priority: 0 }));
-
-function workload(kind: string, podSpec: object, more = {}) {
-  const labels = { app: 'app' };
-  const own = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: podSpec } };
-  return { apiVersion: 'apps/v1', kind, metadata: { name: 'app' }, spec: { ...own, ...more } };
-}
-
-function job(count: number, podSpec: object, more = {}, name = 'app') {
-  const template = { spec: { ...podSpec, restartPolicy: 'Never' } };
-  const counts = { parallelism: count, completions: count };
-  return { apiVersion: 'batch/v1', kind: 'Job', metadata: { name }, spec: { ...counts, template, ...more } };
-}
-
-/** The workload as a cluster shows it, and a pod of it on each of the nodes. */
-function installed(manifest: ReturnType<typeof workload>, nodes: string) {
-  const { kind } = manifest;
-  const owner = kind === 'Deployment' ? { kind: 'ReplicaSet', name: 'app-5d8f' } : { kind, name: 'app' };
-  const labels = {
-    app: 'app',
-    [kind === 'Deployment' ? 'pod-template-hash' : 'controller-revision-hash']: '5d8f',
-  };
-  const metadata = { ...STORED, labels, ownerReferences: [{ ...owner, controller: true }] };
-  return [
-    { ...manifest, metadata: { name: 'app', ...STORED } },
-    ...nodes
-      .split('')
-      .map((nodeName, index) => pod(`app-${index}`, { ...manifest.spec.template.spec, nodeName }, metadata)),
-  ];
-}
 
 function term(kind: string, matchLabels: object, more = {}) {
   return {
@@ -217,20 +138,47 @@ describe('an update', () => {
     expect(await apply(cluster, web('2500Mi', 3))).toBe('not-known');
   });
 
-  it('is told from what the API server adds to a template', () => {
-    const stated = {
-      containers: [{ resources: { limits: { cpu: '1000m' } }, stdin: false }],
-      tolerations: [],
-    };
-    const stored = {
-      containers: [{ resources: { limits: { cpu: '1' } }, imagePullPolicy: 'Always' }],
-      securityContext: {},
-    };
-    expect(isSameTemplate(stated, stored)).toBe(true);
-    expect(isSameTemplate({ ...stated, hostNetwork: true }, stored)).toBe(false);
-    expect(isSameTemplate({ ...stated, automountServiceAccountToken: false }, stored)).toBe(false);
-    expect(isSameTemplate(stated, { ...stored, nodeSelector: { disk: 'ssd' } })).toBe(false);
-    expect(isSameTemplate(stated, { ...stored, tolerations: [{ operator: 'Exists' }] })).toBe(false);
+  const variable = (value: string) => ({ env: [{ name: 'RELEASE', value }] });
+  const probe = (httpGet: object) => ({ livenessProbe: { httpGet: { port: 80, ...httpGet } } });
+  const inContainer = (more: object) => ({ containers: [{ ...spec('1Gi').containers[0], ...more }] });
+
+  // The recorded answers of a real API server have many more of these.
+  it.each([
+    ['drops a field that had another value than its default', { dnsPolicy: 'Default' }, {}, 'planned low'],
+    [
+      'changes a string that reads as the same quantity',
+      inContainer(variable('3.5')),
+      inContainer(variable('3.50')),
+      'planned low',
+    ],
+    [
+      'leaves a default out',
+      inContainer(probe({ path: '/', scheme: 'HTTP' })),
+      inContainer(probe({})),
+      'not-needed',
+    ],
+    [
+      'uses an old name',
+      { serviceAccount: 'app', serviceAccountName: 'app' },
+      { serviceAccount: 'app' },
+      'not-needed',
+    ],
+  ])('that %s is judged after the defaults', async (_, before, after, expected) => {
+    const cluster = [
+      A,
+      low('low', '2500Mi', 'a'),
+      ...installed(workload('Deployment', spec('1Gi', before)), 'a'),
+    ];
+    expect(await apply(cluster, workload('Deployment', spec('1Gi', after)))).toBe(expected);
+  });
+
+  it('does not undo a restart', async () => {
+    const web = workload('Deployment', spec('1Gi'));
+    const restarted = structuredClone(web);
+    Object.assign(restarted.spec.template.metadata, {
+      annotations: { 'kubectl.kubernetes.io/restartedAt': 'noon' },
+    });
+    expect(await apply([A, low('low', '2500Mi', 'a'), ...installed(restarted, 'a')], web)).toBe('not-needed');
   });
 });
 
@@ -349,6 +297,36 @@ describe('a gang that does not exist yet', () => {
     const inOneRack = { ...gang, schedulingConstraints: { topology: [{ key: 'rack' }] } };
     expect(await apply(cluster, job(3, spec('2Gi'), { scheduling: gang }))).toBe('planned low');
     expect(await apply(cluster, job(3, spec('2Gi'), { scheduling: inOneRack }))).toBe('no-candidate');
+  });
+
+  it('needs as many members as its parallelism, even with fewer completions', async () => {
+    const scheduling = { schedulingPolicy: { gang: {} } };
+    expect(await apply(cluster, job(2, spec('100Mi'), { scheduling }))).toBe('not-needed');
+    expect(await apply(cluster, job(2, spec('100Mi'), { scheduling, parallelism: 3 }))).toBe('not-eligible');
+  });
+
+  it('is not made for a Job that another controller owns', async () => {
+    const gang = job(5, spec('2Gi'), { scheduling: { schedulingPolicy: { gang: {} } } });
+    const nightly = {
+      ...gang,
+      kind: 'CronJob',
+      spec: { schedule: '@daily', jobTemplate: { spec: gang.spec } },
+    };
+    const owned = {
+      ...gang,
+      metadata: { name: 'app', ownerReferences: [{ kind: 'Flow', name: 'f', controller: true }] },
+    };
+    expect(await apply(cluster, gang)).toBe('no-candidate');
+    expect(await apply(cluster, nightly)).toBe('no-candidate low');
+    expect(await apply(cluster, owned)).toBe('no-candidate low');
+  });
+
+  it('has no members while its Job is suspended', async () => {
+    const gang = job(3, spec('2Gi'), { scheduling: { schedulingPolicy: { gang: {} } }, suspend: true });
+    expect(await ask(cluster, '--group', file([gang]))).toMatchObject({
+      outcome: 'not-needed',
+      reason: 'the Job creates no pod, since it is suspended',
+    });
   });
 
   it('has to be the only one in the file of --group', async () => {

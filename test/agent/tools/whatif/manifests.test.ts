@@ -98,7 +98,8 @@ it.each(['qos', 'admit', 'preempt'] as const)(
       ask(COMMANDS[name], [pod('web', { runtimeClassName: 'kata', ...spec })]);
     const doubt: unknown = expect.stringContaining('RuntimeClass kata');
     const answer = await answerFor({});
-    expect(answer.status).toBe(0);
+    // The class may also select nodes, so the scheduler's choice is not known.
+    expect(answer.status).toBe(name === 'preempt' ? 1 : 0);
     expect(answer.warnings).toContainEqual(doubt);
     expect((await answerFor({ overhead: {} })).warnings).not.toContainEqual(doubt);
   },

@@ -37,6 +37,8 @@ export class PodFilters {
         `it needs a node that declares support for ${feature}, which is not modelled`,
       );
     }
+    if (pod.runtimeClassUnknown !== undefined)
+      this.caveats.unknown('its RuntimeClass', pod.runtimeClassUnknown, 'either');
     for (const { node, nominated } of cluster.nodes.values()) {
       if (nominated.some(reservesCapacity)) this.#nominated.set(node, nominated.filter(reservesCapacity));
     }

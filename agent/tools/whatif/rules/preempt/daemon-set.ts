@@ -27,7 +27,7 @@ type PodsPlanner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>
 export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
   const { snapshot } = change;
   const template = { ...(change.newPods[0] ?? change.template), name: change.template.name };
-  const work = workOf(change);
+  const work = daemonWorkOf(change);
   if (work === undefined) return undefined;
   const { targets, replaced, isRollout } = work;
   const planWith: PodsPlanner = (newPods) => planOn(withPods(withoutPods(snapshot, replaced), newPods));
@@ -65,7 +65,8 @@ interface Work {
   readonly isRollout: boolean;
 }
 
-function workOf({ template, snapshot, state, rollout }: WorkloadChange): Work | undefined {
+/** Undefined if every eligible node keeps its pod. */
+export function daemonWorkOf({ template, snapshot, state, rollout }: WorkloadChange): Work | undefined {
   const eligible = snapshot.nodes
     .filter((node) => nodeFailures(template, node).length === 0)
     .map(({ name }) => name)
@@ -141,7 +142,7 @@ function planWorstNode(
 }
 
 /** The controller replaces the required node affinity with the node's name. */
-function pinnedTo(node: string, template: SchedulingPod): SchedulingPod {
+export function pinnedTo(node: string, template: SchedulingPod): SchedulingPod {
   const matchFields = [{ key: 'metadata.name', operator: 'In', values: [node] }];
   return { ...template, requiredNodeTerms: [{ matchExpressions: [], matchFields }] };
 }

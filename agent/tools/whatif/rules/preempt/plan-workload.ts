@@ -7,7 +7,14 @@ import { Loads, resourcesOf } from '../fit/load.ts';
 import { planDaemonSet } from './daemon-set.ts';
 import { emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
 import { type Planner, planReplicas } from './replicas.ts';
-import { isInSteps, startOf, type WorkloadChange, withoutPods, withPods } from './workload-change.ts';
+import {
+  isInSteps,
+  noPodReason,
+  startOf,
+  type WorkloadChange,
+  withoutPods,
+  withPods,
+} from './workload-change.ts';
 
 export const ROLLOUT = 'the rollout';
 
@@ -22,16 +29,23 @@ export function planWorkload(change: WorkloadChange, planOn: Planner): Parsed<Pr
 }
 
 /** Its manifest is still checked. */
-function planNothing({ template, snapshot }: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> {
+function planNothing(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> {
+  const { template, snapshot, unknown } = change;
   const checked = planOn(withPods(snapshot, [template]));
   if (!checked.ok) return checked;
-  const reason = `the ${template.controllerKind ?? ''} creates no pod, since it lacks none and replaces none`;
   const { warnings } = checked.value;
-  return parsed({ ...emptyPlan('not-needed', reason), workloadVictims: [], notModelled: [], warnings });
+  if (unknown !== undefined)
+    return parsed({ ...emptyPlan('not-known', unknown), notModelled: [ROLLOUT], warnings });
+  return parsed({
+    ...emptyPlan('not-needed', noPodReason(change)),
+    workloadVictims: [],
+    notModelled: [],
+    warnings,
+  });
 }
 
 function planPods(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
-  if (change.count === 0) return undefined;
+  if (change.count === 0 || change.unknown !== undefined) return undefined;
   const plan = planReplicas(change, startOf(change), planOn);
   if (!plan.ok || !isInSteps(change) || plan.value.outcome === 'not-needed') return plan;
   const inPlace = planInPlace(change, planOn);

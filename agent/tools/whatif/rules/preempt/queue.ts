@@ -50,7 +50,7 @@ export interface QueueRun {
 }
 
 /** A cycle visits every pod of the cluster. This allows 300 cycles at 30,000 pods, and a whole queue of 3,000 pods. */
-const MAX_POD_VISITS = 9_000_000;
+export const MAX_POD_VISITS = 9_000_000;
 /** How many ordinary cycles one with preemption costs. */
 const PREEMPTION_COST = 3;
 
@@ -93,7 +93,10 @@ export function runQueue(
 }
 
 /** The nodes that a pod may get. Most releases that `--compat 1.36` stands for have the older scores, so those decide. */
-function withAlternatives(cycle: Cycle): { readonly cycle: Cycle; readonly alternatives: readonly string[] } {
+export function withAlternatives(cycle: Cycle): {
+  readonly cycle: Cycle;
+  readonly alternatives: readonly string[];
+} {
   if (cycle.outcome === 'planned') return { cycle, alternatives: cycle.choice.tiedNodes };
   if (cycle.outcome !== 'not-needed' || cycle.node.name === cycle.pod.nominatedNodeName)
     return { cycle, alternatives: [] };

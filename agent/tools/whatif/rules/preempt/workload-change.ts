@@ -22,8 +22,14 @@ export interface WorkloadChange {
   /** The first of them, in order. A DaemonSet has one that stands for all, or, if it has claims, one for each node. */
   readonly newPods: readonly SchedulingPod[];
   readonly oldPods: readonly SchedulingPod[];
+  /** Some of these go without a successor, since it is scaled down. */
+  readonly surplusPods: readonly SchedulingPod[];
   readonly rollout: Rollout;
   readonly state: TemplateState;
+  /** What keeps it from creating or replacing pods, as a clause. */
+  readonly heldBy?: string;
+  /** Why its new pods cannot be told. */
+  readonly unknown?: string;
   /** The cluster with the volume claims of the new pods. */
   readonly snapshot: ClusterSnapshot;
 }
@@ -36,6 +42,13 @@ export function startOf({ snapshot, oldPods, rollout }: WorkloadChange): Cluster
 /** Whether the room for a new pod depends on how far the rollout has come. */
 export function isInSteps({ oldPods, rollout }: WorkloadChange): boolean {
   return oldPods.length > 0 && (rollout === 'gradual' || rollout === 'in-turn');
+}
+
+export function noPodReason({
+  template,
+  heldBy = 'it lacks none and replaces none',
+}: WorkloadChange): string {
+  return `the ${template.controllerKind ?? ''} creates no pod, since ${heldBy}`;
 }
 
 export function withPods(snapshot: ClusterSnapshot, pods: readonly SchedulingPod[]): ClusterSnapshot {

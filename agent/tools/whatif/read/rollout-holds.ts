@@ -1,0 +1,54 @@
+// What holds a controller back: `suspend`, `paused` and `partition`.
+
+import { REVISION_LABELS } from '#agent/decide/pods/templates.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { Fields } from '#agent/observe/files/fields.ts';
+import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
+import type { SnapshotWorkload } from './collector.ts';
+
+export function specOf({ value, path }: ManifestObject): Fields {
+  return new Fields(value, path).map('spec');
+}
+
+export function isSuspended(object: ManifestObject): boolean {
+  const spec = specOf(object);
+  return [spec, spec.map('jobTemplate').map('spec')].some((one) => one.plain('suspend') === true);
+}
+
+export function isPaused(object: ManifestObject): boolean {
+  return object.kind === 'Deployment' && specOf(object).plain('paused') === true;
+}
+
+/** How many of a StatefulSet's first pods keep the old template. */
+export function partitionOf(object: ManifestObject): number {
+  const read = (): bigint | undefined =>
+    specOf(object).map('updateStrategy').map('rollingUpdate').integer('partition', 32);
+  return object.kind === 'StatefulSet' ? Number(unlessMalformed(read) ?? 0n) : 0;
+}
+
+/** Whether the manifest lets a rollout go on that the cluster's version holds back. */
+export function resumesRollout({ object, installed }: SnapshotWorkload): boolean {
+  const heldPods = (one: ManifestObject): number =>
+    isPaused(one) || specOf(one).map('updateStrategy').plain('type') === 'OnDelete'
+      ? Infinity
+      : partitionOf(one);
+  const read = (): boolean =>
+    installed !== undefined && heldPods(object) < heldPods(installed) && !isUpToDate(installed);
+  return unlessMalformed(read) ?? false;
+}
+
+/** Without a status, that is not known. */
+function isUpToDate({ kind, value, path }: ManifestObject): boolean {
+  const status = new Fields(value, path).map('status');
+  const [all, updated] =
+    kind === 'DaemonSet'
+      ? ['currentNumberScheduled', 'updatedNumberScheduled']
+      : ['replicas', 'updatedReplicas'];
+  return status.has(all) && status.integer(all, 32) === (status.integer(updated, 32) ?? 0n);
+}
+
+/** Whether a StatefulSet's pod already has the template of the cluster's version. */
+export function isUpdated(pod: SchedulingPod, { kind, value, path }: ManifestObject): boolean {
+  const revision = unlessMalformed(() => new Fields(value, path).map('status').text('updateRevision'));
+  return revision !== undefined && pod.labels.get(REVISION_LABELS.get(kind) ?? '') === revision;
+}

@@ -1,0 +1,48 @@
+// What the admission plugin RuntimeClass adds to a new pod.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { Fields } from '#agent/observe/files/fields.ts';
+import { readToleration } from '#agent/observe/pods/podspec.ts';
+
+export type RuntimeClass = Pick<SchedulingPod, 'overhead' | 'nodeSelector' | 'tolerations'>;
+
+/** Throws FieldFault. */
+export function readRuntimeClass(object: Fields): RuntimeClass {
+  const scheduling = object.map('scheduling');
+  return {
+    overhead: object.map('overhead').quantities('podFixed'),
+    nodeSelector: scheduling.texts('nodeSelector'),
+    tolerations: scheduling.maps('tolerations').map(readToleration),
+  };
+}
+
+/** The pod after admission. One that states its overhead needs no class in the input. */
+export function withRuntimeClass(
+  pod: SchedulingPod,
+  classes: ReadonlyMap<string, RuntimeClass>,
+  statesOverhead: boolean,
+): SchedulingPod {
+  const { runtimeClassName: name } = pod;
+  if (name === undefined) return pod;
+  const found = classes.get(name);
+  if (found === undefined) {
+    const detail = `the snapshot contains no RuntimeClass ${name} (add: kubectl get runtimeclasses -o json)`;
+    return statesOverhead ? pod : { ...pod, runtimeClassUnknown: detail };
+  }
+  const { overhead, nodeSelector, tolerations } = found;
+  const conflict = [...nodeSelector].find(([key, value]) => (pod.nodeSelector.get(key) ?? value) !== value);
+  const picksNodes = pod.controllerKind === 'DaemonSet' && nodeSelector.size + tolerations.length > 0;
+  return {
+    ...pod,
+    overhead,
+    nodeSelector: new Map([...pod.nodeSelector, ...nodeSelector]),
+    tolerations: [...pod.tolerations, ...tolerations],
+    ...(conflict && {
+      refusal: `pod ${podName(pod)}: the API would reject it, because RuntimeClass ${name} selects ${conflict.join('=')}; remove ${conflict[0]} from its nodeSelector`,
+    }),
+    ...(picksNodes && {
+      runtimeClassUnknown: `a DaemonSet picks its nodes before RuntimeClass ${name} adds a selector and tolerations to its pods, which is not modelled`,
+    }),
+  };
+}

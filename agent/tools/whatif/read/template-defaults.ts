@@ -1,0 +1,108 @@
+// A pod template as the API server stores it: with its defaults (core/v1 SetDefaults_*), and without what its Go types cannot
+// tell from an absent field.
+
+import {
+  asList,
+  asRecord,
+  asString,
+  type PlainRecord,
+  type PlainValue,
+  valueAt,
+} from '#config/text/plain-value.ts';
+
+function words(text: string): ReadonlySet<string> {
+  return new Set(text.split(/\s+/));
+}
+
+/** Maps of strings or quantities, whose keys are not fields. */
+const MAPS = words(
+  'annotations labels limits matchLabels nodeSelector options overhead requests volumeAttributes',
+);
+
+/** Fields that are no pointers, so that false, 0 or an empty map is the same as none. An empty list always is. */
+const WITHOUT_ZERO = words(
+  `failureThreshold hostIPC hostNetwork hostPID hostPort initialDelaySeconds lun metadata partition periodSeconds readOnly
+  resources stdin stdinOnce successThreshold timeoutSeconds tty`,
+);
+
+/** The exceptions, as `parent.field`: pointers whose zero is kept. For a string that is the empty one. */
+const POINTERS = words('csi.readOnly csi.fsType spec.resources spec.storageClassName');
+
+type Defaults = (stated: PlainRecord) => PlainRecord;
+
+const CONTAINER: Defaults = (container) => ({
+  imagePullPolicy: pullPolicyOf(valueAt(container, 'image')),
+  terminationMessagePath: '/dev/termination-log',
+  terminationMessagePolicy: 'File',
+});
+const PROBE: Defaults = () => ({
+  timeoutSeconds: 1,
+  periodSeconds: 10,
+  successThreshold: 1,
+  failureThreshold: 3,
+});
+const FILES: Defaults = () => ({ defaultMode: 0o644 });
+
+/** By the name of the field that holds the object, or a list of such objects. */
+const DEFAULTS: ReadonlyMap<string, Defaults> = new Map<string, Defaults>([
+  ['spec', (spec) => (Object.hasOwn(spec, 'containers') ? POD_SPEC : { volumeMode: 'Filesystem' })],
+  ['containers', CONTAINER],
+  ['initContainers', CONTAINER],
+  ['ports', () => ({ protocol: 'TCP' })],
+  ['livenessProbe', PROBE],
+  ['readinessProbe', PROBE],
+  ['startupProbe', PROBE],
+  ['httpGet', () => ({ path: '/', scheme: 'HTTP' })],
+  ['fieldRef', () => ({ apiVersion: 'v1' })],
+  ['resourceFieldRef', () => ({ divisor: '0' })],
+  ['fileKeyRef', () => ({ optional: false })],
+  ['volumes', (volume): PlainRecord => (Object.keys(volume).length === 1 ? { emptyDir: {} } : {})],
+  ['configMap', FILES],
+  ['secret', FILES],
+  ['downwardAPI', FILES],
+  ['projected', FILES],
+  ['serviceAccountToken', () => ({ expirationSeconds: 3600 })],
+  ['podCertificate', () => ({ maxExpirationSeconds: 86_400 })],
+  ['image', (image) => ({ pullPolicy: pullPolicyOf(valueAt(image, 'reference')) })],
+  ['iscsi', () => ({ iscsiInterface: 'default' })],
+  ['rbd', () => ({ pool: 'rbd', user: 'admin', keyring: '/etc/ceph/keyring' })],
+  ['azureDisk', () => ({ cachingMode: 'ReadWrite', fsType: 'ext4', kind: 'Shared' })],
+  ['scaleIO', () => ({ storageMode: 'ThinProvisioned', fsType: 'xfs' })],
+]);
+
+const POD_SPEC: PlainRecord = {
+  dnsPolicy: 'ClusterFirst',
+  restartPolicy: 'Always',
+  schedulerName: 'default-scheduler',
+  securityContext: {},
+  terminationGracePeriodSeconds: 30,
+};
+
+/** An image with neither tag nor digest is `latest`. */
+function pullPolicyOf(image: PlainValue | undefined): string {
+  const [name = '', digest] = (asString(image) ?? '').split('@');
+  const tag = /:([^:/]+)$/.exec(name)?.[1] ?? (digest === undefined ? 'latest' : undefined);
+  return tag === 'latest' ? 'Always' : 'IfNotPresent';
+}
+
+/** `name` is that of the field with this value. A template that is stored already stays as it is. */
+export function asStored(value: PlainValue, name = 'template'): PlainValue {
+  const list = asList(value);
+  if (list !== undefined) return list.map((item) => asStored(item, name));
+  const record = asRecord(value);
+  if (record === undefined || MAPS.has(name)) return value;
+  const stated = Object.fromEntries(
+    Object.entries(record)
+      .map(([key, field]) => [key, asStored(field, key)] as const)
+      .filter(([key, field]) => !isOmitted(name, key, field)),
+  );
+  return { ...DEFAULTS.get(name)?.(stated), ...stated };
+}
+
+function isOmitted(parent: string, key: string, value: PlainValue): boolean {
+  if (value === null || asList(value)?.length === 0) return true;
+  if (POINTERS.has(`${parent}.${key}`)) return false;
+  if (typeof value === 'object')
+    return Object.keys(value).length === 0 && (MAPS.has(key) || WITHOUT_ZERO.has(key));
+  return value === '' || (WITHOUT_ZERO.has(key) && (value === false || String(value) === '0'));
+}

@@ -1,0 +1,109 @@
+// The pods of one workload as the scheduler sees them come and go.
+
+import { isReplicaOf, qualifiedName } from '#agent/decide/pods/templates.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { isQueued } from '../fit/node-fit.ts';
+import { daemonWorkOf, pinnedTo } from '../preempt/daemon-set.ts';
+import type { WorkloadChange } from '../preempt/workload-change.ts';
+
+/** A new pod arrives, or old pods go. A step that `waits` comes only once the earlier pods of its sequence have nodes. */
+export interface Step {
+  readonly arrives?: SchedulingPod;
+  readonly leave?: readonly SchedulingPod[];
+  readonly waits?: boolean;
+}
+
+export interface Arrivals {
+  /** Each is in order, and they do not wait for each other. */
+  readonly sequences: readonly (readonly Step[])[];
+  /** Those that it creates, and those that it has but that lack a node. */
+  readonly newPods: readonly SchedulingPod[];
+  /** Old pods that may go at any time, or stay until all new pods are placed. */
+  readonly mayLeave: readonly SchedulingPod[];
+  /** Its pods without a node leave the cluster's queue: they are replaced, or arrive anew. */
+  readonly withdrawn: readonly SchedulingPod[];
+  /** A DaemonSet's rollout stops at the first node where its pod stays pending, and takes the nodes in no particular order. */
+  readonly mayStop: boolean;
+}
+
+export const NO_ARRIVALS: Arrivals = {
+  sequences: [],
+  newPods: [],
+  mayLeave: [],
+  withdrawn: [],
+  mayStop: false,
+};
+
+export function arrivalsOf(change: WorkloadChange): Arrivals {
+  const { template, oldPods, surplusPods, rollout } = change;
+  if (template.controllerKind === 'DaemonSet') return daemonArrivals(change);
+  const byName = new Map(oldPods.map((pod) => [pod.name, pod]));
+  const replicas = change.newPods.map((pod, index) => ({
+    old: byName.get(pod.name),
+    step: { arrives: named(pod, template, String(index + 1)), waits: pod.isAwaited },
+  }));
+  const arrive = replicas.map(({ step }) => step);
+  // A StatefulSet first fills its gaps, and then replaces its pods from the last.
+  const inTurn = [
+    ...replicas.flatMap(({ old, step }) => (old === undefined ? step : [])),
+    ...replicas.toReversed().flatMap(({ old, step }) => (old ? [{ leave: [old], waits: true }, step] : [])),
+  ];
+  const pending = stillPending(change);
+  const steps = {
+    none: arrive,
+    gradual: arrive,
+    'old-first': [{ leave: oldPods }, ...arrive],
+    'new-first': [...arrive, { leave: oldPods, waits: true }],
+    'in-turn': inTurn,
+  }[rollout];
+  return {
+    sequences: [[...pending.map((pod) => ({ arrives: pod })), ...steps]],
+    newPods: [...pending, ...arrive.map(({ arrives }) => arrives)],
+    mayLeave: [...surplusPods, ...(rollout === 'gradual' ? oldPods : [])],
+    withdrawn: [...pending, ...oldPods.filter(({ nodeName }) => nodeName === undefined)],
+    mayStop: false,
+  };
+}
+
+/** Its replicas that wait for a node and are kept. Scaling down removes such pods first. */
+function stillPending({
+  template,
+  snapshot,
+  oldPods,
+  surplusPods,
+}: WorkloadChange): readonly SchedulingPod[] {
+  if (template.controllerKind === 'CronJob' || surplusPods.length > 0) return [];
+  return snapshot.pods.filter(
+    (pod) =>
+      isQueued(pod, template.schedulerName) &&
+      !pod.terminating &&
+      isReplicaOf(pod, template) &&
+      !oldPods.includes(pod),
+  );
+}
+
+function daemonArrivals(change: WorkloadChange): Arrivals {
+  const { template, snapshot, oldPods } = change;
+  const { targets = [], replaced = [], isRollout = false } = daemonWorkOf(change) ?? {};
+  const ownPods = new Map(change.newPods.map((pod, index) => [snapshot.nodes[index]?.name, pod]));
+  const made = targets.map((node) => ({
+    node,
+    pod: pinnedTo(node, named(ownPods.get(node) ?? change.newPods[0] ?? template, template, node)),
+  }));
+  return {
+    sequences: made.map(({ node, pod }) => {
+      const isHere = ({ nodeName }: SchedulingPod): boolean => nodeName === node;
+      const successive = isRollout ? oldPods.filter(isHere) : [];
+      return [{ leave: replaced.filter(isHere) }, { arrives: pod }, { leave: successive, waits: true }];
+    }),
+    newPods: made.map(({ pod }) => pod),
+    mayLeave: replaced.filter(({ nodeName = '' }) => !targets.includes(nodeName)),
+    withdrawn: replaced.filter(({ nodeName }) => nodeName === undefined),
+    mayStop: isRollout,
+  };
+}
+
+/** No pod of the cluster, and none of another workload, has such a name. */
+function named(pod: SchedulingPod, template: SchedulingPod, suffix: string): SchedulingPod {
+  return { ...pod, name: `${qualifiedName(template)}#${suffix}` };
+}

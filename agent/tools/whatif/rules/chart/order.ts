@@ -1,0 +1,33 @@
+// The orders in which the pods of several workloads may reach the scheduler.
+
+/** Decides what a cluster leaves to chance. */
+export interface Order {
+  /** Which of several things happens next. The same object stands for the same source of events throughout. */
+  readonly next: <T extends object>(ready: readonly T[]) => T | undefined;
+  /** One of several equal choices. */
+  readonly pick: <T>(equals: readonly T[]) => T | undefined;
+}
+
+export const FILE_ORDER: Order = { next: ([first]) => first, pick: ([first]) => first };
+
+/** The same order for the same seed. Each source of events has its own pace, so that some overtake the others altogether. */
+export function shuffledOrder(seed: number): Order {
+  let state = Math.imul(seed, 0x9e37_79b9);
+  const share = (): number => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) | 0;
+    return ((Math.imul(state ^ (state >>> 15), 0x2c1b_3c6d) >>> 0) + 1) / 2 ** 32;
+  };
+  const paces = new Map<object, number>();
+  const paceOf = (source: object): number => {
+    const pace = paces.get(source) ?? share() ** (seed % 4);
+    paces.set(source, pace);
+    return pace;
+  };
+  return {
+    next: (ready) => {
+      const scores = ready.map((source) => paceOf(source) * share());
+      return ready[scores.indexOf(Math.max(...scores))];
+    },
+    pick: (equals) => equals[Math.ceil(share() * equals.length) - 1],
+  };
+}

@@ -1,0 +1,137 @@
+// Places the new pods of several workloads on one cluster, in one order.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, reversed } from '#agent/text/ordered-by.ts';
+import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemption } from '../fit/cluster.ts';
+import { type Cycle, runCycle, victimsOf } from '../preempt/cycle.ts';
+import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
+import { withAlternatives, withCurrentNomination } from '../preempt/queue.ts';
+import type { Arrivals, Step } from './arrivals.ts';
+import type { Order } from './order.ts';
+
+/** The scheduling cycles of each new pod, by its name. One whose predecessor stays pending has none. */
+export type Cycles = ReadonlyMap<string, readonly Cycle[]>;
+
+interface Sequence {
+  readonly steps: readonly Step[];
+  /** Placing may end without it. */
+  readonly isOptional?: true;
+  done: number;
+}
+
+interface WaitingPod {
+  readonly pod: SchedulingPod;
+  readonly sequence: Sequence;
+}
+
+/** Stands for the end of the grace periods among the things that may happen next. */
+const VICTIMS_END: Sequence = { steps: [], done: 0 };
+
+/** Goes on until every pod has a node or nothing changes any more. */
+export function placeAll(
+  workloads: readonly Arrivals[],
+  start: Cluster,
+  order: Order,
+  release: SchedulerRelease,
+): Cycles {
+  const placing = new Placing(start, order, release);
+  const sequences = workloads.flatMap((one) => one.sequences).map((steps): Sequence => ({ steps, done: 0 }));
+  const optional = workloads
+    .flatMap(({ mayLeave }) => mayLeave)
+    .map((pod): Sequence => ({ steps: [{ leave: [pod] }], isOptional: true, done: 0 }));
+  for (;;) {
+    const ready = [...sequences, VICTIMS_END, ...optional].filter((one) => placing.isReady(one));
+    const next = ready.every(({ isOptional }) => isOptional) ? undefined : order.next(ready);
+    if (next === undefined) return placing.cycles;
+    if (next === VICTIMS_END) placing.retry();
+    else placing.advance(next);
+  }
+}
+
+class Placing {
+  readonly cycles = new Map<string, readonly Cycle[]>();
+  readonly #order: Order;
+  readonly #release: SchedulerRelease;
+  #cluster: Cluster;
+  #waiting: WaitingPod[] = [];
+  #terminating: SchedulingPod[] = [];
+  /** Whether anything has happened since the waiting pods were last tried. */
+  #hasChanged = false;
+
+  constructor(start: Cluster, order: Order, release: SchedulerRelease) {
+    this.#cluster = start;
+    this.#order = order;
+    this.#release = release;
+  }
+
+  isReady(sequence: Sequence): boolean {
+    if (sequence === VICTIMS_END) return this.#hasChanged && this.#waiting.length > 0;
+    const step = sequence.steps[sequence.done];
+    return (
+      step !== undefined && !(step.waits === true && this.#waiting.some((one) => one.sequence === sequence))
+    );
+  }
+
+  advance(sequence: Sequence): void {
+    const { arrives, leave = [] } = sequence.steps[sequence.done] ?? {};
+    sequence.done += 1;
+    this.#remove(leave);
+    if (arrives !== undefined) this.#schedule({ pod: arrives, sequence });
+  }
+
+  /** The victims go, and each waiting pod gets another cycle. */
+  retry(): void {
+    this.#remove(this.#terminating.splice(0));
+    this.#hasChanged = false;
+    const queue = this.#waiting.splice(0).sort(reversed(byNumber(({ pod }) => priorityOf(pod))));
+    for (let [first] = queue; first !== undefined; [first] = queue) {
+      const priority = priorityOf(first.pod);
+      const next = this.#order.pick(queue.filter(({ pod }) => priorityOf(pod) === priority)) ?? first;
+      queue.splice(queue.indexOf(next), 1);
+      this.#schedule(next);
+    }
+  }
+
+  /** By name, since a pod is copied when it becomes a victim. */
+  #remove(pods: readonly SchedulingPod[]): void {
+    const gone = pods.flatMap(
+      (pod) =>
+        this.#cluster.nodes.get(pod.nodeName ?? '')?.pods.filter((one) => podName(one) === podName(pod)) ??
+        [],
+    );
+    this.#cluster = withPodsGone(this.#cluster, gone);
+    this.#hasChanged ||= gone.length > 0;
+  }
+
+  #schedule({ pod: queued, sequence }: WaitingPod): void {
+    const pod = withCurrentNomination(queued, this.#cluster);
+    const cycle = this.#cycleOf(pod);
+    this.cycles.set(podName(pod), [...(this.cycles.get(podName(pod)) ?? []), cycle]);
+    if (cycle.outcome === 'not-needed') {
+      this.#cluster = withPodBound(this.#cluster, pod, cycle.node.name);
+      this.#hasChanged = true;
+    } else if (cycle.outcome === 'planned') {
+      const nominee = { ...pod, nominatedNodeName: cycle.node.name };
+      const cleared = withNomination(this.#cluster, pod, undefined);
+      this.#cluster = withPreemption(cleared, nominee, cycle.node.name, victimsOf(cycle));
+      this.#terminating.push(...victimsOf(cycle));
+      this.#waiting.push({ pod: nominee, sequence });
+      this.#hasChanged = true;
+    } else {
+      if (cycle.outcome === 'no-candidate') this.#cluster = withNomination(this.#cluster, pod, undefined);
+      this.#waiting.push({ pod, sequence });
+    }
+  }
+
+  /** Where the scheduler draws lots among nodes, the order decides. */
+  #cycleOf(pod: SchedulingPod): Cycle {
+    const { cycle, alternatives } = withAlternatives(runCycle(pod, this.#cluster, this.#release));
+    const node = this.#cluster.nodes.get(this.#order.pick(alternatives) ?? '')?.node;
+    if (node === undefined) return cycle;
+    if (cycle.outcome === 'planned')
+      return { ...cycle, node, found: cycle.search.victimsOn(node) ?? cycle.found };
+    return cycle.outcome === 'not-needed' ? { ...cycle, node } : cycle;
+  }
+}

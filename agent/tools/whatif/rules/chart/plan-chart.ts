@@ -1,0 +1,203 @@
+// What applying several workloads does. The answer is for the order of the file, and is given only if other orders agree.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import { isReplicaOf } from '#agent/decide/pods/templates.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import { tolerationGates } from '../feature-gates.ts';
+import { type Cluster, clusterOf } from '../fit/cluster.ts';
+import { explainCycle } from '../preempt/explain-cycle.ts';
+import { BACKOFF_ASSUMPTION, inputWarnings, SAMPLE_ASSUMPTION, SAMPLE_NODES } from '../preempt/plan-pod.ts';
+import {
+  emptyPlan,
+  type ListedPod,
+  type PreemptionOutcome,
+  type PreemptionPlan,
+  type SchedulerRelease,
+} from '../preempt/preemption-plan.ts';
+import { MAX_POD_VISITS, type QueueRun, queueOf, runQueue } from '../preempt/queue.ts';
+import { withoutPods, withPods } from '../preempt/workload-change.ts';
+import { FILE_ORDER, shuffledOrder } from './order.ts';
+import { type Cycles, placeAll } from './placing.ts';
+import { notKnown, outcomeOf, type PlacedWorkload, type WorkloadOutcome } from './workload-outcome.ts';
+
+interface WorkloadName {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** A pod or workload of the file. */
+export interface ChartWorkload extends PlacedWorkload {
+  readonly id: WorkloadName;
+  readonly template?: SchedulingPod;
+  /** Its outcome, if that needs no scheduling. */
+  readonly decided?: WorkloadOutcome;
+}
+
+export interface ChartPlan extends PreemptionPlan {
+  /** In the order of the file, which their outcomes assume. */
+  readonly workloads: readonly (WorkloadName & Omit<WorkloadOutcome, 'subjects'>)[];
+}
+
+/** The most orders that are tried, and the fewest on which an answer may rest. */
+const MAX_ORDERS = 100;
+const MIN_ORDERS = 4;
+/** How many ordinary cycles a search for victims costs where every node is a candidate. */
+const SEARCH_COST = 10;
+
+const WORST_FIRST: readonly PreemptionOutcome[] = ['not-known', 'no-candidate', 'not-eligible', 'planned'];
+
+/** One order and its result. */
+interface Trial {
+  readonly cycles: Cycles;
+  readonly outcomes: readonly WorkloadOutcome[];
+}
+
+/** `snapshot` has the volume claims of the new pods, but not those pods. */
+export function planChart(
+  workloads: readonly ChartWorkload[],
+  snapshot: ClusterSnapshot,
+  release: SchedulerRelease,
+): ChartPlan {
+  const newPods = workloads.flatMap((one) => one.newPods);
+  const { queue, starts } = startsOf(
+    newPods,
+    withoutPods(
+      snapshot,
+      workloads.flatMap((one) => one.withdrawn),
+    ),
+    release,
+  );
+  const cyclesAllowed = (2 * MAX_POD_VISITS) / (snapshot.pods.length + newPods.length);
+  const isOfFile = (pod: SchedulingPod): boolean =>
+    workloads.some((one) => one.template !== undefined && isReplicaOf(pod, one.template)) ||
+    newPods.some((one) => podName(one) === podName(pod));
+  const trial = (seed: number): Trial => {
+    const order = seed === 0 ? FILE_ORDER : shuffledOrder(seed);
+    const cycles = placeAll(workloads, starts[seed % starts.length] ?? queue.cluster, order, release);
+    return { cycles, outcomes: workloads.map((one) => one.decided ?? outcomeOf(one, cycles, isOfFile)) };
+  };
+  const isTooLarge = newPods.length * MIN_ORDERS > cyclesAllowed || queue.untried > 0;
+  const assumed: Trial = isTooLarge
+    ? { cycles: new Map(), outcomes: workloads.map(({ decided }) => decided ?? TOO_LARGE) }
+    : trial(0);
+  const cycles = [...assumed.cycles.values()].flat();
+  const cost = cycles.reduce((sum, cycle) => sum + ('search' in cycle ? SEARCH_COST : 1), 1);
+  const orders = Math.min(MAX_ORDERS, Math.max(MIN_ORDERS, Math.floor(cyclesAllowed / cost)));
+  const other = worstOf(assumed) === 'not-known' ? undefined : firstDifferent(assumed, orders, trial);
+  // What is not known in any order is not known at all.
+  const outcomes = assumed.outcomes.map((one, at) => {
+    const there = other?.outcomes[at];
+    return there?.outcome === 'not-known' ? there : one;
+  });
+  const verdict = verdictOf(workloads, { ...assumed, outcomes }, other);
+  const isKnown = verdict.outcome !== 'not-known';
+  return {
+    ...emptyPlan(verdict.outcome, verdict.reason),
+    victims: isKnown ? listedVictims(assumed) : [],
+    workloadVictims: isKnown ? victimsIn(assumed) : undefined,
+    workloads: workloads.flatMap(({ id }, at) =>
+      outcomes.slice(at, at + 1).map(({ outcome, reason, victims }) => ({ ...id, outcome, reason, victims })),
+    ),
+    queue: queue.entries,
+    featureGates: tolerationGates(newPods),
+    assumptions: [
+      ...(newPods.length === 0 ? [] : [orderAssumption(isKnown ? orders - 1 : undefined)]),
+      ...new Set(cycles.flatMap(({ filters }) => [...filters.caveats.assumptions])),
+      ...(queue.entries.length > 0 ? [BACKOFF_ASSUMPTION] : []),
+      ...(snapshot.nodes.length > SAMPLE_NODES ? [SAMPLE_ASSUMPTION] : []),
+    ],
+    notModelled: [...new Set(verdict.subjects)],
+    warnings: inputWarnings(
+      workloads.flatMap(({ template }) => template ?? []),
+      snapshot,
+    ),
+  };
+}
+
+const TOO_LARGE = notKnown({
+  subject: 'so many pods',
+  detail:
+    'there are too many new or pending pods to simulate on a cluster of this size; ask about one workload at a time',
+});
+
+function orderAssumption(others: number | undefined): string {
+  const order = 'the pods reach the scheduler in the order of the file';
+  return others === undefined ? order : `${order}; ${others} shuffled orders give the same result`;
+}
+
+/** The cluster after the pods that are pending already. If some of those may not get their node, also without them. */
+function startsOf(
+  newPods: readonly SchedulingPod[],
+  snapshot: ClusterSnapshot,
+  release: SchedulerRelease,
+): { readonly queue: QueueRun; readonly starts: readonly Cluster[] } {
+  const [lowest] = newPods.toSorted(byNumber(priorityOf));
+  const start = clusterOf(withPods(snapshot, newPods), lowest?.schedulerName);
+  const ahead = lowest === undefined ? [] : queueOf(lowest, { ...start, snapshot }).ahead;
+  const queue = runQueue(ahead, start, release);
+  if (queue.uncertain.length === 0) return { queue, starts: [queue.cluster] };
+  const certain = ahead.filter((pod) => pod.podGroupName === undefined && !queue.uncertain.includes(pod));
+  return { queue, starts: [queue.cluster, runQueue(certain, start, release).cluster] };
+}
+
+function firstDifferent(assumed: Trial, orders: number, trial: (seed: number) => Trial): Trial | undefined {
+  const summary = (one: Trial): string => [worstOf(one), ...victimsIn(one)].join();
+  for (let seed = 1; seed < orders; seed += 1) {
+    const other = trial(seed);
+    if (summary(other) !== summary(assumed)) return other;
+  }
+  return undefined;
+}
+
+function worstOf({ outcomes }: Trial): PreemptionOutcome {
+  return WORST_FIRST.find((worst) => outcomes.some(({ outcome }) => outcome === worst)) ?? 'not-needed';
+}
+
+function victimsIn({ outcomes }: Trial): readonly string[] {
+  return [...new Set(outcomes.flatMap(({ victims }) => victims))].sort();
+}
+
+function listedVictims({ cycles }: Trial): readonly ListedPod[] {
+  const preempting = [...cycles.values()].flat().filter(({ outcome }) => outcome === 'planned');
+  const victims = preempting.flatMap((cycle) => explainCycle(cycle).victims);
+  return [...new Map(victims.toReversed().map((pod) => [podName(pod), pod])).values()].sort(
+    orderedBy<ListedPod>(reversed(byNumber(({ priority }) => priority)), byText(podName)),
+  );
+}
+
+function verdictOf(
+  workloads: readonly ChartWorkload[],
+  assumed: Trial,
+  other: Trial | undefined,
+): Omit<WorkloadOutcome, 'victims'> {
+  const labels = (trial: Trial, ...wanted: readonly PreemptionOutcome[]): string =>
+    truncatedList(
+      workloads
+        .filter((_, at) => wanted.some((outcome) => trial.outcomes[at]?.outcome === outcome))
+        .map(({ id }) => `${id.kind} ${podName(id)}`),
+    );
+  const resultOf = (trial: Trial): string => {
+    const [victims, pending] = [victimsIn(trial), labels(trial, 'no-candidate', 'not-eligible')];
+    const lost = `${truncatedList(victims) || 'no pod'} ${victims.length > 1 ? 'are' : 'is'} preempted`;
+    return pending === '' ? lost : `${lost}, and pods of ${pending} stay pending`;
+  };
+  const outcome = worstOf(assumed);
+  if (outcome === 'not-known') {
+    const subjects = assumed.outcomes.flatMap((one) => one.subjects ?? []);
+    return { outcome, reason: `the result depends on ${labels(assumed, outcome)}`, subjects };
+  }
+  if (other === undefined) {
+    const all = `its ${workloads.length} workloads`;
+    if (outcome === 'not-needed') return { outcome, reason: `no new pod of ${all} lacks room` };
+    const taken = `${all} take the room of ${truncatedList(victimsIn(assumed))}`;
+    return { outcome, reason: outcome === 'planned' ? taken : resultOf(assumed) };
+  }
+  return notKnown({
+    subject: 'the order of the pods',
+    detail: `the result depends on which pod comes first, or on a tie between nodes. In the order of the file, ${resultOf(assumed)}; in another, ${resultOf(other)}`,
+  });
+}
