@@ -1,5 +1,14 @@
 // The files that each released build left when it was killed during an eviction, as test/fixtures/releases/record.sh stores them.
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { dayOf } from '#agent/decide/sizing/history.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
@@ -75,16 +84,18 @@ describe.each(RELEASES)('after an upgrade from %s', (release) => {
     expect(limits()).toEqual(originalLimits);
   });
 
-  it('the old nodeqos.yaml protects a node that lacks the credentials and the socket that it names but does not use', async () => {
+  it('the old nodeqos.yaml protects a node that lacks the credentials and the socket that a drop-in names needlessly', async () => {
     const { root, mount } = await nodeLeftBy(release);
     rmSync(`${root}/var/lib/nodeqos`, { recursive: true });
     writeFileSync(`${mount}/${LEAK}/memory.low`, '0\n');
-    const named = read(`${stored}/nodeqos.yaml`).replaceAll(
-      /# ((tokenFile|caFile|kubeconfig|endpoint): )/g,
-      '$1',
-    );
-    expect(named).toMatch(/^ +tokenFile: \//m);
-    writeFileSync(`${root}/nodeqos.yaml`, named);
+    const unused = {
+      kubelet: { tokenFile: '/etc/token' },
+      api: { kubeconfig: '/etc/kubeconfig' },
+      runtime: { endpoint: '/run/cri.sock' },
+    };
+    cpSync(`${stored}/nodeqos.yaml`, `${root}/nodeqos.yaml`);
+    mkdirSync(`${root}/nodeqos.yaml.d`);
+    writeFileSync(`${root}/nodeqos.yaml.d/unused.yaml`, JSON.stringify(unused));
     const { status, stderr } = await run(
       ...['run', '--once', '--enforce', '--root', root, '--pods', `${root}/pods.json`],
       ...['--config', `${root}/nodeqos.yaml`, '--listen', 'none'],

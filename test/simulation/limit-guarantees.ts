@@ -36,10 +36,14 @@ const PATIENT_LOOKS = 40;
 const PATIENT_TICKS = 15;
 
 /** What the world knows of limit files whichever agent writes them, and what it holds each agent to. */
+const DEFAULTS: readonly unknown[] = ['0\n', 'max\n'];
+
 export class LimitGuarantees implements LimitObserver {
   readonly #parts: Parts;
   /** What each file of each cgroup read before nodeqos came to it, by `targetKey` and inode. */
   readonly #originals = new Map<string, string>();
+  /** The values that other writers have put in a file since, any of which may update its original. */
+  readonly #updates = new Map<string, readonly string[]>();
   readonly #dirt = new Map<string, Dirt>();
   /** Files that another writer changed, or that could not be read or written, until nodeqos has written them. */
   readonly #disturbed = new Set<string>();
@@ -143,6 +147,7 @@ export class LimitGuarantees implements LimitObserver {
     const isKnown = this.#journal?.records.get(key)?.written === before.trim();
     const settled = isOurs && isKnown && !this.#writing.has(key) ? before : undefined;
     this.#dirt.set(ownKey(place), { text, settled, isTold: false });
+    this.#updates.set(ownKey(place), [...(this.#updates.get(ownKey(place)) ?? []), text]);
     this.#disturbed.add(key);
   }
 
@@ -222,8 +227,13 @@ export class LimitGuarantees implements LimitObserver {
         const own = ownKey({ cgroup, file, inode });
         const original = this.#originals.get(own);
         const left = writes.get(own) ?? files[file];
+        const isUpdated =
+          !DEFAULTS.includes(original) &&
+          !DEFAULTS.includes(left) &&
+          this.#updates.get(own)?.includes(left) === true;
         if (
           original !== undefined &&
+          !isUpdated &&
           left !== original &&
           !this.#disturbed.has(targetKey({ cgroup, file }))
         ) {
