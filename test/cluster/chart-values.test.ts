@@ -130,7 +130,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       [
         'config.memoryQos.throttlingFactor=0.8,config.overrides.annotations.maxThrottlingFactor=1.0',
         'config.overrides.rules[0].namespaces={a},config.overrides.rules[0].set.throttling-factor=0.5',
-        'config.eviction.limits.perHour=7',
+        'config.eviction.limits.perHour=7,config.eviction.thresholds.hard.memory\\.available=1Gi',
       ].join(),
     );
     const text = (all('ConfigMap')[0]?.['data'] as Record<string, string>)['80-own.yaml'] ?? '';
@@ -147,6 +147,10 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     'eviction.backOff=60',
     'eviction.protected.labels.tier=1',
     'eviction.limits.perHour=0.5',
+    'eviction.thresholds.hard.memory\\.free=1Gi',
+    'eviction.thresholds.soft.nodefs\\.inodesfree=5%',
+    'eviction.thresholds.softGracePeriod.memory=1m',
+    'eviction.thresholds.minimumReclaim.pids\\.available=5%',
   ])('fails to render with config.%s, which would stop the agent', async (value) => {
     await expect(rendered(`config.${value}`)).rejects.toThrow(/schema/);
   });

@@ -18,6 +18,7 @@ interface Schema {
   maximum?: number;
   properties?: Record<string, Schema>;
   additionalProperties?: Schema | false;
+  propertyNames?: Schema;
   items?: Schema;
 }
 
@@ -35,6 +36,7 @@ function forHelm(schema: Schema): object {
       properties && Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, forHelm(one)])),
     additionalProperties:
       typeof additionalProperties === 'object' ? forHelm(additionalProperties) : additionalProperties,
+    propertyNames: schema.propertyNames?.enum && { enum: schema.propertyNames.enum },
     items: items && forHelm(items),
   };
 }
@@ -82,6 +84,7 @@ describe('the JSON schema of nodeqos.yaml', () => {
     expect(validate({ ...head, listenn: 'none' })).toBe(false);
     expect(validate({ ...head, mode: 'maybe' })).toBe(false);
     expect(validate({ ...head, pods: { maxAge: 5 } })).toBe(false);
+    expect(validate({ ...head, eviction: { thresholds: { soft: { 'pids.available': '5%' } } } })).toBe(false);
     expect(validate(head)).toBe(true);
   });
 
