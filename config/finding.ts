@@ -29,7 +29,8 @@ export function formatFinding(finding: Finding): string {
   const text = finding.path === '' ? finding.message : `${finding.path}: ${finding.message}`;
   // A key or value with one looks right, so the message alone would be a riddle.
   const odd = oddSpaceName(text);
-  return odd === undefined ? `${position}: ${text}` : `${position}: ${showOddSpaces(text)}; it has ${odd}`;
+  if (odd === undefined) return `${position}: ${text}`;
+  return `${position}: ${showOddSpaces(text)}${text.endsWith('?') ? ' It' : '; it'} has ${odd}`;
 }
 
 /** A problem at a configuration path, before it is resolved to a file and line. */

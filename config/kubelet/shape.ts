@@ -1,6 +1,7 @@
 import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
 import { parseQuantity } from '../numbers/quantity.ts';
+import { likelyWord } from '../text/likely-word.ts';
 import { isList, isRecord, type PlainValue, shownValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { type Fields, type FieldType, fieldInAnyCase } from './fields.ts';
@@ -84,7 +85,7 @@ function fieldOf(fields: Fields, key: string, parent: KeyPath, sink: Sink): Fiel
   if (field === undefined) {
     const spelling = spellingRemedy(key, fields, parent);
     const place = `${parent.length === 0 ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
-    const message = `unknown field, which the kubelet ignores; ${spelling ?? place}`;
+    const message = `unknown field, which the kubelet ignores; ${spelling ?? typoRemedy(key, fields) ?? place}`;
     sink.unknown.push({
       path,
       message,
@@ -103,6 +104,15 @@ function spellingRemedy(key: string, fields: Fields, parent: KeyPath): string | 
   const isTop = parent.length === 0;
   const flag = isTop ? fieldOfFlag(key) : fieldInAnyCase(fields, key.replace(/[-_]/g, ''));
   return flag && `fields are not named like flags: write ${flag.name}`;
+}
+
+/** A name that is much longer or shorter is no typo, but more likely a key of another level. */
+function typoRemedy(key: string, fields: Fields): string | undefined {
+  const meant = likelyWord(
+    key,
+    Object.keys(fields).filter((name) => Math.abs(name.length - key.length) <= 2),
+  );
+  return meant && `did you mean ${meant}?`;
 }
 
 type ScalarType = Exclude<FieldType, { kind: 'list' | 'map' | 'struct' }>;

@@ -42,6 +42,7 @@ import { capacityFindings } from './capacity.ts';
 import { checkInputs } from './inputs.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { softThresholdWarning } from './soft-threshold.rules.ts';
+import { statePathWarnings } from './state-paths.ts';
 
 export interface ConfigReport {
   readonly apiVersion: typeof API_VERSION;
@@ -147,6 +148,7 @@ function checkFiles(
       ...(unfound.some(({ path }) => path === 'taints.node') ? [] : taintWarnings(nodeqos.taints, root, own)),
       ...(own.skipped ?? []),
       ...unsuitedFindings(kubelet.settings, nodeqos, facts, own),
+      ...statePathWarnings(nodeqos, root, own),
     ]),
     node && readHiddenMemory(node),
     facts,

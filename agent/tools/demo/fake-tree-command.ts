@@ -32,7 +32,7 @@ import {
   writeFakeNode,
 } from './fake-node.ts';
 import { containerNamed, growUntilEviction } from './grow.ts';
-import { readUsage, type UsageByContainer } from './memory-usage.ts';
+import { readUsage, type UsageByContainer, usageKeyRemedy } from './memory-usage.ts';
 import { SimulatedKernel } from './simulated-kernel.ts';
 
 export const fakeTreeCommand = defineCommand({
@@ -233,17 +233,15 @@ function usageOf(params: FakeTreeParams, pods: readonly Pod[]): UsageByContainer
   const documents = readDocuments(input);
   if ('finding' in documents) throw new Failure(EXIT.badData, formatFinding(documents.finding));
   const usage = readUsage(documents.documents[0]?.value ?? {});
-  if (!usage.ok) throw new Failure(EXIT.badData, `${input.file}: ${usage.message}`);
+  const refusal = (message: string): Failure =>
+    new Failure(EXIT.badData, formatFinding({ file: input.file, path: '', message }));
+  if (!usage.ok) throw refusal(usage.message);
   const known = new Set(
     pods.flatMap((pod) => pod.containers.map(({ name }) => `${pod.namespace}/${pod.name}/${name}`)),
   );
   const unknown = [...usage.value.keys()].find((key) => !known.has(key));
-  if (unknown !== undefined) {
-    throw new Failure(
-      EXIT.badData,
-      `${input.file}: ${unknown}: no such container is among the pods; correct the name, or leave out --usage`,
-    );
-  }
+  if (unknown !== undefined)
+    throw refusal(`${unknown}: no such container is among the pods; ${usageKeyRemedy(unknown, [...known])}`);
   return usage.value;
 }
 

@@ -1,3 +1,5 @@
+import { nearNames } from '#agent/text/near-names.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
@@ -84,12 +86,23 @@ export function readUsage(value: PlainValue): Parsed<UsageByContainer> {
   }
   const usage = new Map<string, MemoryUsage>();
   for (const [key, entry] of Object.entries(record)) {
-    if (key.split('/').length !== 3) return refused(`${key}: expected namespace/pod/container`);
     const one = readEntry(entry);
     if (!one.ok) return refused(`${key}: ${one.message}`);
     usage.set(key, one.value);
   }
   return parsed(usage);
+}
+
+/** What to write in place of a key that names none of the `known` containers. */
+export function usageKeyRemedy(key: string, known: readonly string[]): string {
+  if (known.length === 0) return 'none of them runs, so leave out --usage';
+  const podOf = (name: string): string => name.split('/').slice(0, 2).join('/');
+  // A workload stands for one pod of its own name, unless --replicas names them as a cluster would.
+  const ofWorkload = known.filter((name) => `${podOf(key)}-`.startsWith(`${podOf(name)}-`));
+  const near = ofWorkload.length > 0 ? ofWorkload : nearNames(key, known);
+  return near.length === 0
+    ? `write namespace/pod/container, as in ${truncatedList(known.toSorted())}, or leave out --usage`
+    : `did you mean ${near.join(' or ')}?`;
 }
 
 function readEntry(value: PlainValue): Parsed<MemoryUsage> {

@@ -217,13 +217,31 @@ describe('fake-tree refuses', () => {
       'usage of a container that is not there',
       () => ['--dir', work.path('x'), '--usage', work.write('u1', 'shop/web/nobody: {current: 1Mi}')],
       65,
-      /u1: shop\/web\/nobody: no such container is among the pods; correct the name, or leave out --usage\n$/,
+      /u1: shop\/web\/nobody: no such container is among the pods; did you mean shop\/web\/app/,
     ],
     [
       'usage by pod',
       () => ['--dir', work.path('x'), '--usage', work.write('u2', 'shop/web: {current: 1Mi}')],
       65,
-      /u2: shop\/web: expected namespace\/pod\/container\n$/,
+      /u2: shop\/web: no such container is among the pods; did you mean shop\/web\/app/,
+    ],
+    [
+      'usage of a replica that was not made',
+      () => ['--dir', work.path('x'), '--usage', work.write('u2a', 'shop/web-0/app: {current: 1Mi}')],
+      65,
+      /did you mean shop\/web\/app/,
+    ],
+    [
+      'usage of a name like no other',
+      () => ['--dir', work.path('x'), '--usage', work.write('u2b', 'zzzzzzzz: {current: 1Mi}')],
+      65,
+      /write namespace\/pod\/container, as in lab\/batch\/job, /,
+    ],
+    [
+      'usage with a no-break space in a key',
+      () => ['--dir', work.path('x'), '--usage', work.write('u2c', 'shop/web/app: {anon\u00a0: 1Mi}')],
+      65,
+      /found the field anon<U\+00A0>; it has a no-break space/,
     ],
     [
       'usage that is a list',

@@ -157,7 +157,7 @@ export const SHAPE: Readonly<Record<string, readonly [string, readonly string[],
     [],
     [
       'f:3:1: metadata: unknown field, which the kubelet ignores; KubeletConfiguration has no such key: remove it or move it to where it belongs',
-      'f:4:30: authentication.anonymous.enable: unknown field, which the kubelet ignores; authentication.anonymous has no such key: remove it or move it to where it belongs',
+      'f:4:30: authentication.anonymous.enable: unknown field, which the kubelet ignores; did you mean enabled?',
       'f:5:1: __proto__: unknown field, which the kubelet ignores; KubeletConfiguration has no such key: remove it or move it to where it belongs',
       'f:6:1: constructor: unknown field, which the kubelet ignores; KubeletConfiguration has no such key: remove it or move it to where it belongs',
     ],

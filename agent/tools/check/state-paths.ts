@@ -1,0 +1,47 @@
+// The agent creates its state directory and its audit log wherever they are said to be, so a typo in their paths never fails.
+
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { isMissing } from '#agent/inputs/named-files.ts';
+import { DEFAULT_STATE_DIRECTORY, stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
+import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
+import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { journalPath } from '#cgroup/disk/journal-file.ts';
+import { type Fault, type Finding, faultIf } from '#config/finding.ts';
+import { nodeqosFinding } from '#config/nodeqos/read.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+
+/** Warns of a `stateDir` or an `audit.file` that looks mistyped. A capture does not show which directories exist. */
+export function statePathWarnings(
+  { stateDir, audit }: NodeQosSettings,
+  root: NodeRoot | undefined,
+  { main, dropIns }: ConfigurationTexts,
+): readonly Finding[] {
+  const [state, usual] = [stateDir, DEFAULT_STATE_DIRECTORY].map(
+    (path) => root && stateDirectoryIn(root, path),
+  );
+  if (state === undefined || usual === undefined) return [];
+  return [...stateFaults(resolve(state), resolve(usual)), ...auditFaults(audit.file, resolve(state))].map(
+    (fault) => nodeqosFinding(fault, main, dropIns),
+  );
+}
+
+function stateFaults(state: string, usual: string): readonly Fault[] {
+  if (state === usual || !isMissing(state)) return [];
+  if (isMissing(dirname(state))) return faultIf(true, 'stateDir', missingParentText(state));
+  return faultIf(
+    existsSync(journalPath(usual)),
+    'stateDir',
+    `there is no directory ${state}, so the agent would start without the journal and the history in ${usual}; check the path, or move them`,
+  );
+}
+
+function auditFaults(file: string | undefined, state: string): readonly Fault[] {
+  if (file === undefined) return [];
+  const directory = dirname(resolve(file));
+  return faultIf(directory !== state && isMissing(directory), 'audit.file', missingParentText(file));
+}
+
+function missingParentText(path: string): string {
+  return `there is no directory ${dirname(path)} on this machine, so the agent would create it; check the path`;
+}
