@@ -45,6 +45,15 @@ export interface OomFigures {
   };
   /** The page cache that was spared from reclaim just after the kill, by memory.min and by memory.low alone; only where pods share the limit. */
   readonly protectedCache?: { readonly minBytes: bigint; readonly lowBytes: bigint };
+  /** Only where no limit was reached although the node seems to have had room. */
+  readonly spare?: {
+    /** Just after the kill, less what the kill is known to have freed. */
+    readonly availableBytes: bigint;
+    readonly capacityBytes: bigint;
+    readonly numaNodes?: number;
+    /** The other pods that may use only some of them; absent if the victim may be bound itself. */
+    readonly boundPods?: number;
+  };
   /** Fastest first; only where pods share the limit. */
   readonly growing?: readonly GrownPod[];
 }

@@ -118,6 +118,14 @@ export const OOM_KILL = z.object({
     })
     .optional(),
   protectedCache: z.object({ minBytes: integer, lowBytes: integer }).optional(),
+  spare: z
+    .object({
+      availableBytes: integer,
+      capacityBytes: integer,
+      numaNodes: z.number().optional(),
+      boundPods: z.number().optional(),
+    })
+    .optional(),
   growing,
 });
 

@@ -230,6 +230,7 @@ export const KINDS: Kinds = {
         },
         before: { overMs: 0, grownBytes: 0n },
         protectedCache: { minBytes: 0n, lowBytes: 0n },
+        spare: { availableBytes: 0n, capacityBytes: 0n },
         growing: [],
         cgroup: '',
         processes: 1,

@@ -261,7 +261,7 @@ export class Daemon {
     const { env, reporter, evictions, history, containers } = this;
     const { clock, root } = env;
     const startedAtMs = clock.wallMs();
-    const kills = new OomKills(root.cgroups, containers);
+    const kills = new OomKills(root.cgroups, containers, root.files);
     return new Agent(
       {
         clock,

@@ -10,10 +10,11 @@ export function oomFigureSentences({
   memory,
   before,
   protectedCache,
+  spare,
   growing = [],
 }: OomFigures): readonly string[] {
   return [
-    ...(limit === undefined ? [] : [limitSentence(limit)]),
+    ...(limit === undefined ? [] : [spare === undefined ? limitSentence(limit) : spareSentence(spare)]),
     ...(protectedCache === undefined ? [] : protectedSentences(protectedCache)),
     ...(memory === undefined ? [] : [memorySentence(memory)]),
     ...(before === undefined ? [] : [beforeSentence(before)]),
@@ -46,6 +47,17 @@ function limitSentence({ of, bytes }: NonNullable<OomFigures['limit']>): string 
     case 'node':
       return 'The node ran out of memory; no limit of the pod was reached.';
   }
+}
+
+function spareSentence({
+  availableBytes,
+  capacityBytes,
+  numaNodes = 1,
+}: NonNullable<OomFigures['spare']>): string {
+  const opening = `No limit of the pod was reached, and just after the kill the node had ${humanBytes(availableBytes)} of ${humanBytes(capacityBytes)} available, beyond what the kill is known to have freed.`;
+  return numaNodes > 1
+    ? `${opening} It has ${numaNodes} NUMA nodes, and the kernel also kills when those that a process is bound to are full; the kernel's log says which were.`
+    : `${opening} Either that memory was taken and freed between two readings, or only a part of the node's memory was full; the kernel's log says which.`;
 }
 
 function protectedSentences({

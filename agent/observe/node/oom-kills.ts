@@ -7,6 +7,7 @@ import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
+import { withSpareMemory } from '../sizing/spare-memory.ts';
 
 /** From memory.events, which counts for a cgroup and all below it, removed ones included. */
 interface Counts {
@@ -45,6 +46,7 @@ const NO_TALLY = { kills: 0, ooms: 0, ownOoms: 0, children: new Map<string, Tall
 export class OomKills {
   readonly #tree: FileTree;
   readonly #watch: { readonly all: readonly WatchedContainer[] };
+  readonly #files: FileTree | undefined;
   /** The cgroup of all pods, once it has been read. */
   #root: string | undefined;
   #tally: Tally | undefined;
@@ -54,8 +56,13 @@ export class OomKills {
   /** Newest first, and of one scan the deepest. */
   #breaches: readonly (Breach & { readonly atMs: number })[] = [];
 
-  constructor(tree: FileTree, watch: { readonly all: readonly WatchedContainer[] } = { all: [] }) {
+  constructor(
+    tree: FileTree,
+    watch: { readonly all: readonly WatchedContainer[] } = { all: [] },
+    files?: FileTree,
+  ) {
     this.#tree = tree;
+    this.#files = files;
     this.#watch = watch;
   }
 
@@ -79,7 +86,7 @@ export class OomKills {
     const counts = countedOnce(found.counts, groupKills - this.#groupKills);
     if (counts.length > 0) this.#groupKills = groupKills;
     const scan = new ReclaimableScan(this.#tree, isRecursive);
-    return counts.map((count) => {
+    const kills = counts.map((count) => {
       const limit = ooms === undefined ? undefined : oomLimit(count, this.#breaches, layout);
       const victim = oomVictim(count, [...podsBefore, ...pods], layout);
       const tier = victim.qosClass === 'Burstable' ? layout.burstable : layout.besteffort;
@@ -92,6 +99,9 @@ export class OomKills {
       const protectedCache = cache && { minBytes: cache.minBytes, lowBytes: cache.lowBytes };
       return withOomFigures({ ...victim, limit, protectedCache }, { containers, earlier }, atMs);
     });
+    return this.#files === undefined
+      ? kills
+      : withSpareMemory(kills, containers, { files: this.#files, cgroups: this.#tree });
   }
 
   #scan(cgroup: string, before: Tally | undefined, found: Findings): Tally | undefined {

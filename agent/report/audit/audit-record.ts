@@ -91,7 +91,15 @@ function oomFields(event: EventOf<'oom-kill'>): object {
   const { pod, container, qosClass, cgroup, processes, isInferred, limit, memory, before, growing } = event;
   const names = pod === undefined ? { namespace: null, name: null, uid: null } : nameFields(pod);
   const kill = { ...names, container: container ?? null, qosClass, cgroup, processes, inferred: isInferred };
-  return { ...kill, limit, memory, before, protectedCache: event.protectedCache, growing };
+  return {
+    ...kill,
+    limit,
+    memory,
+    before,
+    protectedCache: event.protectedCache,
+    spare: event.spare,
+    growing,
+  };
 }
 
 function driftFields(event: EventOf<'drift'>): object {

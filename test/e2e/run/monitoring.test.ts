@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { FakeCriServer } from '#test/fakes/peers/cri-server.ts';
 import { KubeletHarness, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
-import { type AgentOnNode, beside, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
+import { type AgentOnNode, beside, FLOUR, ORDERS, onCalmNode } from '../support/agent-on-node.ts';
 
 const HARD_ONLY = 'eviction: {thresholds: {hard: {memory.available: 200Mi}}}';
 const FLOUR_UID = '5f0c1a10-0000-4000-8000-000000000004';
@@ -99,6 +99,22 @@ it(
     ]);
     await agent.says("warning: the kernel's OOM killer killed 2 processes of bakery/flour-report");
     expect((await on.ask('/metrics')).text).toContain('nodeqos_oom_kills_total{qos_class="BestEffort"} 2\n');
+  }),
+);
+
+it(
+  'explain does not blame a node with room for a kill',
+  onCalmNode(async (on) => {
+    on.node.write('sys/devices/system/node/online', '0-3\n');
+    on.node.writeCgroup(`${ORDERS.leaf}/cpuset.mems`, '2\n');
+    const agent = await on.started([]);
+    for (let cgroup = FLOUR.leaf; cgroup !== '.'; cgroup = dirname(cgroup))
+      on.node.writeCgroup(`${cgroup}/memory.events`, 'oom 0\noom_kill 1\n');
+    await on.recorded(agent, 'oom-kill');
+    const { stdout } = await beside(['explain', 'flour', '--root', on.node.root]);
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(
+      /No limit of the pod.* It has 4 NUMA nodes.* probably a bystander/,
+    );
   }),
 );
 

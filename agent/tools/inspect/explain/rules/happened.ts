@@ -14,6 +14,7 @@ import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/mo
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
+import { bystanderLines } from './bystander.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 
 /** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */
@@ -114,7 +115,12 @@ function oomParagraph(name: string | null, subject: Subject, past: PodPast): rea
   if (record !== undefined && !isLaterKill(exit, record)) {
     const opening = recordedKillSentence(record, exit, subject);
     return [
-      [opening, ...oomFigureSentences(record), ...earlierKills(records.slice(0, -1), subject)].join(' '),
+      [
+        opening,
+        ...oomFigureSentences(record),
+        ...bystanderLines(record, isOfEarlierPod(record, subject) ? undefined : container),
+        ...earlierKills(records.slice(0, -1), subject),
+      ].join(' '),
     ];
   }
   if (exit === undefined || container === undefined || pod === undefined) return [];
@@ -210,7 +216,7 @@ function limitGuess(name: Container['name'], listedPod: Pod): string {
   const [own, ofPod] = [container && memoryLimitBytes(container), podMemoryLimitBytes(pod)];
   const bytes = own ?? ofPod;
   if (bytes === null)
-    return "It has no memory limit, so the node, or the node's share for pods, ran out of memory.";
+    return 'It has no memory limit, so the node, one of its NUMA nodes or its share for pods ran out of memory.';
   return `${own === null ? "Its pod's" : 'Its'} limit is ${humanBytes(bytes)}; the status does not say whether that was reached or the node ran out of memory.`;
 }
 

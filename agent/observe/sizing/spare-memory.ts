@@ -1,0 +1,69 @@
+// The kernel also kills on a node with room, if the NUMA nodes that a process is bound to are full. No counter tells the two apart.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import type { OomKill } from '#agent/model/agent-event.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest } from '#config/numbers/bytes.ts';
+import { readMeminfo } from '../node/machine.ts';
+import { observeNesting } from '../node/nested-root.ts';
+import type { NodeRoot } from '../node/root.ts';
+
+/** With less than this share left, the victim's growth since its last reading explains the rest. */
+const SPARE_DIVISOR = 8n;
+
+/** Adds `spare` to the kills of one tick that reached no limit. Reads nothing unless there is one. */
+export function withSpareMemory(
+  kills: readonly OomKill[],
+  containers: readonly WatchedContainer[],
+  { files, cgroups }: Pick<NodeRoot, 'files' | 'cgroups'>,
+): readonly OomKill[] {
+  const ofNode = kills.find(({ limit }) => limit?.of === 'node');
+  // A node that is a container has the meminfo of its host.
+  if (ofNode === undefined || observeNesting(cgroups, []) !== undefined) return kills;
+  const meminfo = readMeminfo(files);
+  const [capacityBytes, nowBytes] = [meminfo.get('MemTotal'), meminfo.get('MemAvailable')];
+  if (capacityBytes === undefined || nowBytes === undefined) return kills;
+  const availableBytes = kills.reduce(
+    (left, kill) => left - freedBytes(kill, containers, cgroups),
+    nowBytes - (ofNode.protectedCache?.minBytes ?? 0n),
+  );
+  if (availableBytes * SPARE_DIVISOR < capacityBytes) return kills;
+  const numaNodes =
+    countIn(textOf(files, 'sys/devices/system/node/online')) ??
+    countIn(textOf(cgroups, 'cpuset.mems.effective'));
+  const isBound = ({ cgroup }: WatchedContainer): boolean =>
+    numaNodes !== undefined &&
+    numaNodes > 1 &&
+    (countIn(textOf(cgroups, `${cgroup}/cpuset.mems`)) ?? numaNodes) < numaNodes;
+  const bound = new Set(containers.filter(isBound).map(({ pod }) => podName(pod)));
+  return kills.map((kill) => {
+    if (kill.limit?.of !== 'node') return kill;
+    // The memory manager binds only Guaranteed pods, and the cgroup of the victim may be gone.
+    const isFree = kill.pod !== undefined && kill.qosClass !== 'Guaranteed' && !bound.has(podName(kill.pod));
+    return {
+      ...kill,
+      spare: { availableBytes, capacityBytes, numaNodes, boundPods: isFree ? bound.size : undefined },
+    };
+  });
+}
+
+function freedBytes(
+  { pod, container, memory }: OomKill,
+  containers: readonly WatchedContainer[],
+  cgroups: FileTree,
+): bigint {
+  if (pod === undefined || memory === undefined) return 0n;
+  const leftBytes = containers
+    .filter((one) => podName(one.pod) === podName(pod) && one.container.name === container)
+    .reduce((sum, { cgroup }) => sum + (parseCounter(textOf(cgroups, `${cgroup}/memory.current`)) ?? 0n), 0n);
+  return greatest(memory.currentBytes - leftBytes, 0n);
+}
+
+/** The length of a list such as `0-1,3`; undefined if it is empty. */
+function countIn(list: string): number | undefined {
+  const ranges = [...list.matchAll(/(\d+)(?:-(\d+))?/g)];
+  if (ranges.length === 0) return undefined;
+  return ranges.reduce((count, [, first, last = first]) => count + Number(last) - Number(first) + 1, 0);
+}

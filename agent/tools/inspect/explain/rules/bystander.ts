@@ -1,0 +1,41 @@
+// In a shortage that pods share, the kernel kills by size and oom_score_adj, whoever caused it.
+
+import { podName } from '#agent/decide/pods/pod.ts';
+import { memoryRequestBytes } from '#agent/decide/pods/resources.ts';
+import type { Container } from '#agent/model/pod.ts';
+import type { RecordedOomKill } from '#agent/model/recorded-eviction.ts';
+import { counted } from '#agent/text/human.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+
+const SHARED_LIMITS: readonly string[] = ['node', 'kubepods', 'tier'];
+/** Less than this is no growth for the victim, and others must have grown by more than that to be the cause. */
+const GROWTH = { ownBytes: 8n * MIB, othersBytes: 64n * MIB } as const;
+
+/** Says that a victim did not cause the shortage, where the record shows that. `container` is absent if its pod is gone. */
+export function bystanderLines(kill: RecordedOomKill, container: Container | undefined): readonly string[] {
+  const grounds = SHARED_LIMITS.includes(kill.limit?.of ?? '') ? groundsOf(kill, container) : undefined;
+  return grounds === undefined
+    ? []
+    : [
+        `It was probably a bystander: ${grounds}. The kernel chooses its victim by size and oom_score_adj, not by who caused the shortage.`,
+      ];
+}
+
+function groundsOf(kill: RecordedOomKill, container: Container | undefined): string | undefined {
+  const { memory, before, spare, growing = [] } = kill;
+  const isGrowing =
+    (before?.grownBytes ?? 0n) >= GROWTH.ownBytes || growing.some((one) => podName(one) === podName(kill));
+  if (memory === undefined || isGrowing) return undefined;
+  const { boundPods = 0 } = spare ?? {};
+  if (boundPods > 0)
+    return `it could use every NUMA node, while ${counted(BigInt(boundPods), 'other pod was', 'other pods were')} bound to only some (cpuset.mems)`;
+  // Room that nothing explains may be what the victim took after its last reading.
+  if (spare !== undefined && (spare.numaNodes ?? 1) === 1) return undefined;
+  if (growing.some(({ grownBytes }) => grownBytes >= GROWTH.othersBytes))
+    return 'it was not seen to grow, and others were';
+  const isWithinRequest =
+    container !== undefined && memory.currentBytes - memory.cacheBytes <= memoryRequestBytes(container);
+  return spare === undefined && isWithinRequest
+    ? 'it was not seen to grow, and was within its request'
+    : undefined;
+}
