@@ -42,6 +42,7 @@ const NODES: Record<string, (ago: number) => ContainerHistory[] | undefined> = {
     exported('started-once', 100, { isOnlyReplica: true, hasStart: (ago > 30 && ago < 31) || undefined }),
     exported('spike', ago === 17 ? 600 : 100, BURSTABLE),
     exported('lossy', 1900),
+    exported('pooled', 100, { ...BURSTABLE, requestBytes: undefined }),
     exported('db', 3000, { ...BURSTABLE, kind: 'StatefulSet' }),
     ...(ago < 3 ? [exported('new', 100)] : []),
     ...(ago > 36 || (ago > 9 && ago < 11)
@@ -176,6 +177,12 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
       const { stdout, warnings } = await ask('advise', '--all');
       expect(stdout).not.toContain('lossy');
       expect(warnings).toContainEqual(expect.stringContaining('lacks some series of shop/lossy,'));
+    });
+
+    it('says that it cannot check a pod-level request', async () => {
+      const { stdout, warnings } = await ask('advise', '--workload', 'pooled');
+      expect(stdout.replace(/\s+/g, ' ')).toContain('Memory that is in no container is not checked here');
+      expect(warnings).toContainEqual(expect.stringContaining('requests of shop/pooled are not checked'));
     });
 
     it('patches each kind where it has its containers, and no other namespace', async () => {

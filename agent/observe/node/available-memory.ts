@@ -62,7 +62,7 @@ const cpuLists = new WeakMap<
 >();
 
 /** The kernel prints /proc/zoneinfo under each zone's lock, with interrupts off, so it is read only when the lists may have changed. */
-function cpuListPages(files: FileTree, meminfo: Meminfo): number {
+export function cpuListPages(files: FileTree, meminfo: Meminfo): number {
   const offBytes = OFF_THE_LISTS.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
   const last = cpuLists.get(files);
   const movedBytes = last && greatest(offBytes - last.offBytes, last.offBytes - offBytes);

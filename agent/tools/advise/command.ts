@@ -2,10 +2,13 @@ import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS } from '#agent/cli/options.ts';
 import { type NodeArguments, optionValue } from '#agent/cli/parse-params.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
+import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { kubectlFlags } from '#agent/inputs/params.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import { counted } from '#agent/text/human.ts';
 import type { Warning } from '#cgroup/warning.ts';
@@ -14,6 +17,7 @@ import { parseDuration } from '#config/numbers/duration.ts';
 import { loadHistory } from '../shared/history.ts';
 import { loadNode } from '../shared/load-node.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '../shared/options.ts';
+import type { PodMemory } from '../shared/outside-containers.rules.ts';
 import { printDocument } from '../shared/print.ts';
 import { PROMETHEUS_OPTIONS, type PrometheusArguments } from '../shared/prometheus/agents.ts';
 import { WORKLOAD_OPTIONS, type WorkloadFilter, workloadFilter } from '../shared/workload-filter.ts';
@@ -63,12 +67,12 @@ export const adviseCommand = defineCommand({
       args.prometheus === undefined
         ? await fromNode(args, filter, io)
         : await fromPrometheus({ ...args, prometheus: args.prometheus }, filter, io);
-    const { histories, others, nodes, warnings } = source;
+    const { histories, others, pods, nodes, warnings } = source;
     const flags = kubectlFlags(args);
-    const { basis, ...advised } = adviceReport(histories, others, minWatchedMs, flags);
+    const { basis, ...advised } = adviceReport(histories, others, minWatchedMs, flags, pods);
     const report = { ...advised, basis: { ...basis, nodes } };
     reportWarnings(io, warnings);
-    if (histories.length + others.length === 0 && filter.words !== '')
+    if (histories.length + advised.advice.length === 0 && filter.words !== '')
       io.warn(`no workload that was measured matches ${filter.words}`);
     if (args.output === 'patch') return printPatches(patchesOf(histories, report.advice), io);
     printDocument(io, args.output, { apiVersion: API_VERSION, kind: 'Advice', ...report, warnings }, () => {
@@ -118,6 +122,7 @@ interface Source {
   readonly histories: readonly ContainerHistory[];
   /** The entries about the node itself, or about whole workloads. */
   readonly others: readonly Advice[];
+  readonly pods?: readonly PodMemory[];
   readonly nodes?: number;
   /** Seen from afar: `namespace/name` of the pod in which the node's agent runs, which has the history. */
   readonly agentPod?: string;
@@ -163,14 +168,19 @@ async function fromNode(
     { pods: 'required', cgroups: 'unless-summary', statistics: 'optional', withFinishedPods: true },
     io,
   );
-  const { histories, peaksBytes, warnings } = loadHistory(node, Date.now());
+  const { histories, pods, peaksBytes, warnings } = loadHistory(node, Date.now());
   const agent = node.pods.find(({ labels }) =>
     /^nodeqos(?:-enforce)?$/.test(labels.get('app.kubernetes.io/name') ?? ''),
   );
   return {
     histories: histories.filter(filter.passes),
+    pods: pods.filter(({ pod }) => filter.passes(workloadContainer(pod, ''))),
     others: filter.words === '' ? nodeAdvice({ ...loadNodeSizes(node, io), peaksBytes }) : [],
     agentPod: node.root === undefined ? agent && podName(agent) : undefined,
-    warnings: [...node.warnings, ...warnings],
+    warnings: [
+      ...node.warnings,
+      ...strayWarnings(node.root && findStrayProcesses(node.root.cgroups)),
+      ...warnings,
+    ],
   };
 }

@@ -1,5 +1,5 @@
 import type { Io } from '#agent/io.ts';
-import type { Advice } from '#agent/model/sizing.ts';
+import type { Advice, WorkloadContainer } from '#agent/model/sizing.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { type PrometheusArguments, scrapedAgents } from '../shared/prometheus/agents.ts';
@@ -27,8 +27,30 @@ export async function loadClusterHistory(
   });
   const { incomplete, histories, nodes } = clusterHistory(answers, passes, scrape);
   const history = { histories, nodes, others: trialAdvice(answers, passes) };
-  if (incomplete.length === 0) return { ...history, warnings };
-  const names = new Set(incomplete.map((one) => `${one.namespace}/${one.workload}`));
-  const lacking = `${server.name} lacks some series of ${truncatedList([...names].sort())}, which get no advice; let it keep all of nodeqos_workload*`;
-  return { ...history, warnings: [...warnings, warning('series-missing', lacking)] };
+  const about = (
+    code: string,
+    all: readonly WorkloadContainer[],
+    text: (names: string) => string,
+  ): readonly Warning[] => {
+    const names = new Set(all.map((one) => `${one.namespace}/${one.workload}`));
+    return names.size === 0 ? [] : [warning(code, text(truncatedList([...names].sort())))];
+  };
+  return {
+    ...history,
+    warnings: [
+      ...warnings,
+      ...about(
+        'series-missing',
+        incomplete,
+        (names) =>
+          `${server.name} lacks some series of ${names}, which get no advice; let it keep all of nodeqos_workload*`,
+      ),
+      ...about(
+        'request-not-checked',
+        histories.filter(({ requestBytes }) => requestBytes === undefined),
+        (names) =>
+          `the requests of ${names} are not checked, because they are set for the whole pod or through a claim; run advise on one of their nodes`,
+      ),
+    ],
+  };
 }

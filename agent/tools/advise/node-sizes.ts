@@ -5,16 +5,14 @@ import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';
 import { readNodeFacts, thresholdsOf } from '#agent/inputs/thresholds.ts';
 import { readHiddenMemory } from '#agent/observe/node/own-memory.ts';
-import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { absoluteAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
-import { textOf } from '#cgroup/tree/file-tree.ts';
-import { anonAndSharedBytes } from '#cgroup/tree/parse.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import { PROTECT } from '#config/nodeqos/profile.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
-import { loadOutsideBytes, loadReadings, warnIfStale } from '../shared/usage.ts';
+import { loadOutsidePods } from '../shared/outside-containers.ts';
+import { loadReadings, warnIfStale } from '../shared/usage.ts';
 import type { NodeSizes } from './rules/node-advice.ts';
 
 /** What advice about the node itself rests on. Throws Failure. */
@@ -37,7 +35,7 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
     requestedBytes,
     allocatableBytes:
       allocatableBytesOf(node) ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet)),
-    outsideBytes: outsideBytesOf(node),
+    ...loadOutsidePods(node),
     reserved: reservedOf(node),
     headroom:
       capacityBytes === undefined
@@ -71,15 +69,4 @@ function reservedOf({ root, files, kubelet, nodeObject }: LoadedNode): NodeSizes
   return memoryCapacityBytes === undefined || memoryAllocatableBytes === undefined
     ? undefined
     : { withheldBytes: memoryCapacityBytes - memoryAllocatableBytes - hugepagesCapacityBytes };
-}
-
-/** The root's statistics less those of kubepods. Where pods have processes outside it, those would count as the system's. */
-function outsideBytesOf(node: LoadedNode): bigint | undefined {
-  const { root, layout } = node;
-  if (root === undefined) return loadOutsideBytes(node);
-  const heldIn = (path: string): bigint | undefined => anonAndSharedBytes(textOf(root.cgroups, path));
-  const [all, ofPods] = [heldIn('memory.stat'), heldIn(`${layout.kubepods}/memory.stat`)];
-  return all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined
-    ? undefined
-    : all - ofPods;
 }

@@ -7,6 +7,7 @@ import { yamlText } from '../shared/yaml-text.ts';
 import type { AdviceReport } from './rules/advice.ts';
 import { UNPROVEN } from './rules/container-advice.ts';
 import type { Patches } from './rules/patch.ts';
+import { isAboutPod } from './rules/pod-advice.ts';
 
 /** Each entry with what to paste, which is never folded. `rest` says where those after the first `most` are. */
 export function adviceText(
@@ -42,14 +43,24 @@ export function basisText(
 ): string {
   const { containers, watched, watchedMs, tooEarly, minWatchedMs, replicas, nodes } = basis;
   const count = (howMany: number): string => counted(BigInt(howMany), 'container', 'containers');
-  if (containers === 0) return 'No container was measured, so there is no advice on sizes.\n';
+  const ofPods = advice.filter(isAboutPod).length;
+  if (containers + ofPods === 0) return 'No container was measured, so there is no advice on sizes.\n';
   const advised = advice.filter(({ container, code }) => container !== undefined && code !== UNPROVEN);
   const unsized = advised.filter(({ suggested }) => suggested === null).length;
   const sentences = [
-    `${advised.length === 0 ? 'None' : advised.length} of ${count(containers)} should be resized${totalsText(totals)}.`,
+    ...(ofPods === 0
+      ? []
+      : [
+          `${counted(BigInt(ofPods), 'workload has a pod that is', 'workloads have pods that are')} too small as a whole.`,
+        ]),
+    ...(ofPods > 0 && advised.length === 0
+      ? []
+      : [
+          `${advised.length === 0 ? 'None' : advised.length} of ${count(containers)} should be resized${totalsText(totals)}.`,
+        ]),
     ...(unsized === 0 ? [] : [`For ${unsized} of them no value can be given.`]),
     nodes !== undefined
-      ? `They have ${counted(BigInt(Math.trunc(replicas)), 'replica', 'replicas')} now, and were watched on ${counted(BigInt(nodes), 'node', 'nodes')} for up to ${humanDuration(watchedMs)}.`
+      ? `They have ${counted(BigInt(Math.trunc(replicas)), 'replica', 'replicas')} now, and were watched on ${counted(BigInt(nodes), 'node', 'nodes')} for up to ${humanDuration(watchedMs)}. Memory that is in no container is not checked here, but by advise on a node.`
       : watched === 0
         ? `This is based on one reading, which misses peaks and cannot show that a request is too high. ${withHistory}`
         : `The agent has watched ${watched === containers ? 'them' : `${watched} of them`} for up to ${humanDuration(watchedMs)}.`,

@@ -16,6 +16,8 @@ import type { Warning } from '#cgroup/warning.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { stateDirectoryOf } from './first-tick.ts';
 import type { LoadedNode } from './load-node.ts';
+import type { PodMemory } from './outside-containers.rules.ts';
+import { loadPodMemory } from './outside-containers.ts';
 import { loadReportedMemory } from './usage.ts';
 
 /** Twice what the agent keeps: a capture can hold any number. */
@@ -25,7 +27,9 @@ const MAX_FILES = 2 * KEPT_DAYS;
 export interface NodeHistory {
   /** One for each workload's container: the agent's week, and the present. */
   readonly histories: readonly ContainerHistory[];
-  /** The sum of the peaks of the containers that run. */
+  /** The pods that run, each as a whole. */
+  readonly pods: readonly PodMemory[];
+  /** The sum of the peaks of the containers that run, and of what their pods hold besides. */
   readonly peaksBytes: bigint;
   readonly warnings: readonly Warning[];
 }
@@ -49,7 +53,10 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
       : files.slice(-MAX_FILES).map((name) => readHistoryFile(directory, name));
   const stored = days.flatMap(({ histories }) => histories);
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
-  const present = presentNeeds(node).map(({ pod, container, need }) => seenOnce(pod, container, need, nowMs));
+  const pods = loadPodMemory(node, node.pods);
+  const present = presentNeeds(node, pods).map(({ pod, container, need }) =>
+    seenOnce(pod, container, need, nowMs),
+  );
   // A capture without a history does not say when it was made.
   const todayMs = nowMs === 0 ? wallMs : nowMs;
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
@@ -58,7 +65,11 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const all = byContainer([...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
   return {
     histories: withListedPods(all, node.pods, allocatableBytesOf(node)),
-    peaksBytes: present.reduce((sum, one) => sum + (all.get(workloadKey(one))?.heldBytes ?? 0n), 0n),
+    pods,
+    peaksBytes: [
+      ...present.map((one) => all.get(workloadKey(one))?.heldBytes ?? 0n),
+      ...pods.map((one) => (one.workingSetBytes === undefined ? (one.outside?.bytes ?? 0n) : 0n)),
+    ].reduce((sum, bytes) => sum + bytes, 0n),
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
 }
@@ -76,14 +87,23 @@ interface PresentNeed {
 }
 
 /** From the cgroup tree, else from the kubelet's statistics. */
-function presentNeeds(node: LoadedNode): readonly PresentNeed[] {
+function presentNeeds(node: LoadedNode, wholes: readonly PodMemory[]): readonly PresentNeed[] {
   const { root, layout, machine, pods } = node;
   const read =
     root === undefined
       ? []
       : readContainers({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, 0);
   const lru = root && readLru(root.files);
-  const inTree = new Map(read.map((one) => [one.container, needOf(one, lru)]));
+  // No request is lowered below what a cgroup beside the containers holds.
+  const besideBytes = new Map(
+    wholes.map(({ pod, outside }) => [pod, outside?.cgroup === undefined ? 0n : outside.bytes]),
+  );
+  const inTree = new Map(
+    read.map((one) => {
+      const inheritedBytes = (one.inheritedBytes ?? 0n) + (besideBytes.get(one.pod) ?? 0n);
+      return [one.container, needOf({ ...one, inheritedBytes }, lru)];
+    }),
+  );
   const reported = loadReportedMemory(node);
   return pods.flatMap((pod) =>
     pod.containers.flatMap((container) => {

@@ -105,6 +105,17 @@ describe('a request is not lowered below', () => {
     expect(await advised(node)).toMatch(/requests: \{memory: 3584Mi/);
   });
 
+  it('what a cgroup beside its container holds', async () => {
+    const node = await watchedNode();
+    charge(node, POD, 3 * GI + 40 * MI, { anon: 3 * GI + 40 * MI });
+    node.write({
+      [`${POD}/docker/memory.current`]: '',
+      [`${POD}/docker/memory.stat`]: node.read(`${POD}/memory.stat`),
+    });
+    charge(node, `${POD}/docker`, 3 * GI, { anon: 3 * GI });
+    expect(await advised(node)).toMatch(/requests: \{memory: 3584Mi/);
+  });
+
   it('inactive page cache under the multi-generational LRU, also in a capture', async () => {
     const node = await watchedNode();
     charge(node, CONTAINER, 5 * GI + 40 * MI, { file: 5 * GI, inactive_file: 5 * GI });

@@ -4,9 +4,11 @@ import { workloadKey } from '#agent/decide/sizing/workload.ts';
 import { type Advice, type ContainerHistory, SEVERITIES } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
+import type { PodMemory } from '#agent/tools/shared/outside-containers.rules.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { containerAdvice, mayRequestTooMuch, UNPROVEN } from './container-advice.ts';
 import { withCurrentTemplates } from './current-template.ts';
+import { podAdvice } from './pod-advice.ts';
 
 /** Most programs have a busy hour each day. */
 export const MIN_WATCHED_MS = 86_400_000;
@@ -21,6 +23,8 @@ export interface AdviceReport {
     readonly containers: number;
     /** The pods that have them now. */
     readonly replicas: number;
+    /** The pods that were also measured as a whole. Prometheus has no such series. */
+    readonly wholePods: number;
     /** Only from Prometheus: those that they were seen on. */
     readonly nodes?: number;
     /** Those of them that an agent has watched, and the longest time. */
@@ -38,6 +42,7 @@ export function adviceReport(
   others: readonly Advice[],
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
+  pods: readonly PodMemory[] = [],
 ): AdviceReport {
   const advised = withCurrentTemplates(histories).flatMap(
     (one) => containerAdvice(one, minWatchedMs, kubectlFlags) ?? [],
@@ -49,7 +54,9 @@ export function adviceReport(
     JSON.stringify([namespace, workload?.kind, workload?.name]);
   const named = new Set(advised.map(subjectOf));
   return {
-    advice: [...others.filter((one) => !named.has(subjectOf(one))), ...advised].sort(worstFirst),
+    advice: [...others.filter((one) => !named.has(subjectOf(one))), ...podAdvice(pods), ...advised].sort(
+      worstFirst,
+    ),
     totals: {
       addBytes: sum(changes.filter((bytes) => bytes > 0n)),
       freeBytes: -sum(changes.filter((bytes) => bytes < 0n)),
@@ -59,6 +66,7 @@ export function adviceReport(
       replicas: [...workloads.values()]
         .map((containers) => Math.max(...containers.map(({ listed }) => listed?.replicas ?? 0)))
         .reduce((total, replicas) => total + replicas, 0),
+      wholePods: pods.length,
       watched: histories.filter(({ watchedMs }) => watchedMs > 0).length,
       watchedMs: histories.reduce((longest, { watchedMs }) => Math.max(longest, watchedMs), 0),
       tooEarly: histories.filter((one) => mayRequestTooMuch(one, minWatchedMs)).length,

@@ -12,7 +12,7 @@ import { type Finding, type Remedy, raising, WORTH_RAISING_BYTES } from './raisi
 /** The code of an entry that says why a request that looks too high gets no lower number. */
 export const UNPROVEN = 'request-unproven';
 
-const NEAR_LIMIT_PERCENT = 90n;
+export const NEAR_LIMIT_PERCENT = 90n;
 
 /** The first that holds is told. Its values mend the later ones too. */
 const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = [
@@ -125,7 +125,7 @@ function overRequest(history: ContainerHistory): Finding | undefined {
   return {
     code: 'request-too-low',
     severity: isNodesVictim ? 'high' : 'medium',
-    what: `held ${size(heldBytes)}${withCache} and ${requests(history)}${isNodesVictim ? ', and was OOM-killed when the node ran out of memory' : `, so ${risk}`}`,
+    what: `held ${size(heldBytes)}${withCache} and ${requests(history)}${isNodesVictim ? ', and was OOM-killed, though not at a limit of its own' : `, so ${risk}`}`,
   };
 }
 

@@ -4,6 +4,12 @@ import type { UselessThreshold } from '#agent/decide/node/behind-kubelet.ts';
 import { headroomRemedy, headroomText, type MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Advice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
+import {
+  holderText,
+  isOfContainers,
+  type OutsidePods,
+  unaccountedText,
+} from '#agent/tools/shared/outside-containers.rules.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { percentOf, roundedUp } from './amounts.ts';
 import { type ReservingNode, raisedReservation } from './reservation.ts';
@@ -12,11 +18,9 @@ const RESERVATION_MARGIN_PERCENT = 125n;
 const WORTH_RESERVING_BYTES = 64n * MIB;
 
 /** An absent amount is not known. */
-export interface NodeSizes extends ReservingNode {
-  /** The sum of the peaks that the running containers have held. */
+export interface NodeSizes extends ReservingNode, OutsidePods {
+  /** The sum of the peaks that the running containers have held, and of what their pods hold besides. */
   readonly peaksBytes: bigint;
-  /** The anonymous and shared memory of all that is no pod. */
-  readonly outsideBytes?: bigint;
   /** As configured; or only what the Node withholds from pods, which includes the hard threshold. */
   readonly reserved?:
     | { readonly kubeReservedBytes: bigint; readonly systemReservedBytes: bigint }
@@ -42,9 +46,14 @@ export function nodeAdvice(node: NodeSizes): readonly Advice[] {
       suggested: null,
     }),
   );
-  return [overcommitted(node), reservation(node), threshold(node), ...useless, profile(node)].filter(
-    (one) => one !== undefined,
-  );
+  return [
+    overcommitted(node),
+    reservation(node),
+    unaccounted(node),
+    threshold(node),
+    ...useless,
+    profile(node),
+  ].filter((one) => one !== undefined);
 }
 
 function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | undefined {
@@ -58,32 +67,60 @@ function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | un
   };
 }
 
+function reservedInAll(reserved: NonNullable<NodeSizes['reserved']>): bigint {
+  return 'withheldBytes' in reserved
+    ? reserved.withheldBytes
+    : reserved.kubeReservedBytes + reserved.systemReservedBytes;
+}
+
 function reservation(node: NodeSizes): Advice | undefined {
-  const { outsideBytes, reserved } = node;
+  const { outsideBytes, holder, reserved } = node;
   if (outsideBytes === undefined || reserved === undefined) return undefined;
-  const bothBytes =
-    'withheldBytes' in reserved
-      ? reserved.withheldBytes
-      : reserved.kubeReservedBytes + reserved.systemReservedBytes;
+  const bothBytes = reservedInAll(reserved);
   if (outsideBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
+  const entry = (reserves: string, note: string, suggested: Advice['suggested'] = null): Advice => ({
+    code: 'reservation-too-low',
+    severity: 'medium',
+    sentence: [
+      `Programs outside pods hold at least ${size(outsideBytes)}, and ${reserves} are promised more memory than is available (one reading).`,
+      ...(holder === undefined ? [] : [holderText(holder)]),
+      note,
+    ].join(' '),
+    evidence: {
+      outsideBytes,
+      cgroup: holder?.cgroup,
+      cgroupBytes: holder?.heldBytes,
+      ...reserved,
+      watchedMs: 0,
+    },
+    suggested,
+  });
   if ('withheldBytes' in reserved)
-    return {
-      code: 'reservation-too-low',
-      severity: 'medium',
-      sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the Node withholds only ${size(bothBytes)} from pods, so they are promised more memory than is available (one reading). The value to set depends on the kubelet's configuration, which is not known.`,
-      evidence: { outsideBytes, ...reserved, watchedMs: 0 },
-      suggested: null,
-    };
-  const { kubeReservedBytes, systemReservedBytes } = reserved;
-  const reservedBytes = roundedUp(percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - kubeReservedBytes);
+    return entry(
+      `the Node withholds only ${size(bothBytes)} from pods, so they`,
+      "The value to set depends on the kubelet's configuration, which is not known.",
+    );
+  const reserves = `the kubelet reserves ${bothBytes === 0n ? 'nothing' : size(bothBytes)} for them, so pods`;
+  if (holder !== undefined && isOfContainers(holder))
+    return entry(reserves, 'Reserve memory for them only if they are meant to run beside the pods.');
+  const reservedBytes = roundedUp(
+    percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - reserved.kubeReservedBytes,
+  );
   const { note, paste } = raisedReservation(node, reservedBytes);
-  const reserves = bothBytes === 0n ? 'nothing' : size(bothBytes);
+  return entry(reserves, note, paste === undefined ? null : { reservedBytes, paste });
+}
+
+/** No value is given: a driver may hold the memory for a pod, and then it moves with that pod. */
+function unaccounted({ unaccountedBytes, outsideBytes = 0n, reserved }: NodeSizes): Advice | undefined {
+  if (unaccountedBytes === undefined) return undefined;
+  const bothBytes = reserved === undefined ? 0n : reservedInAll(reserved);
+  if (outsideBytes + unaccountedBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
   return {
     code: 'reservation-too-low',
     severity: 'medium',
-    sentence: `Programs outside pods hold at least ${size(outsideBytes)}, and the kubelet reserves ${reserves} for them, so pods are promised more memory than is available (one reading). ${note}`,
-    evidence: { outsideBytes, kubeReservedBytes, systemReservedBytes, watchedMs: 0 },
-    suggested: paste === undefined ? null : { reservedBytes, paste },
+    sentence: `${unaccountedText(unaccountedBytes)} The kubelet's reservations do not cover it (one reading). If a pod causes it, make sure that the pod's request includes it; otherwise add it to systemReserved.`,
+    evidence: { unaccountedBytes, ...reserved, watchedMs: 0 },
+    suggested: null,
   };
 }
 

@@ -7,6 +7,7 @@ import { byText } from '#agent/text/ordered-by.ts';
 import { quantityText } from './amounts.ts';
 import { withCurrentTemplates } from './current-template.ts';
 import { isSettable } from './paste.ts';
+import { isAboutPod } from './pod-advice.ts';
 
 /** A container with its entry. */
 interface Advised {
@@ -17,7 +18,7 @@ interface Advised {
 export interface Patches {
   /** One for each workload, by name, with the entries that it carries out. */
   readonly patches: readonly { readonly document: object; readonly entries: readonly Advice[] }[];
-  /** The entries about containers that no patch can carry out. */
+  /** The entries about pods and containers that no patch can carry out. */
   readonly others: readonly Advice[];
 }
 
@@ -42,7 +43,8 @@ export function patchesOf(histories: readonly ContainerHistory[], entries: reado
         hasValue(one)
           ? { ...one.advice, sentence: `${one.advice.sentence} ${UNKNOWN_TEMPLATE}` }
           : one.advice,
-      ),
+      )
+      .concat(entries.filter(isAboutPod)),
   };
 }
 

@@ -13,6 +13,9 @@ import {
 } from '#config/numbers/quantity.ts';
 import { quantityText } from './amounts.ts';
 
+/** A reservation that leaves pods a quarter of what they have, or less, hides a fault instead of mending it. */
+const LEAST_LEFT_DIVISOR = 4n;
+
 export interface ReservingNode {
   readonly kubelet: Pick<KubeletSettings, 'systemReserved' | 'reservedMemory' | 'enforceNodeAllocatable'>;
   readonly allocatableBytes?: bigint;
@@ -29,9 +32,9 @@ export function raisedReservation(
   const old = systemReserved.get('memory') ?? ZERO;
   const rise = addQuantities(quantityOf(reservedBytes), { ...old, unscaled: -old.unscaled });
   const leftBytes = allocatableBytes === undefined ? undefined : allocatableBytes - quantityToInteger(rise);
-  if (leftBytes !== undefined && leftBytes <= 0n)
+  if (leftBytes !== undefined && leftBytes * LEAST_LEFT_DIVISOR <= (allocatableBytes ?? 0n))
     return {
-      note: `Reserving ${size(reservedBytes)} would leave nothing for pods, so move those programs or use a larger node.`,
+      note: `Reserving ${size(reservedBytes)} would leave ${leftBytes > 0n ? `only ${size(leftBytes)}` : 'nothing'} for pods, so move those programs or use a larger node.`,
     };
   if (old.unscaled === 0n && enforceNodeAllocatable.includes('system-reserved'))
     return {

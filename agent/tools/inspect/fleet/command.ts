@@ -78,7 +78,7 @@ export const fleetCommand = defineCommand({
 const WORST_WORKLOADS = 3;
 
 function sizesText(sizes: AdviceReport, screen: Screen): string {
-  if (sizes.basis.containers === 0) return '';
+  if (sizes.basis.containers + sizes.advice.length === 0) return '';
   const basis = basisText(sizes, "A capture that is made on a node includes its agent's history.", screen);
   return `\nBy workload: ${basis}${adviceText(sizes, { most: WORST_WORKLOADS, rest: '-o json lists them' }, screen)}`;
 }

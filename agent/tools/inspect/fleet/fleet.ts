@@ -75,6 +75,7 @@ export async function readFleet(
     [],
     MIN_WATCHED_MS,
     kubectlFlags('cluster' in params.from ? params.from.cluster : undefined),
+    answers.flatMap(({ history }) => history?.pods ?? []),
   );
   return { nodes: answers.map(({ node }) => node), sizes, status: deciding?.status ?? EXIT.ok };
 }

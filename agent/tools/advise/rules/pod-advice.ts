@@ -1,0 +1,110 @@
+// Pods that need more as a whole than the advice on their containers shows.
+
+import { podMemoryLimitBytes, podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
+import { sizeOf, workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
+import type { Advice } from '#agent/model/sizing.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { byNumber } from '#agent/text/ordered-by.ts';
+import { outsideContainersText, type PodMemory } from '#agent/tools/shared/outside-containers.rules.ts';
+import { MARGINS, percentOf, quantityText, roundedUp } from './amounts.ts';
+import { NEAR_LIMIT_PERCENT } from './container-advice.ts';
+
+interface PodFinding extends Pick<Advice, 'code' | 'severity'> {
+  /** Continues "The pod as a whole ...". */
+  readonly what: string;
+  readonly remedy: string;
+}
+
+/** One entry for each workload, about the replica that holds most. No value is pasted, since no container is to blame. */
+export function podAdvice(pods: readonly PodMemory[]): readonly Advice[] {
+  const entries = pods
+    .toSorted(byNumber(({ heldBytes, workingSetBytes }) => workingSetBytes ?? heldBytes))
+    .flatMap((one) => {
+      const advice = adviceOf(one);
+      return advice === undefined ? [] : [[workloadKey(workloadContainer(one.pod, '')), advice] as const];
+    });
+  return [...new Map(entries).values()];
+}
+
+/** Whether an entry is about a pod as a whole. */
+export function isAboutPod({ pod, container }: Advice): boolean {
+  return pod !== undefined && container === undefined;
+}
+
+function adviceOf(memory: PodMemory): Advice | undefined {
+  const { pod, heldBytes, workingSetBytes, outside } = memory;
+  const isShared = pod.containers.some((one) => sizeOf(pod, one).requestBytes === undefined);
+  const [requestBytes, limitBytes] = [podMemoryRequestBytes(pod), podMemoryLimitBytes(pod) ?? undefined];
+  const hasOwnLimit = pod.podLevel?.limits.has('memory') === true;
+  const finding =
+    (outside !== undefined || isShared || hasOwnLimit
+      ? nearLimit(memory, requestBytes, limitBytes)
+      : undefined) ?? (outside !== undefined || isShared ? overRequest(memory, requestBytes) : undefined);
+  if (finding === undefined) return undefined;
+  const { code, severity, what, remedy } = finding;
+  const { namespace, kind, workload: name } = workloadContainer(pod, '');
+  const where = outside === undefined ? [] : [outsideContainersText(outside)];
+  return {
+    code,
+    severity,
+    namespace,
+    pod: pod.name,
+    workload: { kind, name },
+    sentence: [`The pod as a whole ${what} (one reading).`, ...where, remedy].join(' '),
+    evidence: {
+      heldBytes,
+      neededBytes: workingSetBytes ?? heldBytes,
+      requestBytes,
+      limitBytes,
+      outsideContainersBytes: outside?.bytes,
+      cgroup: outside?.cgroup,
+      isFromSummary: workingSetBytes === undefined ? undefined : true,
+      watchedMs: 0,
+    },
+    suggested: null,
+  };
+}
+
+function nearLimit(
+  memory: PodMemory,
+  requestBytes: bigint,
+  limitBytes: bigint | undefined,
+): PodFinding | undefined {
+  const { heldBytes } = memory;
+  if (limitBytes === undefined || heldBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT)) return undefined;
+  return {
+    code: 'limit-too-low',
+    severity: 'high',
+    what: `held ${size(heldBytes)} that cannot be reclaimed, and would be OOM-killed at ${size(limitBytes)}`,
+    remedy: [
+      raiseText(memory, 'limit'),
+      ...(heldBytes > requestBytes ? [raiseText(memory, 'request')] : []),
+    ].join(' '),
+  };
+}
+
+function overRequest(memory: PodMemory, requestBytes: bigint): PodFinding | undefined {
+  const { heldBytes, workingSetBytes = heldBytes } = memory;
+  const requests = requestBytes === 0n ? 'has no request' : `requests ${size(requestBytes)}`;
+  if (heldBytes > requestBytes)
+    return {
+      code: 'request-too-low',
+      severity: 'medium',
+      what: `held ${size(heldBytes)} and ${requests}, so the scheduler also promises that memory to other pods`,
+      remedy: raiseText(memory, 'request'),
+    };
+  if (workingSetBytes <= requestBytes) return undefined;
+  return {
+    code: 'cache-not-covered',
+    severity: 'low',
+    what: `had a working set of ${size(workingSetBytes)} and ${requests}`,
+    remedy: 'Run advise on the node to see how much cannot be reclaimed.',
+  };
+}
+
+function raiseText({ pod, heldBytes }: PodMemory, setting: 'request' | 'limit'): string {
+  const amount = quantityText(roundedUp(percentOf(heldBytes, MARGINS[setting])));
+  return pod.podLevel?.[`${setting}s`].has('memory') === true
+    ? `Raise the pod-level ${setting} in spec.resources to ${amount}.`
+    : `Raise the ${setting}s of its containers until they add up to ${amount}.`;
+}

@@ -1,0 +1,86 @@
+// Memory that is in no container: in a pod, in a cgroup outside the pods, or in no cgroup at all.
+
+import type { Pod } from '#agent/model/pod.ts';
+import { preciseBytes as size } from '#agent/text/human.ts';
+import { isContainerScope } from '#cgroup/tree/runtimes.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
+
+/** A cgroup, and the memory in it that cannot be reclaimed. */
+export interface Holder {
+  readonly cgroup: string;
+  readonly heldBytes: bigint;
+}
+
+/** One reading of a pod as a whole. */
+export interface PodMemory {
+  readonly pod: Pod;
+  /** What cannot be reclaimed. */
+  readonly heldBytes: bigint;
+  /** Only from the kubelet's statistics, which do not tell page cache from shared memory. */
+  readonly workingSetBytes?: bigint;
+  /** Absent if it is no more than every pod has. */
+  readonly outside?: OutsideContainers;
+}
+
+/** The part of a pod's memory, or else of its working set, that none of its running containers has. */
+export interface OutsideContainers {
+  readonly bytes: bigint;
+  /** The part of that in tmpfs and shared memory; absent if it is not known. */
+  readonly sharedBytes?: bigint;
+  /** The cgroup beside its containers that has most of it, if one does. */
+  readonly cgroup?: string;
+}
+
+/** What is absent is not known, or too little to tell of. */
+export interface OutsidePods {
+  /** The anonymous and shared memory of all that is no pod. */
+  readonly outsideBytes?: bigint;
+  /** The cgroup that has most of that. */
+  readonly holder?: Holder;
+  /** In use, but neither charged to a cgroup nor among the kernel's own counters. */
+  readonly unaccountedBytes?: bigint;
+}
+
+/** A pause container, CRI-O's monitors and the time between two readings make up less. */
+const NOTABLE_IN_POD = { leastBytes: 32n * MIB, divisor: 20n } as const;
+/** Every machine has some in the buffers of its network cards and other devices. */
+const NOTABLE_UNACCOUNTED = { leastBytes: 256n * MIB, divisor: 16n } as const;
+
+export function isNotableInPod(bytes: bigint, ofPodBytes: bigint): boolean {
+  return bytes >= greatest(NOTABLE_IN_POD.leastBytes, ofPodBytes / NOTABLE_IN_POD.divisor);
+}
+
+export function isNotableUnaccounted(bytes: bigint, capacityBytes: bigint): boolean {
+  return bytes >= greatest(NOTABLE_UNACCOUNTED.leastBytes, capacityBytes / NOTABLE_UNACCOUNTED.divisor);
+}
+
+/** Where Docker, BuildKit and Podman put containers with the cgroupfs driver, unless they are given a parent. */
+const ENGINE_PARENTS: readonly string[] = ['docker', 'buildkit', 'libpod_parent'];
+
+/** Whether a cgroup outside the pods is that of containers, and so not of the node's own programs. */
+export function isOfContainers({ cgroup }: Holder): boolean {
+  return cgroup.split('/').some((name) => ENGINE_PARENTS.includes(name) || isContainerScope(name));
+}
+
+/** Says where a pod's memory outside its containers is. */
+export function outsideContainersText({ bytes, sharedBytes, cgroup }: OutsideContainers): string {
+  const opening = `${size(bytes)} of the pod's memory is in none of its running containers`;
+  if (cgroup !== undefined)
+    return `${opening}, but in the cgroup ${cgroup} beside them, as with Docker inside the pod or a sandbox.`;
+  if (sharedBytes === undefined)
+    return `${opening}. The kubelet's statistics do not say how much of that is page cache, and how much is files in a memory-backed emptyDir or Docker inside the pod.`;
+  return sharedBytes * 2n > bytes
+    ? `${opening}, but in shared memory, such as files that an init container or an earlier run left in a memory-backed emptyDir.`
+    : `${opening}, but charged to the pod itself, as the memory of a sandbox is.`;
+}
+
+export function holderText(holder: Holder): string {
+  const opening = `The cgroup /${holder.cgroup} holds ${size(holder.heldBytes)} outside the pods`;
+  return isOfContainers(holder)
+    ? `${opening}, in containers that the kubelet does not know. If a privileged pod runs Docker or a builder, give that the pod's own cgroup as its parent, so that the pod's request and limit apply.`
+    : `${opening}.`;
+}
+
+export function unaccountedText(bytes: bigint): string {
+  return `${size(bytes)} of the node's memory is in use, but no cgroup accounts for it, so no pod's usage or limit includes it. A driver can hold that much, such as that of a GPU, a balloon or zram.`;
+}
