@@ -1,4 +1,5 @@
 import { createReadStream, existsSync } from 'node:fs';
+import * as z from 'zod';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import {
@@ -13,11 +14,12 @@ import {
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
 import { failedRead, HOST_PATHS, STANDARD_INPUT } from '#agent/observe/files/input-file.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
+import { PROFILES, type Profile } from '#config/nodeqos/profile-names.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
-import type { RecordedPast } from './rules/pod-past.ts';
+import type { RecordedNode } from './rules/pod-past.ts';
 
 /** What an audit log has about one pod name. Of its stalls only the last is kept. */
-export interface AuditPast extends RecordedPast {
+export interface AuditPast extends RecordedNode {
   /** The other pods with an eviction, latest first. */
   readonly otherPods: readonly string[];
   /** `FILE:LINE` of each eviction record that cannot be read, such as one that a crash cut off. */
@@ -30,6 +32,8 @@ const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
 const IS_FORECAST = /"kind":\s*"forecast"/;
 const IS_OOM_KILL = /"kind":\s*"oom-kill"/;
 const IS_STALL = /"kind":\s*"stuck"/;
+const IS_START = /"kind":\s*"start"/;
+const START = z.object({ host: z.object({ profile: z.enum(PROFILES) }) });
 /** A pod in a crash loop adds one every few minutes. */
 const MAX_OOM_KILLS = 1000;
 /** An older forecast is likely to be about another shortage. */
@@ -42,11 +46,13 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const evictions: RecordedEviction[] = [];
   const oomKills: RecordedOomKill[] = [];
   let stalls: readonly RecordedStall[] = [];
+  let profile: Profile | undefined;
   const otherPods = new Set<string>();
   const unreadable: string[] = [];
   const forecasts = new Map<string, RecordedForecast>();
   for (const file of files) {
     await forEachLine(file, (line, number) => {
+      if (IS_START.test(line)) profile = parseAs(START, line)?.host.profile;
       const forecast = IS_FORECAST.test(line) ? parseAs(FORECAST, line) : undefined;
       if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
       const kill = IS_OOM_KILL.test(line) ? parseAs(OOM_KILL, line) : undefined;
@@ -64,7 +70,7 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
       }
     });
   }
-  return { evictions, oomKills, stalls, otherPods: [...otherPods].reverse(), unreadable };
+  return { evictions, oomKills, stalls, profile, otherPods: [...otherPods].reverse(), unreadable };
 }
 
 function withForecast(

@@ -20,14 +20,16 @@ import { nearNames } from '#agent/text/near-names.ts';
 import { visible } from '#agent/text/visible.ts';
 import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
 import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
+import { stoppedAgentWarnings } from '#agent/tools/shared/agent-profile.ts';
 import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
+import { loadOutsidePods, loadPodMemory } from '#agent/tools/shared/outside-containers.ts';
 import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
 import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { Signal } from '#config/signal.ts';
-import { type PodHistory, podHistory, readPodPast } from './pod-past.ts';
+import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
 import {
   belongsTo,
   cgroupsOfPod,
@@ -38,6 +40,7 @@ import {
   type Section,
 } from './rules/explain.ts';
 import { happenedLines } from './rules/happened.ts';
+import { type HiddenUse, hiddenUse, hiddenUseLines } from './rules/outside-containers.ts';
 import type { PodPast } from './rules/pod-past.ts';
 
 /** The rankings that a pod is shown in; writable layers are ranked like images or the node's own disk. */
@@ -56,6 +59,7 @@ const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on rec
 
 interface PodExplanation extends PodFacts {
   readonly happened: PodPast;
+  readonly outsideContainers?: HiddenUse;
   readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
 }
@@ -78,11 +82,32 @@ export async function explainPod(
   const pod = node.pods.find((one) => podName(one) === name);
   if (pod !== undefined) return await explainActive(pod, node, params, context);
   const history = await podHistory(name, { node, params }, context);
-  if (history !== undefined) return history;
+  if (history !== undefined) return withHiddenUse(history, node);
   const [match, ...others] = prefix ? node.pods.filter((one) => one.name.startsWith(prefix)) : [];
   if (match === undefined || others.length > 0) return unknownPod(name, node, params);
   context.warn(`there is no pod ${name}; explaining the only match, ${podName(match)}`);
   return await explainActive(match, node, params, context);
+}
+
+function hiddenUseOn(node: LoadedNode, pods: readonly Pod[]): HiddenUse | undefined {
+  return hiddenUse(
+    loadPodMemory(node, pods)[0]?.outside,
+    loadOutsidePods(node),
+    node.machine.memoryCapacityBytes,
+  );
+}
+
+/** What ended a pod may still be on the node. */
+function withHiddenUse(history: PodHistory, node: LoadedNode): PodHistory {
+  const { phase, sentences, report } = history;
+  const lines = phase === 'Succeeded' ? [] : hiddenUseLines(hiddenUseOn(node, []));
+  if (lines.length === 0) return history;
+  const now = `The node now has memory outside its pods. ${lines.join(' ')}`;
+  return {
+    ...history,
+    sentences: [...sentences, now],
+    report: report && { ...report, happened: [...report.happened, now] },
+  };
 }
 
 async function explainActive(
@@ -91,7 +116,8 @@ async function explainActive(
   params: NodeParams,
   context: LoadContext,
 ): Promise<PodExplanation> {
-  const happened = await readPodPast(podName(pod), pod, { node, params }, context);
+  const recorded = await recordedPast(podName(pod), node, context);
+  const happened = await readPodPast(podName(pod), pod, { node, params, recorded }, context);
   const events = happenedLines(pod, happened);
   if (events.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
   const hasAgent = await hasEnforcingAgent(node);
@@ -100,11 +126,24 @@ async function explainActive(
     heading: 'What happened',
     sentences: events.length > 0 ? [...events, SEE_ADVICE] : [NOTHING_HAPPENED],
   };
+  const outsideContainers = hiddenUseOn(node, [pod]);
+  const hidden = outsideContainers && {
+    heading: 'Memory outside containers',
+    sentences: hiddenUseLines(outsideContainers),
+  };
   return {
     ...facts,
     happened,
-    sections: [past, ...explanationSections(facts, positions, node.machine.kernelRelease)],
-    warnings,
+    outsideContainers,
+    sections: [
+      past,
+      ...(hidden === undefined ? [] : [hidden]),
+      ...explanationSections(facts, positions, node.machine.kernelRelease),
+    ],
+    warnings: [
+      ...(params.files.profile === undefined ? stoppedAgentWarnings(node, recorded.profile) : []),
+      ...warnings,
+    ],
   };
 }
 

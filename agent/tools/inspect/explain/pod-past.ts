@@ -17,7 +17,7 @@ import { asRecord, asString, isList, valueAt } from '#config/text/plain-value.ts
 import { readAuditPast } from './audit-evictions.ts';
 import { happenedLines, statusPast } from './rules/happened.ts';
 import { kubeletEvictionReport } from './rules/kubelet-eviction.ts';
-import type { ContainerStrain, PodEvent, PodPast, RecordedPast } from './rules/pod-past.ts';
+import type { ContainerStrain, PodEvent, PodPast, RecordedNode, RecordedPast } from './rules/pod-past.ts';
 
 /** Reclaim keeps a throttled container just below its memory.high. */
 const AT_HIGH_PERCENT = 98n;
@@ -77,11 +77,12 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
   });
 }
 
-async function recordedPast(
+/** An audit log that cannot be read is a warning. */
+export async function recordedPast(
   name: string,
   node: LoadedNode | undefined,
   context: LoadContext,
-): Promise<RecordedPast> {
+): Promise<RecordedNode> {
   const stateDirectory = node && stateDirectoryOf(node);
   if (stateDirectory === undefined) return NOTHING_RECORDED;
   const log = node?.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`;

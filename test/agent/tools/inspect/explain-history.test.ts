@@ -212,3 +212,16 @@ describe("the owner's report", () => {
     expect(report).not.toMatch(/- Request \d|- Raise the priority/);
   });
 });
+
+it('points to the profile of an agent that has stopped, until one runs with that of the file', async () => {
+  const node = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
+  const hints = async (...argv: readonly string[]) =>
+    (await node.ask('explain', 'web', ...argv)).warnings.flatMap(({ code, message }) =>
+      code === 'agent-profile-differs' ? message : [],
+    );
+  await node.run('run', '--once', '--enforce', '--listen', 'none', '--profile', 'protect');
+  expect(await hints()).toEqual([expect.stringContaining('add --profile protect to match it')]);
+  expect([...(await hints('--profile', 'protect')), ...(await hints('--profile', 'kubelet'))]).toEqual([]);
+  await node.run('run', '--once', '--listen', 'none');
+  expect(await hints()).toEqual([]);
+});

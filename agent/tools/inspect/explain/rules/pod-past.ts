@@ -1,6 +1,7 @@
 // What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
 import type { ContainerPast, Disruption } from '#agent/model/pod-status.ts';
 import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
+import type { Profile } from '#config/nodeqos/profile-names.ts';
 
 /** A Kubernetes Event about a pod. */
 export interface PodEvent {
@@ -27,6 +28,11 @@ export interface RecordedPast {
   readonly evictions: readonly RecordedEviction[];
   readonly oomKills: readonly RecordedOomKill[];
   readonly stalls: readonly RecordedStall[];
+}
+
+/** The same, with the profile of the last agent that wrote a start record. */
+export interface RecordedNode extends RecordedPast {
+  readonly profile?: Profile;
 }
 
 /** All of it. */
