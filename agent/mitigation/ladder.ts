@@ -108,7 +108,7 @@ export class Ladder {
     attempt.hasEnded = true;
     const { clock, reporter, temporary } = this.#ports;
     const { signal, victim: pod, requestedBytes, throttledCgroup } = attempt;
-    if (throttledCgroup !== undefined) temporary.release(throttledCgroup, 'the ladder has ended');
+    if (throttledCgroup !== undefined) temporary.release(throttledCgroup, 'reclaim has ended');
     const tookMs = Math.round(clock.nowMs() - attempt.startedAtMs);
     const gainedBytes = this.#gainedBytes(attempt);
     void reporter.event({ kind: 'ladder', outcome, signal, pod, requestedBytes, gainedBytes, tookMs });

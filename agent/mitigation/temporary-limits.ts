@@ -92,7 +92,7 @@ export class TemporaryLimits {
   async lower(limit: TemporaryLimit, isWanted: () => boolean): Promise<boolean> {
     const { cgroup, from, to } = limit;
     const restoreTo = this.raisedFromBytes(cgroup);
-    const reason = 'restored: the ladder has ended, and it was relieved before';
+    const reason = 'restored: reclaim has ended, and it was relieved before';
     this.lowered.set(
       cgroup,
       restoreTo === undefined ? undefined : { ...limit, from: to, to: from, restoreTo, reason },

@@ -38,7 +38,7 @@ const mode = (description: string) => z.enum(MODES).default('disabled').describe
 const reclaim = z.strictObject({
   bestEffort: mode('First step before an eviction for memory: reclaim the page cache of BestEffort pods'),
   burstable: mode('Second step: reclaim the page cache of Burstable pods, down to their requests'),
-  throttle: mode('Third step: lower memory.high of the pod that would be evicted, until the ladder ends'),
+  throttle: mode('Third step: lower memory.high of the pod that would be evicted, until reclaim ends'),
   maxBytes: size()
     .prefault('1Gi')
     .describe('Maximum amount to reclaim in any minute. Page cache that keeps coming back is in use'),

@@ -171,7 +171,7 @@ export const KINDS: Kinds = {
     ],
   },
   reclaim: {
-    when: 'A step of the [reclaim ladder](eviction.md#the-reclaim-ladder) takes memory from a pod, or would',
+    when: 'A step of the [reclaim ladder](eviction.md#reclaim-before-an-eviction) takes memory from a pod, or would',
     events: [
       {
         kind: 'reclaim',

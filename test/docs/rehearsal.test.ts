@@ -96,7 +96,7 @@ it.concurrent.for([
   { example: 'a leak', index: 0, victim: 'web' },
   { example: 'a peak', index: 1, victim: 'batch' },
 ])(
-  'in the guide to eviction, $example costs $victim',
+  "after the README's commands, $example in the guide to eviction costs $victim, and has one figure for its growth",
   async ({ index, victim }, { expect, onTestFinished }) => {
     const place = new TempFolder();
     onTestFinished(() => {
@@ -106,8 +106,15 @@ it.concurrent.for([
       .replaceAll('/dev/shm/node', place.path('tree'))
       .replaceAll(/grew by \d.*/g, 'grew by');
     const [node = [], agent = [], ...examples] = sessionsOf(guide);
-    const alias = stepsOf(readFileSync('README.md', 'utf8')).slice(0, 1);
-    const output = await typed([...alias, ...node, ...agent, ...(examples[index] ?? [])]);
+    const [readme = []] = sessionsOf(
+      readFileSync('README.md', 'utf8').replaceAll('/dev/shm/node', place.path('tree')),
+    );
+    const explain = {
+      command: `nodeqos explain ${victim} --evicted --root ${place.path('tree')}`,
+      shown: ['Why this pod'],
+    };
+    const output = await typed([...readme, ...node, ...agent, ...(examples[index] ?? []), explain]);
+    expect(new Set(output.replaceAll(/\s+/g, ' ').match(/grew by \S+ in \S+/g)).size, output).toBe(1);
     expect(output.match(/(?<=evicting default\/)\w+/g)).toEqual([victim]);
   },
 );

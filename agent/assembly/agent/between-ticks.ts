@@ -30,7 +30,7 @@ const PAUSE_MS = 30_000;
 /** A kubelet that starts is noticed within this time, and before any eviction. One check costs a few milliseconds. */
 const CHECK_INTERVAL_MS = 30_000;
 const NEEDS_CGROUP_STATS =
-  'the ladder is disabled, since a summary is too old to show what reclaim gains; set stats.source: cgroup, and leave out any --stats';
+  'nothing is reclaimed before an eviction, since a summary is too old to show what reclaim gains; set stats.source: cgroup, and leave out any --stats';
 
 /** Returns the step before each tick, which resolves with whether the configuration was reloaded. */
 export function betweenTicks(daemon: Daemon): () => Promise<boolean> {

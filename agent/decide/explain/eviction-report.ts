@@ -69,7 +69,8 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   const victim = victimOf(eviction);
   return [
     `The node ran low on ${RESOURCES[starvedResource(cause.threshold.signal)]}: ${shortageText(cause)}.`,
-    ...growthSentences(eviction),
+    // The reason for such a victim gives the gain that the agent went by.
+    ...(victim?.firstBy === 'growth' || victim?.roomFor !== undefined ? [] : growthSentences(eviction)),
     ...(victim === undefined ? [] : [`Why this pod: it ${victim.why}.`]),
     message,
   ];

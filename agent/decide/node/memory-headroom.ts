@@ -75,7 +75,7 @@ export function headroomText(headroom: MemoryHeadroom): string {
 }
 
 function hiddenParts({ kernelBytes, ownProtectedBytes, isHonest }: MemoryHeadroom): readonly string[] {
-  if (isHonest === true) return ["honest availability already excludes the kernel's own memory"];
+  if (isHonest === true) return ["the kernel's own memory already counts as used"];
   return [
     kernelBytes === undefined
       ? "the kernel's own memory is not known"

@@ -44,7 +44,7 @@ export const AMOUNTS: Check = (owner, key) => {
       return doubt(
         amounts,
         name,
-        'this limit is announced for Kubernetes 1.38 as an alpha feature, and earlier releases reject it',
+        'this limit needs Kubernetes 1.38 with an alpha feature, and earlier releases reject it',
       );
     const meant = name.includes('/') ? undefined : likely(name, STANDARD_RESOURCES);
     return mistake(amounts, name, nameFault(name) ?? amountFault(name, amount)).map((one) => ({

@@ -155,12 +155,12 @@ function oomMetrics(metrics: MetricSet): void {
 function mitigationMetrics(metrics: MetricSet): void {
   const attempts = metrics.counter(
     'nodeqos_reclaim_attempts_total',
-    'Shortages that the reclaim ladder handled, by outcome; cleared: an eviction was avoided.',
+    'Shortages in which reclaim was tried before an eviction, by outcome; cleared: an eviction was avoided.',
     { outcome: LADDER_OUTCOMES },
   );
   const freed = metrics.counter(
     'nodeqos_reclaim_freed_bytes_total',
-    'Memory that the reclaim ladder took from pods, by step, in bytes.',
+    'Memory that was reclaimed from pods before an eviction, by step, in bytes.',
     { step: LADDER_STEPS },
   );
   const stuck = metrics.counter(

@@ -146,7 +146,7 @@ const SCENES: readonly Scene[] = [
     title: 'Ask what happened',
     intro: 'The pod is gone, but its owner can still find out why.',
     argv: ['explain', LEAK.pod],
-    shown: /^(?:\S+ was evicted|What .*| {2}(?:The node|Just before|- Find|- If).*(?:\n {4}.*)*)/gm,
+    shown: /^(?:\S+ was evicted|What .*| {2}(?:The node|Why this pod|- Find|- If).*(?:\n {4}.*)*)/gm,
     play: playCommand,
   },
   {

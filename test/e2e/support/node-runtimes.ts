@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import { createOnce } from '#systemd/deb/create-once.ts';
 import { sized } from '#test/tools/sizes.ts';
 
-/** The Node lines that the bundle promises to run on. The tests of the package run the newest one too. */
-export const NODE_LINES = sized(['20.19'], ['20.19', '22', '24']);
+/** The Node lines that the bundle promises to run on. The tests of the package run 24 too. */
+export const NODE_LINES = sized(['20.19'], ['20.19', '22', '24', '26']);
 
 /**
  * The path of a Node of this line: this process' own where it is of the line, else one that is fetched once as the npm

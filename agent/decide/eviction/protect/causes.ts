@@ -34,7 +34,9 @@ export interface PodGain extends Gain {
    * 1Gi and is now 10Mi over its request counts with 110Mi.
    */
   readonly countedBytes: bigint;
-  /** Its largest gain in any window, counted in the same way. */
+  /** Its largest gain in any window. That is the one that messages give. */
+  readonly whole: Gain;
+  /** The same, counted like `countedBytes`. */
   readonly largestBytes: bigint;
   /** How fast it has gained in the last minutes. */
   readonly bytesPerMs: number;
@@ -143,11 +145,13 @@ function growthIn(
   return {
     causes: gains
       .filter(({ countedBytes }) => countedBytes >= substantialBytes)
-      .map(({ gainOver, countableBytes, ...gain }) => ({
-        ...gain,
-        largestBytes: least(largestOf(GAIN_WINDOWS.map(gainOver)), countableBytes),
-        bytesPerMs: fastestBytesPerMs(SHORT_WINDOWS.map(gainOver)),
-      })),
+      .map(({ gainOver, countableBytes, ...gain }) => {
+        const whole = GAIN_WINDOWS.map(gainOver).reduce((most, one) =>
+          one.gainedBytes > most.gainedBytes ? one : most,
+        );
+        const bytesPerMs = fastestBytesPerMs(SHORT_WINDOWS.map(gainOver));
+        return { ...gain, whole, largestBytes: least(whole.gainedBytes, countableBytes), bytesPerMs };
+      }),
     isOutside,
     untilLimitsBytes: isBounded ? rooms.reduce((sum, bytes) => sum + bytes, 0n) : undefined,
   };

@@ -26,7 +26,7 @@ export function showContainers(pods: readonly OverviewPod[]): void {
         ? 'Over the last minute: the share of time spent waiting for memory, page cache read back after reclaim, and hits of memory.high.'
         : 'Stalls, refaults and throttling need more than one reading.',
       all.length > SHOWN &&
-        ` The other ${all.length - SHOWN} are ${hasRates ? 'no worse off than these' : 'not shown'}.`,
+        ` Only ${hasRates ? 'the worst' : 'the first'} ${SHOWN} of ${all.length} containers are shown.`,
     ),
   );
 }

@@ -16,7 +16,7 @@ const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'eviction
 export function showSummary({ origin, overview }: PageSnapshot): void {
   const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
-  const urgency = overview.signals.length === 0 ? 'No signal is observed' : URGENCY[next.severity];
+  const urgency = urgencyOf(overview);
   document.title = visible(`${urgency} · nodeqos ${name}`);
   show('node', name);
   const modes =
@@ -46,6 +46,12 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   );
   show('signals', ...signals(overview));
   show('warnings', ...warnings.map((warning) => h('li', warning)));
+}
+
+function urgencyOf({ signals, next, conditions }: NodeOverview): string {
+  if (signals.length === 0) return 'No signal is observed';
+  // A condition outlasts its pressure by the transition period.
+  return next.severity === 'ok' && conditions.length > 0 ? 'Recovered' : URGENCY[next.severity];
 }
 
 function nextEviction(overview: NodeOverview): readonly Child[] {
