@@ -84,7 +84,7 @@ either --pod or --group => ${GROUP} «|--pod @web.yaml|--group shop/gang»
 --placement requires --group => ${GROUP} --placement member=a «--pod @web.yaml|--group shop/gang»
 is not NAMESPACE/NAME => ${PREEMPT} @web.yaml --pod «|shop»/web
 give it once => ${PREEMPT} --pod @web.yaml «--pod @job.yaml|»
-pass it with --snapshot, and choose one of them with --pod => ${PREEMPT} «--pod @chart.yaml|@chart.yaml --pod shop/import|@chart.yaml --pod shop/web»
+pass it with --snapshot, and choose one of them with --pod => ${PREEMPT} «--pod @chart.yaml|@chart.yaml --pod shop/import|@chart.yaml --pod shop/web» --kubelet a
 kubectl get nodes -o yaml => preempt --pod @web.yaml --snapshot @class.yaml «|@a.yaml»
 add its manifest to --snapshot => ${PREEMPT} «|@web.yaml» --pod shop/web
 choose a pod that is => ${PREEMPT} @bound.yaml @pending.yaml --pod shop/«on-a|web»
