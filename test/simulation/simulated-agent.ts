@@ -358,7 +358,7 @@ export class SimulatedAgent {
           .then((outcome) => {
             const isBlamed =
               evictor.name === 'api' && outcome.kind === 'refused' && target.pod.uid !== undefined;
-            if (isBlamed && this.#parts.api.wasTroubled(target.pod))
+            if (this.#parts.api.wasTroubled(target.pod) && isBlamed)
               this.#parts.broken(`the server's trouble is held against ${target.pod.name}`);
             if (!lifeline.isDead) this.guarantees.ended(target, outcome);
             return outcome;

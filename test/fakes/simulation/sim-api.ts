@@ -36,8 +36,11 @@ export class SimApi {
   /** Told of each request to end a pod, when it is sent. */
   requested: (pod: Pod) => void = () => undefined;
 
+  /** Tells it once, since the next eviction may be cancelled before it sends a request. */
   wasTroubled({ namespace, name }: Pod): boolean {
-    return this.#troubled.get(`${namespace}/${name}`) === true;
+    const wasTroubled = this.#troubled.get(`${namespace}/${name}`) === true;
+    this.#troubled.delete(`${namespace}/${name}`);
+    return wasTroubled;
   }
 
   hasRefused({ namespace, name }: Pod): boolean {
