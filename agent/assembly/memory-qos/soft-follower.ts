@@ -8,7 +8,7 @@ import {
   type ServicePlan,
   withoutProtection,
 } from '#cgroup/memory-qos/services.ts';
-import { softParents } from '#cgroup/memory-qos/soft-parents.ts';
+import { cappedRootLow, softParents } from '#cgroup/memory-qos/soft-parents.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { isSafeSoft } from '#config/policy.ts';
@@ -29,6 +29,7 @@ export class SoftFollower {
   #isFutile = false;
   #groups: readonly string[] = [];
   #parents: ReturnType<typeof softParents> | undefined;
+  #cappedRootLow: ReturnType<typeof cappedRootLow>;
   #services: ServicePlan = { values: [], warnings: [] };
   /** The usage of each top-level cgroup when its values were last computed. */
   readonly #usage = new Map<string, CacheUse | undefined>();
@@ -52,13 +53,15 @@ export class SoftFollower {
   }
 
   /** The same for the pods of the last `adjust`; undefined if no value has changed. */
-  follow(planned: Values, { spareBytes, freeableBytes }: MemoryLeft = {}): Values | undefined {
+  follow(planned: Values, left: MemoryLeft = {}): Values | undefined {
+    const { spareBytes, freeableBytes } = left;
     this.#isFarFromThresholds = isFarFromThresholds(spareBytes);
     const wasFutile = this.#isFutile;
     this.#isFutile = isProtectionFutile(freeableBytes, wasFutile);
     const changes = [
       this.#isFutile !== wasFutile,
       this.#updateParents(),
+      this.#updateCap(left),
       // Lifted values need no updates, but an agent that starts in a shortage has to find the ones to lift.
       (!this.#isFutile || this.#services.byCgroup === undefined) && this.#updateServices(),
     ];
@@ -81,6 +84,16 @@ export class SoftFollower {
     return this.#parents.rootLow.limit !== rootLow || this.#parents.burstableLow.limit !== burstableLow;
   }
 
+  #updateCap({ freeableBytes, servicesCacheBytes = 0n }: MemoryLeft): boolean {
+    const [before, use] = [this.#cappedRootLow, this.#usage.get(this.#inputs.layout.kubepods)];
+    const parents = this.#parents;
+    const isKnown = parents !== undefined && use !== undefined && freeableBytes !== undefined;
+    this.#cappedRootLow = isKnown
+      ? cappedRootLow(parents.rootLow, use, freeableBytes - servicesCacheBytes)
+      : undefined;
+    return this.#cappedRootLow?.limit !== before?.limit;
+  }
+
   #updateServices(): boolean {
     const moved = this.#groups.map((cgroup) => this.#hasMoved(cgroup));
     if (moved.length > 0 && !moved.includes(true)) return false;
@@ -101,7 +114,7 @@ export class SoftFollower {
   #merged(planned: Values): Values {
     const { kubepods, burstable } = this.#inputs.layout;
     const parents = new Map([
-      [kubepods, this.#parents?.rootLow],
+      [kubepods, this.#cappedRootLow ?? this.#parents?.rootLow],
       [burstable, this.#parents?.burstableLow],
     ]);
     const values = planned.map((value): DesiredValue => {

@@ -12,13 +12,16 @@ export interface MemoryLeft {
   readonly spareBytes?: bigint;
   /** All that the kernel can still free on the whole node, by reclaim or by swapping. */
   readonly freeableBytes?: bigint;
+  /** The part of that which is page cache that system services use. */
+  readonly servicesCacheBytes?: bigint;
 }
 
 export function memoryLeft(readings: Readings, thresholds: readonly Threshold[]): MemoryLeft {
-  const { honestBytes, swappableBytes = 0n } = readings.get('memory.available') ?? {};
+  const { honestBytes, swappableBytes = 0n, servicesCacheBytes } = readings.get('memory.available') ?? {};
   return {
     spareBytes: spareBytes(readings, thresholds),
     freeableBytes: honestBytes === undefined ? undefined : honestBytes + swappableBytes,
+    servicesCacheBytes,
   };
 }
 

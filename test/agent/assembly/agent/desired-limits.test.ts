@@ -125,3 +125,29 @@ it("lifts the services' protection while the node is almost out of memory", () =
 it("lifts the services' protection if it starts on such a node", () => {
   expect(servicesLowMi([100n, 160n])).toEqual([0, 332]);
 });
+
+it("leaves kswapd some of the pods' page cache while that is all that the node can free", () => {
+  const pods = [guaranteed('db')];
+  const tree = treeOf(pods);
+  for (const cgroup of [layout.kubepods, layout.podCgroup('Guaranteed', 'db')])
+    tree
+      .write(`${cgroup}/memory.current`, `${1024 << 20}\n`)
+      .write(`${cgroup}/memory.stat`, `active_file ${400 << 20}\ninactive_file ${200 << 20}\n`);
+  const inputs = planInputs([]);
+  const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protection: 'safe' } as const;
+  const desired = desiredLimits({ ...inputs, policy }, tree)(pods, 0);
+  let { values } = desired;
+  const rootLowMi = (freeableMi: bigint, servicesMi = 0n) => {
+    const left = { freeableBytes: freeableMi << 20n, servicesCacheBytes: servicesMi << 20n };
+    values = desired.followUsage?.(1000, left) ?? values;
+    return (
+      Number(
+        values.find(({ cgroup, file }) => cgroup === layout.kubepods && file === 'memory.low')?.desired,
+      ) /
+      2 ** 20
+    );
+  };
+  expect([rootLowMi(664n), rootLowMi(640n), rootLowMi(643n), rootLowMi(680n, 56n), rootLowMi(2000n)]).toEqual(
+    [1024, 1000, 1000, 984, 1024],
+  );
+});
