@@ -174,8 +174,13 @@ export class RunningEvictions {
     );
   }
 
-  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'isLate'>)[] {
-    return [...this.#runs.values()].map(({ started, stage, isLate }) => ({ ...started, stage, isLate }));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'isAnswered' | 'isLate'>)[] {
+    return [...this.#runs.values()].map(({ started, stage, isAnswered, isLate }) => ({
+      ...started,
+      stage,
+      isAnswered,
+      isLate,
+    }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */

@@ -35,13 +35,18 @@ function untilContainerLimitsBytes(
   const now = samples.at(-1);
   if (now?.containerBytes.has(cgroupUid) !== true) return undefined;
   const measured = samples.filter(({ containerBytes }) => containerBytes.has(cgroupUid));
-  const before = measured.findLast(({ atMs }) => atMs <= now.atMs - overMs) ?? measured[0] ?? now;
-  const grownBytes = (now.heldBytes.get(cgroupUid) ?? 0n) - (before.heldBytes.get(cgroupUid) ?? 0n);
+  const grownSince = (then: GrowthSample | undefined): bigint =>
+    (now.heldBytes.get(cgroupUid) ?? 0n) - (then?.heldBytes.get(cgroupUid) ?? 0n);
+  // If the growth ended before the first sample, as after a restart of the agent, it is where the pod's memory is.
+  const before =
+    measured.findLast(({ atMs }) => atMs <= now.atMs - overMs) ??
+    (grownSince(measured[0]) > NOISE_BYTES ? measured[0] : undefined);
+  const grownBytes = grownSince(before);
   if (grownBytes <= NOISE_BYTES) return undefined;
   let [restBytes, leftBytes] = [grownBytes, 0n];
   for (const container of containers) {
     const [then = 0n, bytes = 0n] = [before, now].map((one) =>
-      one.containerBytes.get(cgroupUid)?.get(container.name),
+      one?.containerBytes.get(cgroupUid)?.get(container.name),
     );
     const roomBytes = until(memoryLimitBytes(container), bytes);
     if (roomBytes === undefined || (bytes - then) * GROWING_PARTS < grownBytes) continue;

@@ -96,6 +96,7 @@ interface RunningEviction {
   /** When the eviction was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
   readonly stage: Victim['stage'];
+  readonly isAnswered?: boolean;
   /** Its request counts as failed, since it has had no answer in time. */
   readonly isLate: boolean;
 }
@@ -135,10 +136,15 @@ function syncRunning(
   if (running.isLate) return withoutAnswer(state, running.order, atMs);
   const isBack = listed.has(key);
   const known = pendingOf(key, state);
+  // The kubelet's time begins when the request is accepted.
+  if (known !== undefined && running.isAnswered === false)
+    return {
+      ...state,
+      pending: state.pending.map((one) => (one === known ? { ...one, evictedAtMs: atMs } : one)),
+    };
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
   const { place, evictedAtMs } = running;
   const order = { ...running.order, usage: known?.usage ?? running.order.usage };
-  // The kubelet's time begins when a late request is accepted.
   const sinceMs = state.failures.get(key)?.kind === 'unanswered' ? atMs : evictedAtMs;
   const again = pendingEviction(order, known?.evictedAtMs ?? sinceMs);
   if (isBack && !isOverdue(again, atMs)) {
@@ -156,13 +162,14 @@ function syncRunning(
 }
 
 /** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
-function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
+function withoutAnswer(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+  const { pod, awaitsUnmount } = order;
   const why = 'the API server has not accepted it in time';
   const failure = { kind: 'unanswered', pod: podName(pod), why, atMs, attempts: 1 } as const;
   return {
     ...state,
     pending: others(state, pod),
-    failures: new Map(state.failures).set(podKey(pod), failure),
+    failures: new Map(state.failures).set(podKey(pod), { ...failure, refusedOrder: awaitsUnmount && order }),
   };
 }
 

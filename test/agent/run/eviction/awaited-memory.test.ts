@@ -1,5 +1,8 @@
 // Memory that is on its way back must not cost the important pod: after a late answer, before an unmount, across a restart.
 import { describe, expect, it } from 'vitest';
+import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
+import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { db, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import type { Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
@@ -40,6 +43,33 @@ it.each([5000, 6500, 8000])(
   },
 );
 
+describe('small pods keep their turn beside a slow kubelet', () => {
+  it.each([
+    ['an acceptance after 3 s', 3000, 4500, 700],
+    ['a stop that takes 8 s', 20, 8000, 690],
+  ])('with %s', async (_, answerMs, kubeletMs, peakMib) => {
+    const small = [steady('a', 65), steady('b', 64), steady('c', 63)];
+    const node = shipped(252, [db(10, { peakMib, growsFromMs: 20_000 }), ...small]);
+    node.kubeletMs = kubeletMs;
+    node.webhooks.set('a', [answerMs]);
+    await node.runFor(50_000);
+    expect(node.evicted.join(), node.story).toMatch(/^a(,b(,c)?)?$/);
+  });
+});
+
+it('a pod keeps its turn if its request was committed although the connection broke', async () => {
+  const node = shipped(252, [db(5, { peakMib: 680, growsFromMs: 30_000 }), steady('batch', 700)]);
+  Object.assign(node, { mayKill: false, policy: { ...node.policy, neverKills: true } });
+  node.faults = Array.from({ length: 50 }, () => noAnswer('the connection was reset'));
+  await untilAsked(node);
+  await node.runFor(200);
+  node.faults = [];
+  node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 2000;
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual([]);
+  expect(node.lines.join()).toContain('shop/batch is making room for shop/db');
+});
+
 it('a pod that was refused in an earlier shortage is first again in the next', async () => {
   const node = shipped(400, [
     db(50, { peakMib: 790 }),
@@ -77,6 +107,16 @@ describe('a memory-backed volume is awaited', () => {
     expect(node.evicted, node.story).toEqual([]);
   });
 
+  it('if the kubelet has evicted the pod whose request hangs', async () => {
+    const node = shipped(252, [db(10, { peakMib: 680, growsFromMs: 20_000 }), batch()]);
+    node.webhooks.set('batch', [30_000, BUSY]);
+    await untilAsked(node);
+    await node.runFor(4000);
+    node.pod('batch').racer.endsAtMs = node.clock.nowMs();
+    await node.runFor(10_000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+
   it('by a successor, which freezes the cause again', async () => {
     const node = shipped(400, [db(100, { peakMib: 1100 }), batch()]);
     await node.runUntil(() => node.done.includes('kill batch/app'));
@@ -100,4 +140,29 @@ describe('a memory-backed volume is awaited', () => {
       expect(node.evicted, node.story).toEqual(['batch']);
     },
   );
+});
+
+it("a successor knows that the cause rests at its container's limit, beside a sidecar without one", async () => {
+  const node = shipped(372, [db(20, { peakMib: 1040 }), steady('batch', 290)]);
+  const { uid, racer } = node.pod('db');
+  const containers = [container('app', { memory: '500Mi' }, { memory: '1050Mi' }), container('proxy', {})];
+  const pod = podOf({
+    metadata: { name: 'db', namespace: 'shop', uid },
+    spec: { priority: 1000, containers },
+    status: { phase: 'Running', containerStatuses: [{ name: 'app', containerID: 'containerd://app' }] },
+  });
+  const { pods, usage } = node.reader;
+  node.reader.pods = (atMs) => {
+    const list = pods(atMs);
+    return { ...list, pods: list.pods?.map((one) => (one.uid === uid && !one.terminating ? pod : one)) };
+  };
+  node.reader.usage = (...args) => {
+    const all = new Map(usage(...args));
+    const containerHeldBytes = new Map([['app', BigInt(Math.round(racer.usedMib * 2 ** 20))]]);
+    return all.set(uid, { ...all.get(uid), containerHeldBytes });
+  };
+  await node.runFor(40_000);
+  node.restart('SIGTERM', 1000);
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual(['batch']);
 });
