@@ -57,6 +57,8 @@ export class SnapshotCollector {
   readonly runtimeClasses = new Map<string, RuntimeClass>();
   /** The autoscalers' minimums, by the labels of their workloads. */
   readonly minReplicas = new Map<string, number>();
+  /** The labels of the workloads that the manifests' autoscalers name. */
+  readonly scaledByManifests: string[] = [];
   /** The pods and templates that admission is yet to see, and whether they state an overhead. */
   readonly withRuntimeClass = new Map<SchedulingPod, { readonly statesOverhead: boolean }>();
   /** They are not applied, only warned of. */
@@ -81,11 +83,11 @@ export class SnapshotCollector {
     if (group === undefined) return 'unused';
     if (!this.#precedence.admits(object, origin)) return 'superseded';
     if (kind === 'Pod') return this.#addPod(object, origin);
-    this.#addOther(kind, new Fields(object.value, object.path));
+    this.#addOther(kind, new Fields(object.value, object.path), origin);
     return 'added';
   }
 
-  #addOther(kind: string, fields: Fields): void {
+  #addOther(kind: string, fields: Fields, origin: Origin): void {
     const id = namespacedName(fields, kind);
     switch (kind) {
       case 'Node':
@@ -111,7 +113,7 @@ export class SnapshotCollector {
         break;
       case 'HorizontalPodAutoscaler':
       case 'ScaledObject':
-        this.#addAutoscaler(id.namespace, fields.map('spec'));
+        this.#addAutoscaler(id.namespace, fields.map('spec'), origin);
         break;
       case 'Namespace':
         this.namespaces.set(
@@ -126,9 +128,10 @@ export class SnapshotCollector {
   }
 
   /** KEDA's ScaledObject has other names and defaults than the HorizontalPodAutoscaler that it creates. */
-  #addAutoscaler(namespace: string, spec: Fields): void {
+  #addAutoscaler(namespace: string, spec: Fields, { isManifest }: Origin): void {
     const target = spec.map('scaleTargetRef');
     const label = `${target.text('kind') ?? 'Deployment'} ${namespace}/${target.text('name') ?? ''}`;
+    if (isManifest === true) this.scaledByManifests.push(label);
     this.minReplicas.set(
       label,
       Number(spec.integer('minReplicas', 32) ?? spec.integer('minReplicaCount', 32) ?? 0n),

@@ -127,6 +127,7 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
       ...budgetWarnings([...collected.budgetsWithoutStatus]),
+      ...autoscalerWarnings(collected),
       ...unknownNodes(nodes, stated),
       ...saturatedAmounts(nodes, stated),
     ],
@@ -204,6 +205,14 @@ function budgetWarnings(names: readonly string[]): readonly Warning[] {
   if (names.length === 0) return [];
   const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); export it from the cluster, or add status.disruptionsAllowed`;
   return [warning('budget-without-status', message)];
+}
+
+/** Charts often state the namespace of an autoscaler, and leave that of its target to `-n`. */
+function autoscalerWarnings({ scaledByManifests, workloads }: SnapshotCollector): readonly Warning[] {
+  const missing = scaledByManifests.filter((label) => !workloads.has(label));
+  if (missing.length === 0) return [];
+  const message = `an autoscaler's minimum is not counted, because its target is not in the input (${truncatedList(missing)}); if the manifest has that workload, give its namespace with -n`;
+  return [warning('autoscaler-without-target', message)];
 }
 
 /** Pods on nodes that the snapshot does not contain: they count in groups and budgets, and hold nothing of any node. */

@@ -81,6 +81,14 @@ describe('an autoscaler', () => {
   ])('%s', async (_, count, scaler, expected) => {
     expect(await apply([A, LOW], workload('Deployment', spec('1Gi'), count), scaler)).toBe(expected);
   });
+
+  it('is warned of if a forgotten -n parts it from its target', async () => {
+    const scaler = { ...autoscaler('app', 2), metadata: { name: 'scaler', namespace: 'shop' } };
+    const app = { ...workload('Deployment', spec('1Gi')), metadata: { name: 'app' } };
+    const command = ['preempt', '--snapshot', file([A, LOW]), '--pod', file([app, scaler])];
+    expect((await run(...command)).stderr).toContain('its target is not in the input (Deployment shop/app)');
+    expect((await run(...command, '-n', 'shop')).stderr).not.toContain('autoscaler');
+  });
 });
 
 it('a suspended Job or CronJob creates no pod', async () => {

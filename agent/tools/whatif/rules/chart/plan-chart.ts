@@ -126,7 +126,7 @@ const TOO_LARGE = notKnown({
 
 function orderAssumption(others: number | undefined): string {
   const order = 'the pods reach the scheduler in the order of the file';
-  return others === undefined ? order : `${order}; ${others} shuffled orders give the same result`;
+  return others === undefined ? order : `${order}; ${others} shuffled orders have the same victims`;
 }
 
 /** The cluster after the pods that are pending already. If some of those may not get their node, also without them. */
@@ -192,7 +192,7 @@ function verdictOf(
   }
   if (other === undefined) {
     const all = `its ${workloads.length} workloads`;
-    if (outcome === 'not-needed') return { outcome, reason: `no new pod of ${all} lacks room` };
+    if (outcome === 'not-needed') return { outcome, reason: `there is room for every new pod of ${all}` };
     const taken = `${all} take the room of ${truncatedList(victimsIn(assumed))}`;
     return { outcome, reason: outcome === 'planned' ? taken : resultOf(assumed) };
   }
