@@ -146,7 +146,7 @@ export function closeClients({ pods, peers, summary }: AgentSources): void {
 
 /** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
 export function currentEvictionMode(
-  { node, settings, peers, pods }: AgentSources,
+  { node, settings, missing, peers, pods }: AgentSources,
   { params, clock, kubelet: detector }: AgentEnvironment,
 ): AgentEvictionMode {
   const kubelet = detector.scanProcesses();
@@ -159,7 +159,10 @@ export function currentEvictionMode(
   const facts = readNodeFacts(node, kubelet !== undefined);
   const setting = evictorSetting(eviction, kubelet !== undefined || evictorOf(podSource) === 'api');
   const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, peers.unavailableReasons);
-  const resolvedMode = evictionMode({ eviction, mode, kubelet, evictor });
+  const resolvedMode =
+    missing.length > 0
+      ? ({ evictions: 'off', because: 'the agent is on hold' } as const)
+      : evictionMode({ eviction, mode, kubelet, evictor });
   const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
   const fallbacks = fallbackEvictors(setting, evictor.name, {
     hasRuntime: peers.unavailableReasons.cri === undefined,

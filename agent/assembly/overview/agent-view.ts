@@ -72,7 +72,7 @@ export async function measuredInputs(
   const rejected =
     configurationError === undefined
       ? []
-      : [`configuration rejected, the previous one remains in effect: ${configurationError}`];
+      : [`the configuration on disk is not in effect: ${configurationError}`];
   return {
     observation: {
       ...observation,

@@ -16,16 +16,20 @@ const GROWTH_SECONDS = 12;
 /** How long the agent has to act once nothing changes any more: to evict a first pod, or another. */
 const PATIENCE_SECONDS = 3;
 
-/** The container that `[NAMESPACE/]POD` or `NAMESPACE/POD/CONTAINER` means; of a pod, its first. Throws Failure 65. */
+/** The container that `[NAMESPACE/]POD` or `NAMESPACE/POD/CONTAINER` means; of a pod, its first that is no sidecar. Throws Failure 65. */
 export function containerNamed(name: string, { running, layout }: FakeNodeInputs): string {
   const containers = [...containerCgroups(running, layout).keys()];
   if (containers.includes(name)) return name;
-  const pods = running.filter((pod) => pod.name === name || podName(pod) === name).map(podName);
-  const first = containers.find((container) => pods.some((pod) => container.startsWith(`${pod}/`)));
+  const pods = running.filter((pod) => pod.name === name || podName(pod) === name);
+  const first = pods
+    .flatMap((pod) =>
+      pod.containers.flatMap((one) => (one.type === 'regular' ? `${podName(pod)}/${one.name}` : [])),
+    )
+    .find((container) => containers.includes(container));
   if (first !== undefined && pods.length === 1) return first;
   const why =
     pods.length > 1
-      ? `several pods have that name; give one of ${pods.join(', ')}`
+      ? `several pods have that name; give one of ${pods.map(podName).join(', ')}`
       : 'no such pod runs on the fake node; nodeqos rank lists its pods, and --pods brings back an evicted one';
   throw new Failure(EXIT.badData, `--grow ${name}: ${why}`);
 }

@@ -217,11 +217,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
   return [
     visible(`Agent: ${mode}, PID ${pid}${last}${evictionMode}`),
     ...(configurationValid === false
-      ? [
-          visible(
-            `Agent: configuration rejected, the previous one remains in effect: ${configurationError ?? ''}`,
-          ),
-        ]
+      ? [visible(`Agent: the configuration on disk is not in effect: ${configurationError ?? ''}`)]
       : []),
     ...(agent.troubles ?? []).map((failure) => visible(`Agent: problem with ${failure}`)),
     ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),

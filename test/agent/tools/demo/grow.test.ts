@@ -40,6 +40,15 @@ describe('fake-tree on a fake node', () => {
     expect(node.read('proc/sys/kernel/osrelease')).toBe('5.15.0\n');
   });
 
+  it("lets a pod's main container grow, not its sidecar", async () => {
+    const initContainers = [{ name: 'proxy', restartPolicy: 'Always' }];
+    const node = await BuiltNode.of({
+      pods: [runningPod('db', '1Gi', { spec: { ...LIMITED, initContainers } })],
+    });
+    const inputs = buildFakeTree({ dir: node.root }, new RecordingIo());
+    expect(containerNamed('db', inputs)).toMatch(/db\/app$/);
+  });
+
   it('refuses an unknown pod, and a new node without pods', async () => {
     const node = await twoPods();
     expect((await run('fake-tree', '--dir', node.root, '--grow', 'shop')).status).toBe(65);

@@ -171,7 +171,7 @@ describe('status of a node on which an agent runs', () => {
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);
     expect(other).toContain(
-      'Agent: configuration rejected, the previous one remains in effect: nodeqos.yaml:1:1: no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
+      'Agent: the configuration on disk is not in effect: nodeqos.yaml:1:1: no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
     );
   });
 
