@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { standIn } from '#agent/decide/eviction/verdict/ranking-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { hard, Story, soft } from '../fakes/eviction/eviction.ts';
@@ -76,6 +77,18 @@ describe('a pod that somebody else is deleting', () => {
     expect([...tick(story, 0, 400, pods), ...tick(story, 1, 400, pods)]).toEqual([]);
     expect(story.withheld[SIGNAL]).toMatch(/^default\/drained is terminating and still uses more/);
   });
+});
+
+it('a pod within its request keeps its grace period while one over its request waits for the kubelet', () => {
+  const skipReason = { kind: 'not-carried-out', pod: 'default/stuck' } as const;
+  const over = { pod: pod('batch', 500).pod, exceeds: true, over: 500n * MI };
+  const context = {
+    policy: storyOf().policy,
+    skipped: [{ candidate: { ...over, usage: 500n * MI }, skipReason }],
+  };
+  const within = { pod: DB.pod, usage: 900n * MI, request: 1024n * MI, exceeds: false, over: -124n * MI };
+  expect(standIn(within, context)).toMatchObject({ kind: 'stand-in', pod: 'default/batch' });
+  expect(standIn(over, context)).toBeUndefined();
 });
 
 describe('a killed pod that keeps its memory', () => {

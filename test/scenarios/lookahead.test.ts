@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { parsePending, printPending } from '#agent/act/eviction/pending-record.ts';
-import { withResumeInfo } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -253,7 +252,7 @@ describe('eviction.lookahead of 2 s', () => {
   });
 
   it('keeps the numbers of its cause across a restart', () => {
-    const stored = withResumeInfo(story.state, order, undefined).pending.map(printPending);
+    const stored = story.state.pending.map(printPending);
     expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.cause).toEqual(order.cause);
   });
 

@@ -25,7 +25,8 @@ function waitingNode(): { readonly node: ShortNode; readonly end: (outcome: Evic
   let calls = 0;
   const evictor: Evictor = {
     name: 'api',
-    evict: () => {
+    evict: ({ onAnswer }) => {
+      onAnswer?.();
       calls += 1;
       return calls === 1 ? first : new Promise<never>(() => undefined);
     },

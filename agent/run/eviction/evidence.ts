@@ -2,7 +2,7 @@ import { withContainerUsage } from '#agent/decide/eviction/message.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { usageOf } from '#agent/decide/eviction/state/state.ts';
 import { starvedResource } from '#agent/decide/signals/usage.ts';
-import type { EvictionDecision, EvictionEvidence, EvictionOrder } from '#agent/model/eviction.ts';
+import type { EvictionDecision, EvictionEvidence, PressureOrder } from '#agent/model/eviction.ts';
 import type { Clock, NodeReader, SignalObservation } from '#agent/ports.ts';
 
 /** The readings of the tick that made the decision. */
@@ -28,7 +28,7 @@ export function withEvidence(
 }
 
 function evidenceOf(
-  { cause }: EvictionOrder,
+  { cause }: PressureOrder,
   { thresholds }: EvictionDecision,
   { signals: { psi, memAvailableBytes }, grownPods }: TickReadings,
   clock: Clock,
@@ -51,16 +51,13 @@ function evidenceOf(
   };
 }
 
-/** Reads per-container usage for the eviction message, only for the pods that are about to be evicted. */
-export function withVictimsInFull(
-  decision: EvictionDecision,
+/** Reads per-container usage for the eviction message, only for a pod that is about to be evicted. */
+export function withVictimInFull(
+  order: PressureOrder,
   reader: NodeReader,
   { compat }: EvictionPolicy,
-): EvictionDecision {
-  const evictions = decision.evictions.map((order) =>
-    order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
-      ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
-      : order,
-  );
-  return { ...decision, evictions };
+): PressureOrder {
+  return order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
+    ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
+    : order;
 }

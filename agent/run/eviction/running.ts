@@ -66,6 +66,7 @@ interface Run {
   isAnswered: boolean;
   /** Its request counts as failed, although it is still open. */
   isLate: boolean;
+  askingAtMs?: number;
   isCancelled: boolean;
   isOomKilled: boolean;
 }
@@ -154,13 +155,13 @@ export class RunningEvictions {
   }
 
   /** Follows the open requests to the API server. The pod list can show a deletion long before a busy server has answered. */
-  reviewRequests(pods: readonly Pod[]): void {
+  reviewRequests(pods: readonly Pod[], atMs: number): void {
     for (const [key, run] of this.#runs) {
       const { evictor, order, startedAtMs } = run.started;
       if (evictor.name !== 'api') continue;
       if (isTerminating(key, pods)) markTerminating(run);
-      run.isLate =
-        !run.isAnswered && (run.isLate || this.#deps.isLate(order, this.#deps.clock.nowMs() - startedAtMs));
+      if (!run.isAnswered) run.askingAtMs = atMs;
+      run.isLate = !run.isAnswered && (run.isLate || this.#deps.isLate(order, atMs - startedAtMs));
     }
   }
 
@@ -174,13 +175,8 @@ export class RunningEvictions {
     );
   }
 
-  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'isAnswered' | 'isLate'>)[] {
-    return [...this.#runs.values()].map(({ started, stage, isAnswered, isLate }) => ({
-      ...started,
-      stage,
-      isAnswered,
-      isLate,
-    }));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'askingAtMs' | 'isLate'>)[] {
+    return [...this.#runs.values()].map(({ started, ...run }) => ({ ...run, ...started }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */

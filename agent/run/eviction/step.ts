@@ -10,7 +10,6 @@ import {
   evictionStarted,
   evictionWithdrawn,
   syncRunningEvictions,
-  withResumeInfo,
 } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
@@ -48,7 +47,7 @@ import type { UsageByUid } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
 import type { Freezer, NodeReader } from '#agent/ports.ts';
 import { DeferredTrace } from './deferred-trace.ts';
-import { withEvidence, withVictimsInFull } from './evidence.ts';
+import { withEvidence, withVictimInFull } from './evidence.ts';
 import { Keeper } from './keeper.ts';
 import { EvictionNotices, outcomeEvent } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
@@ -181,7 +180,10 @@ export class EvictionStep {
     );
     const tick = { observation, reader, rules, isShort };
     this.#tick = tick;
-    await this.#notices.overdue(this.#withoutRunning(failed), state);
+    // An evictor that is still running reports the outcome itself.
+    const running = this.#running.started.map(({ order }) => podKey(order.pod));
+    const overdue = failed.filter((one) => !running.includes(podKey(one)));
+    await this.#notices.overdue(overdue, state);
     if (failed.length > 0) await this.#save();
     await this.#notices.conditions(decision);
 
@@ -189,10 +191,7 @@ export class EvictionStep {
     const { memAvailableBytes } = input.signals;
     const decided = { state, observation, policy, decision, reader, memAvailableBytes };
     const withheld = mitigations?.reclaimInstead(decided) ?? decision.withheld;
-    const result = await this.#recheckAndEvict(
-      withEvidence(withVictimsInFull({ ...decision, withheld }, reader, policy), input, clock),
-      tick,
-    );
+    const result = await this.#recheckAndEvict(withEvidence({ ...decision, withheld }, input, clock), tick);
     if (await this.#enforce(tick)) await this.#save();
     mitigations?.review(result, observation, policy);
 
@@ -339,7 +338,7 @@ export class EvictionStep {
 
   async #recordOutcomes(list: PodListAt, policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
-    this.#running.reviewRequests(list.pods);
+    this.#running.reviewRequests(list.pods, this.#deps.clock.nowMs());
     // A pod whose killed containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
     // clean up, so that its memory no longer counts as about to be freed.
     for (const { order, startedAtMs } of this.#running.takeEmptied(
@@ -389,12 +388,6 @@ export class EvictionStep {
     };
   }
 
-  /** Leaves out the overdue evictions whose evictor is still running, since their outcome will be reported instead. */
-  #withoutRunning(overdue: readonly PendingEviction[]): readonly PendingEviction[] {
-    const running = new Set(this.#running.started.map(({ order }) => podKey(order.pod)));
-    return overdue.filter((pending) => !running.has(podKey(pending)));
-  }
-
   /**
    * Rechecks each eviction against fresh readings and, if evictions are on, starts it. One that fails the recheck or waits for
    * memory reclaim is returned in `withheld` instead. None is started if a kubelet has just appeared on the node.
@@ -403,7 +396,7 @@ export class EvictionStep {
     const { observation, reader, rules } = tick;
     const confirmed: PressureOrder[] = [];
     const withheld = [...decision.withheld];
-    for (const order of decision.evictions) {
+    for (const order of decision.evictions.map((one) => withVictimInFull(one, reader, rules.policy))) {
       const fresh = this.#reread(tick);
       const skipReason =
         recheckEviction(order, fresh) ??
@@ -442,11 +435,7 @@ export class EvictionStep {
     // Only the API has a pod deleted, and with it its volumes.
     const order: EvictionOrder =
       evictor.name === 'api' && hasMemoryVolume(planned.pod) ? { ...planned, awaitsUnmount: true } : planned;
-    this.#state = withRoom(
-      withResumeInfo(evictionStarted(this.#state, order, startedAtMs), order, place),
-      order,
-      startedAtMs,
-    );
+    this.#state = withRoom(evictionStarted(this.#state, order, startedAtMs, place), order, startedAtMs);
     this.#addVictim({ order, evictor, place }, tick.rules, order.pod.terminating);
     await this.#enforce(tick);
     const { victims } = this.#state;

@@ -6,31 +6,24 @@ import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
-import { isOverdue, listedKeys, pendingEviction } from './pending.ts';
+import { isOverdue, listedKeys, listedPods, pendingEviction } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
 /**
- * Records a started eviction as pending, so that the pod's usage counts as about to be freed. Do not call it in dry-run or when
- * emulating the kubelet.
+ * Records a started eviction as pending, so that the pod's usage counts as about to be freed, and a restarted agent can resume
+ * it. Do not call it in dry-run or when emulating the kubelet.
  */
-export function evictionStarted(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+export function evictionStarted(
+  state: EvictionState,
+  order: EvictionOrder,
+  atMs: number,
+  place?: UnfinishedEviction['place'],
+): EvictionState {
   const failures = new Map(state.failures);
   // Evicting a terminating pod again does not clear the failure of its first eviction.
   if (!order.pod.terminating) failures.delete(podKey(order.pod));
-  return { ...state, failures, pending: [...others(state, order.pod), pendingEviction(order, atMs)] };
-}
-
-/** Records the eviction's cause and the pod's cgroup, so that a restarted agent can resume it. */
-export function withResumeInfo(
-  state: EvictionState,
-  { pod, cause }: EvictionOrder,
-  place: { readonly cgroup: string; readonly inode: bigint } | undefined,
-): EvictionState {
-  const unfinished = { cause, place };
-  const pending = state.pending.map((eviction) =>
-    podKey(eviction) === podKey(pod) ? { ...eviction, unfinished } : eviction,
-  );
-  return { ...state, pending };
+  const started = { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } };
+  return { ...state, failures, pending: [...others(state, order.pod), started] };
 }
 
 /** Records the end of an eviction attempt. */
@@ -96,7 +89,8 @@ interface RunningEviction {
   /** When the eviction was started, by this or a previous run of the agent. */
   readonly evictedAtMs: number;
   readonly stage: Victim['stage'];
-  readonly isAnswered?: boolean;
+  /** When its request to the API server was last seen open. The kubelet's time begins there. */
+  readonly askingAtMs?: number;
   /** Its request counts as failed, since it has had no answer in time. */
   readonly isLate: boolean;
 }
@@ -136,21 +130,15 @@ function syncRunning(
   if (running.isLate) return withoutAnswer(state, running.order, atMs);
   const isBack = listed.has(key);
   const known = pendingOf(key, state);
-  // The kubelet's time begins when the request is accepted.
-  if (known !== undefined && running.isAnswered === false)
-    return {
-      ...state,
-      pending: state.pending.map((one) => (one === known ? { ...one, evictedAtMs: atMs } : one)),
-    };
-  if (known !== undefined && (known.goneAtMs === undefined || !isBack)) return state;
-  const { place, evictedAtMs } = running;
-  const order = { ...running.order, usage: known?.usage ?? running.order.usage };
-  const sinceMs = state.failures.get(key)?.kind === 'unanswered' ? atMs : evictedAtMs;
-  const again = pendingEviction(order, known?.evictedAtMs ?? sinceMs);
-  if (isBack && !isOverdue(again, atMs)) {
-    // The pod was briefly missing from the pod list and is back, so its eviction is pending again.
-    return withResumeInfo(evictionStarted(state, order, again.evictedAtMs), order, place);
+  const { place, askingAtMs = -Infinity, evictedAtMs } = running;
+  if (known !== undefined && (known.goneAtMs === undefined || !isBack)) {
+    const moved = { ...known, evictedAtMs: Math.max(known.evictedAtMs, askingAtMs) };
+    return { ...state, pending: state.pending.map((one) => (one === known ? moved : one)) };
   }
+  const order = { ...running.order, usage: known?.usage ?? running.order.usage };
+  const again = pendingEviction(order, Math.max(known?.evictedAtMs ?? evictedAtMs, askingAtMs));
+  // The pod was briefly missing from the pod list and is back, so its eviction is pending again.
+  if (isBack && !isOverdue(again, atMs)) return evictionStarted(state, order, again.evictedAtMs, place);
   // Keep the pod in backoff, so that it is not evicted a second time before the first outcome is known.
   const backOffUntilMs = new Map(state.backOffUntilMs).set(key, atMs + policy.backOffMs);
   if (!isBack || state.failures.get(key)?.outlived !== undefined) return { ...state, backOffUntilMs };
@@ -177,20 +165,17 @@ function withoutAnswer(state: EvictionState, order: EvictionOrder, atMs: number)
 export function adoptPending(
   state: EvictionState,
   pending: readonly PendingEviction[],
-  { atMs, pods, podsAgeMs = 0 }: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
+  list: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
   policy: EvictionPolicy,
 ): EvictionState {
   if (pending.length === 0) return state;
-  const known = new Set(state.pending.map(podKey));
-  const listed = podsAgeMs > policy.maxPodListAgeMs ? undefined : listedKeys(pods);
+  const isListed = listedPods(list, policy);
   const adopted = pending
-    .filter((eviction) => !known.has(podKey(eviction)))
+    .filter((eviction) => pendingOf(podKey(eviction), state) === undefined)
     // Drop pods that vanished while no agent ran, or a crash-looping agent would wait for their memory after every restart.
     // A volume is awaited for a moment only.
-    .filter(
-      (one) => one.goneAtMs !== undefined || one.awaitsUnmount === true || (listed?.has(podKey(one)) ?? true),
-    )
-    .map((eviction) => clampedToNow(eviction, atMs));
+    .filter((one) => one.goneAtMs !== undefined || one.awaitsUnmount === true || isListed(podKey(one)))
+    .map((eviction) => clampedToNow(eviction, list.atMs));
   return { ...state, pending: [...adopted, ...state.pending] };
 }
 

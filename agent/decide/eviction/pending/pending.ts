@@ -123,7 +123,7 @@ function gone(eviction: PendingEviction, atMs: number): PendingEviction {
 
 /** Whether a pod is presumed to be on the node. Absence from a stale list proves nothing. */
 export function listedPods(
-  { pods, podsAgeMs = 0 }: Observation,
+  { pods, podsAgeMs = 0 }: Pick<Observation, 'pods' | 'podsAgeMs'>,
   { maxPodListAgeMs }: EvictionPolicy,
 ): (key: string) => boolean {
   if (podsAgeMs > maxPodListAgeMs) return () => true;

@@ -45,6 +45,7 @@ describe('an eviction that was begun', () => {
         gracePeriodSeconds: 1,
         usage: undefined,
         shortage: RELEASE.shortage,
+        unfinished: { cause: expect.objectContaining({ kind: 'threshold' }) },
       },
     ]);
   });
@@ -71,7 +72,7 @@ describe('an eviction that has ended', () => {
     const state = evictionEnded(begun, order, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
     expect(state).toEqual({
       ...INITIAL_EVICTION_STATE,
-      pending: [...begun.pending.slice(0, 1), { ...RELEASE, goneAtMs: 1000 }],
+      pending: [begun.pending[0], { ...RELEASE, unfinished: { cause: order.cause }, goneAtMs: 1000 }],
       backOffUntilMs: new Map([['uid-a', 61_000]]),
     });
   });
