@@ -9,9 +9,16 @@ import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
 import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
 import type { Seen, SimVisibility } from '../fakes/simulation/sim-reader.ts';
 import type { SimTime } from '../fakes/simulation/sim-time.ts';
-import { countedUsage, isFinished, mayGo, nameOf, requestBytes } from './pod-rules.ts';
-import { ranked, usageOf } from './reference-order.ts';
-import { resourceOf } from './reference-restraints.ts';
+import {
+  countedUsage,
+  isFinished,
+  mayGo,
+  nameOf,
+  ranked,
+  requestBytes,
+  resourceOf,
+  usageOf,
+} from './pod-rules.ts';
 import type { SimSettings } from './settings.ts';
 
 interface Parts {
@@ -166,7 +173,7 @@ export class BenefitCheck {
   #endedByNobody({ pod, cause }: EvictionOrder, evictor: string, { seen }: Moment): string | undefined {
     const { kubelet, node, time } = this.#parts;
     if (evictor !== 'api' || !kubelet.isAway || pod.terminating) return undefined;
-    // A pod that takes memory goes all the same. The reference judges the others.
+    // A pod that takes memory goes all the same.
     if (cause.kind === 'threshold' && resourceOf(cause.threshold.signal) === 'memory.available')
       return undefined;
     const unended = seen.pods?.pods?.find((one) => {

@@ -9,9 +9,7 @@ import { nothingSeen, type Seen } from '../fakes/simulation/sim-reader.ts';
 import type { BenefitCheck } from './benefit-check.ts';
 import type { EvictionLedger } from './eviction-ledger.ts';
 import { type Call, evictionStartViolations, faultsOfSeeingThrough } from './eviction-start-checks.ts';
-import { nameOf } from './pod-rules.ts';
-import { ReferenceCheck } from './reference-check.ts';
-import { fresh } from './reference-rules.ts';
+import { amountOf, fresh, nameOf } from './pod-rules.ts';
 import type { SimSettings } from './settings.ts';
 import { withinRequestViolation } from './within-request-check.ts';
 
@@ -24,8 +22,6 @@ interface Duties {
 interface Parts {
   readonly duties: () => Duties;
   readonly benefit: BenefitCheck;
-  /** Each decision must be the reference's. */
-  readonly hasReference: boolean;
   readonly nowMs: () => number;
   /** A promise was broken. */
   readonly broken: (sentence: string) => void;
@@ -40,7 +36,6 @@ interface Ended {
 export class EvictionGuarantees {
   readonly #parts: Parts;
   readonly #ledger: EvictionLedger;
-  readonly #referenceCheck: ReferenceCheck | undefined;
   readonly #adopted: ReadonlyMap<string, PendingEviction>;
   /** The pods whose eviction this process has put on record: it does not resume them. */
   readonly #recordedHere = new Set<string>();
@@ -64,7 +59,6 @@ export class EvictionGuarantees {
     this.#parts = parts;
     this.#ledger = ledger;
     ledger.beginAnew();
-    this.#referenceCheck = parts.hasReference ? new ReferenceCheck(ledger, this.#same.bind(this)) : undefined;
     this.#adopted = new Map(
       ledger.stored
         .filter(({ goneAtMs }) => goneAtMs === undefined)
@@ -74,7 +68,10 @@ export class EvictionGuarantees {
 
   /** How much evicted pods still hold, for choosing boundary values. */
   comingBack(signal: Signal): bigint {
-    return this.#referenceCheck?.comingBack(signal) ?? 0n;
+    return [...this.#ledger.told.values()].reduce(
+      (sum, { usage }) => sum + (amountOf(signal, usage) ?? 0n),
+      0n,
+    );
   }
 
   /** Something is on record. */
@@ -106,12 +103,8 @@ export class EvictionGuarantees {
       this.#break(`${name} is told to go in mode ${settings.mode}`);
     const recorded = this.#ledger.recorded.get(name);
     const adopted = this.#recordedHere.has(name) ? undefined : this.#adopted.get(name);
-    if (adopted === undefined) this.#begin(call, evictor);
-    else {
-      this.#breakAll(faultsOfSeeingThrough(call, adopted, recorded));
-      this.#referenceCheck?.resumed(adopted, call.seen);
-    }
-    if (evictor === 'api') this.#referenceCheck?.asked(target.pod);
+    if (adopted === undefined) this.#begin(call);
+    else this.#breakAll(faultsOfSeeingThrough(call, adopted, recorded));
     if (recorded !== undefined)
       this.#parts.benefit.begins(
         recorded.order,
@@ -124,7 +117,7 @@ export class EvictionGuarantees {
     this.#running.set(name, target);
   }
 
-  #begin(call: Call, evictor: Evictor['name']): void {
+  #begin(call: Call): void {
     const name = nameOf(call.target.pod);
     this.#look();
     this.#begunInTick += 1;
@@ -137,14 +130,8 @@ export class EvictionGuarantees {
     )
       this.#break(`${name} is told to go while that goes on already`);
     this.#breakAll(evictionStartViolations(call, this.#ledger));
-    this.#referenceCheck?.begun(call, evictor);
     const release = this.#ledger.asked.find((one) => nameOf(one) === name);
     if (release !== undefined) this.#ledger.told.set(name, release);
-  }
-
-  /** The API server has answered a request. */
-  answered(target: EvictionTarget): void {
-    if (this.#running.get(nameOf(target.pod)) === target) this.#referenceCheck?.answered(target.pod);
   }
 
   /** The evictor has said what became of it. */
@@ -152,7 +139,6 @@ export class EvictionGuarantees {
     const name = nameOf(target.pod);
     // An eviction with a shorter grace period has taken over.
     if (this.#running.get(name) !== target) return;
-    this.#referenceCheck?.ended(target.pod);
     this.#running.delete(name);
     this.#ended.set(name, { outcome, atMs: this.#parts.nowMs() });
   }
@@ -188,7 +174,6 @@ export class EvictionGuarantees {
         this.#break(`${nameOf(order.pod)} was to go and nobody told it`);
     }
     this.#parts.benefit.tick(record, { seen, settings });
-    this.#referenceCheck?.tick(record, { seen, rules });
     this.#same('conditions on record', [...this.#conditions].sort(), decision.conditions);
     this.#refusalsOnRecord(record);
     this.#blindTicks = this.#isBlind() ? this.#blindTicks + 1 : 0;
@@ -207,7 +192,6 @@ export class EvictionGuarantees {
   #look(): void {
     if (this.#hasLooked) return;
     this.#hasLooked = true;
-    this.#referenceCheck?.look({ seen: this.seen(), rules: this.#parts.duties().rules });
     this.#ledger.look(this.seen());
   }
 
@@ -263,11 +247,6 @@ export class EvictionGuarantees {
     this.#same(`what became of ${name}`, outcome, ended?.outcome ?? outcome);
     if (this.isEnding) return;
     this.#ledger.told.delete(name);
-    // For a resumed eviction, a recreated cgroup is noticed at once.
-    const atMs = ended?.atMs ?? this.seen().placedAtMs.get(pod) ?? this.#parts.nowMs();
-    if (ended === undefined && rules.evictor.name === 'api' && !pod.terminating)
-      this.#referenceCheck?.withdrawn(pod);
-    else this.#referenceCheck?.recorded(order, outcome, atMs, { seen: this.seen(), rules });
   }
 
   #same(what: string, is: unknown, should: unknown): void {

@@ -1,9 +1,9 @@
 import type { EvictionOrder, PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
+import type { PodUsage } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
+import type { Threshold } from '#config/signal.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { isFinished, nameOf } from './pod-rules.ts';
-import { amountOf } from './reference-order.ts';
-import { atLeast, comesInTime, isOver } from './reference-rules.ts';
+import { amountOf, isFinished, nameOf, resourceOf } from './pod-rules.ts';
 
 /** An order as it was recorded, and when. */
 export interface Recorded {
@@ -52,7 +52,7 @@ export class EvictionLedger {
     if (cause.kind !== 'threshold') return undefined;
     const { value, signal } = cause.threshold;
     const reading = seen.signals.at(-1)?.look.readings.get(signal);
-    // The memory that a pod has given back may have been taken by others already; the reference judges that.
+    // The memory that a pod has given back may have been taken by others already.
     const holds = ({ cgroupUid = '', usage }: PendingEviction): boolean => {
       if (!/memory/i.test(signal) || seen.usage === undefined) return true;
       const nowBytes = seen.usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n;
@@ -76,4 +76,43 @@ export class EvictionLedger {
     const isListed = pods?.pods?.some((pod) => nameOf(pod) === name && !isFinished(pod)) === true;
     return release !== undefined && release.goneAtMs === undefined && isListed && !isOver(release, nowMs);
   }
+}
+
+const CLEAN_UP_MS = 30_000;
+
+export function graceLeftMs({ evictedAtMs, gracePeriodSeconds }: PendingEviction, atMs: number): number {
+  return evictedAtMs + gracePeriodSeconds * 1000 - atMs;
+}
+
+export function isOver(
+  { evictedAtMs, gracePeriodSeconds, goneAtMs }: PendingEviction,
+  atMs: number,
+): boolean {
+  if (goneAtMs !== undefined) return false;
+  // A tick can fall on the deadline exactly, and a difference of fractional times may round to just below it.
+  return atMs >= evictedAtMs + gracePeriodSeconds * 1000 + CLEAN_UP_MS;
+}
+
+/** Whether a threshold waits for an evicted pod; undefined where that depends on how long memory lasts. */
+function comesInTime(
+  release: PendingEviction,
+  { type, signal }: Threshold,
+  atMs: number,
+): boolean | undefined {
+  const leftMs = graceLeftMs(release, atMs);
+  if (type === 'soft' || release.goneAtMs !== undefined) return true;
+  if (leftMs > 10_000) return false;
+  return resourceOf(signal) !== 'memory.available' || (leftMs >= -2000 && leftMs <= 1000) ? true : undefined;
+}
+
+/** The larger of two numbers each, as far as they are known. */
+function atLeast(before: PodUsage | undefined, now: PodUsage): PodUsage {
+  const kinds = ['memoryWorkingSetBytes', 'processCount', 'ephemeralStorageBytes'] as const;
+  const largest: { -readonly [K in keyof PodUsage]: PodUsage[K] } = { ...now };
+  for (const kind of kinds) {
+    const earlier = before?.[kind];
+    const later = now[kind];
+    if (earlier !== undefined && (later === undefined || later < earlier)) largest[kind] = earlier;
+  }
+  return largest;
 }

@@ -3,8 +3,8 @@ import type { EvictionTarget } from '#agent/ports.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
 import type { EvictionLedger, Recorded } from './eviction-ledger.ts';
+import { graceLeftMs, isOver } from './eviction-ledger.ts';
 import { cutsGrace, isFinished, nameOf, whyNot } from './pod-rules.ts';
-import { graceLeftMs, isOver } from './reference-rules.ts';
 
 /** The moment at which an evictor is called. */
 export interface Call {

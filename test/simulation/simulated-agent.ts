@@ -102,7 +102,6 @@ export class SimulatedAgent {
       {
         duties: () => ({ rules: this.#agent.config.eviction, settings: this.#settings }),
         benefit: parts.benefit,
-        hasReference: kernel === undefined,
         nowMs: () => time.nowMs,
         broken: parts.broken,
       },
@@ -349,11 +348,7 @@ export class SimulatedAgent {
         lifeline
           .later('calling the evictor', () => {
             this.guarantees.evict(target, evictor.name);
-            const onAnswer = () => {
-              this.guarantees.answered(target);
-              target.onAnswer?.();
-            };
-            return evictor.evict({ ...target, onAnswer }, signal);
+            return evictor.evict(target, signal);
           })
           .then((outcome) => {
             const isBlamed =

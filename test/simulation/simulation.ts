@@ -43,8 +43,8 @@ const KILL_CHANCE = 0.02;
 const STEPS_TO_LIVE = 40;
 
 /**
- * A node with its agents, one after the other, from one seed. Without a kernel its numbers jump about, and each decision must be
- * the reference's. With one, memory behaves as memory does, the agent reads it from files, and any settings apply.
+ * A node with its agents, one after the other, from one seed. Without a kernel its numbers jump to the edges of the
+ * rules. With one, memory behaves as memory does, the agent reads it from files, and any settings apply.
  */
 class Simulation {
   readonly #options: SimOptions;

@@ -1,8 +1,7 @@
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Seen } from '../fakes/simulation/sim-reader.ts';
-import { countedUsage, isFinished, mayGo, nameOf } from './pod-rules.ts';
-import { overRequest } from './reference-order.ts';
+import { countedUsage, isFinished, mayGo, nameOf, overRequest } from './pod-rules.ts';
 
 /**
  * The ninth promise, in its own words and without any memory, so that no backoff, limit or outage can excuse a breach: while

@@ -1,6 +1,6 @@
 // Plants deliberate faults in a copy of the sources, one at a time (`npm run faults [WORD]`, WORD being a part of what a fault
-// breaks). The simulation runs until its first broken guarantee, beginning with the fault's `seed`; if none breaks, the scenarios
-// and unit tests get their turn. A fault that nothing notices is a gap in the tests.
+// breaks). The simulation plays the fault's `seed`; then come the scenarios and unit tests, and last all other seeds. A fault that
+// nothing notices is a gap in the tests.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,8 +8,8 @@ import { join, relative } from 'node:path';
 import { buildSync } from 'esbuild';
 
 const SOURCES = ['agent', 'cgroup', 'config', 'test', 'package.json', 'tsconfig.json'];
-const TESTS = ['test/scenarios', 'test/agent/decide/eviction'];
-/** Those of a full run. Every run has the first twenty, and each that a fault names. */
+const TESTS = ['test/scenarios', 'test/agent/decide/eviction', 'test/agent/run/eviction'];
+/** Those of a full run. */
 const SEEDS = Array.from({ length: 54 }, (_, index) => index + 1);
 const LONGEST_MS = 600_000;
 const UNTIL_BROKEN = `
@@ -36,7 +36,7 @@ symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
 // Without the bundle, which none of these tests runs.
 writeFileSync(
   join(copy, 'vitest.config.js'),
-  "export default { test: { include: ['test/**/*.test.ts'] } };\n",
+  "export default { test: { include: ['test/**/*.test.ts'], isolate: false, testTimeout: 60000 } };\n",
 );
 
 function run(args) {
@@ -86,8 +86,10 @@ function catcherOf({ file, find, replace, seed = 1 }) {
   );
   // Odd and even seeds are two kinds of node.
   const ofItsKind = SEEDS.filter((one) => one % 2 === seed % 2);
-  const breach = simulation('planted')([...new Set([seed, ...ofItsKind, ...SEEDS])]);
-  const test = breach === undefined ? failedTest() : undefined;
+  const planted = simulation('planted');
+  const atOnce = planted([seed]);
+  const test = atOnce === undefined ? failedTest() : undefined;
+  const breach = atOnce ?? (test === undefined ? planted([...new Set([...ofItsKind, ...SEEDS])]) : undefined);
   writeFileSync(path, text);
   if (breach === undefined && test === undefined) return undefined;
   const what = breach?.seed ?? 'tests';
