@@ -256,3 +256,13 @@ describe('while a pod makes room', () => {
     );
   });
 });
+
+it('a restart does not reset eviction.limits', async () => {
+  const node = protect(200, [db(5), steady('batch', 300)]);
+  node.policy = { ...node.policy, limits: { ...node.policy.limits, perHour: 1 } };
+  await node.runUntil(() => node.evicted.includes('batch'));
+  await node.runFor(10_000);
+  node.restart('SIGTERM', 1000);
+  await node.runFor(60_000);
+  expect([node.evicted, node.leftMib < 100], node.story).toEqual([['batch'], true]);
+});
