@@ -138,7 +138,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await shows(page, '#decisions', 'was evicted for allocatableMemory.available');
     await shows(page, '#badges', /MemoryPressure clears in \d+ (?:min|s)/);
     await shows(page, '#history-title', 'allocatableMemory.available');
-    await shows(page, '#next', /No pressure\s+Nothing at risk/);
+    await shows(page, '#next', /Recovered\s+Nothing at risk/);
     await picture('after');
     await expectUsable(page);
     expect(faults).toEqual([]);
