@@ -9,6 +9,7 @@ import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
+import { isMissing } from '#agent/inputs/named-files.ts';
 import { factorWarnings, type NodeSetup, profileWarnings } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { namedPodFile } from '#agent/inputs/pods.ts';
@@ -96,7 +97,8 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
     const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
     if (params.once && pods === undefined && whyUnavailable !== undefined)
       throw new Failure(EXIT.badData, whyUnavailable);
-    read.taints.first(clock.nowMs());
+    // A missing Node file stops only the evictions for its taints.
+    if (params.once || !read.taints.paths.some(isMissing)) read.taints.first(clock.nowMs());
     const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
     return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, leftFrozen);
   } catch (error) {

@@ -115,7 +115,7 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
   );
 
   it(
-    'evicts nobody unless it is asked to, and does not start without the file of the Node where it is',
+    'evicts nobody unless it is asked to, and runs without the file of the Node, except with --once',
     onCalmNode(async (on) => {
       writeNode(on, TAINT);
       on.configure(`taints: {node: /${NODE_FILE}, extra: ["a:NoExecute"]}`);
@@ -126,9 +126,11 @@ describe.concurrent('run on a node with a NoExecute taint', () => {
       on.configure('taints: {evict: true, node: /etc/nodeqos/none.yaml}');
       const refused = on.start(['--once']);
       expect((await refused.ended).code).toBe(66);
-      expect(refused.stderr).toMatch(
-        /taints\.node: there is no file \S*etc\/nodeqos\/none\.yaml; check the path/,
-      );
+      const missing = 'etc/nodeqos/none.yaml: there is no such file; check the path';
+      expect(refused.stderr).toContain(missing);
+      const waiting = await on.started(['--enforce']);
+      await waiting.says(missing);
+      expect(on.records('eviction')).toEqual([]);
     }),
   );
 
