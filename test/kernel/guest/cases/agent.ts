@@ -19,7 +19,7 @@ async function driftIsRepaired(node: TestNode): Promise<void> {
   assert.equal(agent.records('write').length, writes, 'it fights with the rounding');
   assert.equal(agent.records('drift').length, 0);
   writeCgroup(odd.container, 'memory.high', 'max');
-  writeCgroup(odd.cgroup, 'memory.low', '0');
+  writeCgroup(odd.cgroup, 'memory.low', '4096');
   await agent.recorded('drift', 2);
   await until(() => readCgroup(odd.container, 'memory.high') === high, 'the limit is back');
   await until(() => readCgroup(odd.cgroup, 'memory.low') === '99999744', 'the protection is back');

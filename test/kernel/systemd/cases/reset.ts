@@ -19,8 +19,8 @@ async function reload(node: UnitNode, notes: Notes): Promise<void> {
     });
     notes(`${how} took back ${[...taken].map(shortened).join(', ')}`);
     assert.ok(taken.has(`${pod.container}/memory.high`), `${how} did not take memory.high back`);
-    // Only the first reset of protection is reported.
-    assert.equal(taken.has(`${pod.cgroup}/memory.low`), how === 'daemon-reload');
+    // A pod's protection is repaired without a word.
+    assert.ok(!taken.has(`${pod.cgroup}/memory.low`));
   }
 }
 
