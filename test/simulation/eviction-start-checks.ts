@@ -49,7 +49,8 @@ export function faultsOfSeeingThrough(
   const why = whyNot({ ...target.pod, terminating: false }, rules.policy);
   const isByUid = rules.evictor.name === 'api';
   const isOnlyWaiting = isByUid && target.pod.terminating;
-  const isOnRecord = recorded !== undefined && recorded.atMs >= stored.evictedAtMs;
+  // An eviction's time begins when the API server accepts it, which can be long after its record.
+  const isOnRecord = recorded !== undefined && recorded.atMs >= stored.evictedAtMs - (isByUid ? 30_000 : 0);
   return [
     ...when(why !== undefined && !isOnlyWaiting, why ?? ''),
     ...when(seen.isStopped && !isOnlyWaiting, 'the stop file exists'),
