@@ -97,8 +97,7 @@ export async function createDaemon(params: RunParams, io: Io, clock: Clock = sys
     const { pods, whyUnavailable } = read.pods.list.read(clock.nowMs());
     if (params.once && pods === undefined && whyUnavailable !== undefined)
       throw new Failure(EXIT.badData, whyUnavailable);
-    // A missing Node file stops only the evictions for its taints.
-    if (params.once || !read.taints.paths.some(isMissing)) read.taints.first(clock.nowMs());
+    readFirstTaints(read, params, clock);
     const inputs = { ...read, node: withPublishedKubelet(read.node, nodeWatch.published, params) };
     return new Daemon(env, withEvictionMode(inputs, env), nodeWatch, leftFrozen);
   } catch (error) {
@@ -291,4 +290,9 @@ async function writerFacts(
   const { mode, memoryQos } = settings;
   if (mode !== 'enforce' || !memoryQos.enabled) return {};
   return await chooseLimitWriter(root, node.layout.kubepods, memoryQos.writer);
+}
+
+/** Throws Failure for a bad Node file. One that is missing stops only the evictions for its taints. */
+function readFirstTaints({ taints }: AgentSources, { once }: RunParams, clock: Clock): void {
+  if (once || !taints.paths.some(isMissing)) taints.first(clock.nowMs());
 }
