@@ -1,6 +1,6 @@
 // Adjusts protection to usage for `protection: safe` when memoryReservationPolicy is TieredReservation or Hard. `followNode`
 // computes the next state from the previous one and a new reading of the pods.
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
 import { grantedMins, lentBytes } from './loans.ts';
 import {
@@ -166,9 +166,9 @@ function shareOf(
 
 function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment: Moment): FollowedSum {
   const { atMs } = moment;
-  const claimedBytes = sum(shares, (share) => share.claimedBytes);
-  const mostBytes = sum(shares, (share) => share.mostBytes);
-  const plannedBytes = sum(shares, (share) => share.plannedBytes);
+  const claimedBytes = sumOf(shares, (share) => share.claimedBytes);
+  const mostBytes = sumOf(shares, (share) => share.mostBytes);
+  const plannedBytes = sumOf(shares, (share) => share.plannedBytes);
   const grownBytes = claimedBytes - (last?.claimedBytes ?? claimedBytes);
   const hasGrown = last === undefined || plannedBytes > last.plannedBytes || grownBytes > TRICKLE_BYTES;
   const untilMs = hasGrown ? atMs + SPARE_MS : last.spareUntilMs;
@@ -218,7 +218,7 @@ function protectionInForce(
   const claims = new Map(
     pods.map(({ cgroup, heldBytes }) => [cgroup, least(heldBytes, written.ofPod(cgroup))]),
   );
-  const claimedBytes = sum([...claims.values()], (bytes) => bytes);
+  const claimedBytes = sumOf([...claims.values()], (bytes) => bytes);
   return (cgroup) => ((claims.get(cgroup) ?? 0n) * rootBytes) / greatest(claimedBytes, rootBytes);
 }
 
@@ -230,7 +230,7 @@ function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): 
   const elapsedMs = now.atMs - then.atMs;
   if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
   const entitled = (reading: NodeReading): bigint =>
-    sum(reading.pods, ({ use, heldBytes }) =>
+    sumOf(reading.pods, ({ use, heldBytes }) =>
       use === undefined ? heldBytes : least(unreclaimableBytes(use), heldBytes),
     );
   // Ignore what pods allocate within their own protection, since they are entitled to it.
@@ -240,11 +240,7 @@ function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): 
 }
 
 function protectedCacheBytes({ pods }: FollowedNode): bigint {
-  return sum([...pods.values()], ({ need: { use }, value }) =>
+  return sumOf([...pods.values()], ({ need: { use }, value }) =>
     lentBytes(least(use.currentBytes, value.bytes), unreclaimableBytes(use)),
   );
-}
-
-function sum<T>(items: readonly T[], bytesOf: (item: T) => bigint): bigint {
-  return items.reduce((all, item) => all + bytesOf(item), 0n);
 }

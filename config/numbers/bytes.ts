@@ -50,3 +50,12 @@ export function sumOfKnown(parts: readonly (bigint | undefined)[]): bigint | und
   const known = parts.filter((part) => part !== undefined);
   return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);
 }
+
+/** An amount that is not known counts as 0. */
+export function sumOf<T>(items: readonly T[], bytesOf: (item: T) => bigint | undefined): bigint {
+  return items.reduce((sum, item) => sum + (bytesOf(item) ?? 0n), 0n);
+}
+
+export function magnitude(bytes: bigint): bigint {
+  return bytes < 0n ? -bytes : bytes;
+}

@@ -1,7 +1,7 @@
 // Corrections to the kernel's estimate of available memory (si_mem_available).
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB, magnitude } from '#config/numbers/bytes.ts';
 import type { Machine, Meminfo } from './machine.ts';
 
 /** The default of vm.watermark_scale_factor, in ten-thousandths of the memory. */
@@ -65,8 +65,7 @@ const cpuLists = new WeakMap<
 export function cpuListPages(files: FileTree, meminfo: Meminfo): number {
   const offBytes = OFF_THE_LISTS.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
   const last = cpuLists.get(files);
-  const movedBytes = last && greatest(offBytes - last.offBytes, last.offBytes - offBytes);
-  if (last !== undefined && last.reuses < REUSE.times && (movedBytes ?? 0n) < REUSE.bytes) {
+  if (last !== undefined && last.reuses < REUSE.times && magnitude(offBytes - last.offBytes) < REUSE.bytes) {
     last.reuses += 1;
     return last.pages;
   }

@@ -15,6 +15,7 @@ import {
 } from '#cgroup/tree/parse.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { magnitude } from '#config/numbers/bytes.ts';
 import { defined } from '#config/text/defined.ts';
 import { readSlabInUseBytes } from './available-memory.ts';
 import { CgroupReader } from './cgroup-reader.ts';
@@ -222,12 +223,7 @@ function heldByContainers(
   const podBytes = pod.containers.length > 1 ? heldBytesOf(usage) : undefined;
   if (podBytes === undefined) return undefined;
   const last = known.get(pod);
-  if (
-    last !== undefined &&
-    podBytes - last.podBytes < REREAD_BYTES &&
-    last.podBytes - podBytes < REREAD_BYTES
-  )
-    return last.byName;
+  if (last !== undefined && magnitude(podBytes - last.podBytes) < REREAD_BYTES) return last.byName;
   const byName = read();
   known.set(pod, { podBytes, byName });
   return byName;

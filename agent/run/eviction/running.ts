@@ -176,7 +176,12 @@ export class RunningEvictions {
   }
 
   get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'askingAtMs' | 'isLate'>)[] {
-    return [...this.#runs.values()].map(({ started, ...run }) => ({ ...run, ...started }));
+    return [...this.#runs.values()].map(({ started, stage, askingAtMs, isLate }) => ({
+      ...started,
+      stage,
+      askingAtMs,
+      isLate,
+    }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */

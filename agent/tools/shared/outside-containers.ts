@@ -14,7 +14,7 @@ import { readContainers, readSample, type SampledNode } from '#agent/observe/siz
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { anonAndSharedBytes, flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
-import { greatest, least } from '#config/numbers/bytes.ts';
+import { greatest, least, sumOf } from '#config/numbers/bytes.ts';
 import type { LoadedNode } from './load-node.ts';
 import {
   type Holder,
@@ -24,10 +24,6 @@ import {
   type PodMemory,
 } from './outside-containers.rules.ts';
 import { loadOutsideBytes, loadReportedMemory } from './usage.ts';
-
-function sumOf<T>(all: readonly T[], bytesOf: (one: T) => bigint | undefined): bigint {
-  return all.reduce((sum, one) => sum + (bytesOf(one) ?? 0n), 0n);
-}
 
 /** Those of `pods` that can be measured: in the cgroup tree, else by the kubelet's statistics. Throws Failure 65. */
 export function loadPodMemory(node: LoadedNode, pods: readonly Pod[]): readonly PodMemory[] {

@@ -1,5 +1,6 @@
 import type { SignalAmounts } from '#agent/model/node.ts';
 import { humanBytes } from '#agent/text/human.ts';
+import { magnitude } from '#config/numbers/bytes.ts';
 
 /** What can account for a gap between memory.available and MemAvailable. */
 export interface GapEvidence {
@@ -70,8 +71,4 @@ function causeOf(
   return gapBytes > 0n
     ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out without the kubelet noticing`
     : `the kubelet counts ${humanBytes(bytes)} of active page cache as used, ${effect}`;
-}
-
-function magnitude(bytes: bigint): bigint {
-  return bytes < 0n ? -bytes : bytes;
 }
