@@ -140,12 +140,12 @@ export class EvictionStep {
 
   /** Takes what an earlier run of the agent stored, and the rooms in the records of the pods that it left frozen. */
   adopt(
-    { pending, recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
+    { pending, mounted = [], recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
     leftFrozen: readonly Room[] = [],
   ): void {
     const causes = leftFrozen.map(({ cause }) => cause);
     this.#state = {
-      ...{ ...this.#state, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
+      ...{ ...this.#state, mounted, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
       freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
     };
     this.#inherited = new InheritedEvictions(pending);

@@ -23,7 +23,10 @@ export function evictionStarted(
   // Evicting a terminating pod again does not clear the failure of its first eviction.
   if (!order.pod.terminating) failures.delete(podKey(order.pod));
   const started = { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } };
-  return { ...state, failures, pending: [...others(state, order.pod), started] };
+  // The kubelet may end the pod much later, so what the other pods use now is no baseline for that.
+  const withVolume = order.awaitsUnmount ? [pendingEviction({ ...order, podUsage: undefined }, atMs)] : [];
+  const mounted = [...others(state.mounted, order.pod), ...withVolume];
+  return { ...state, failures, mounted, pending: [...others(state.pending, order.pod), started] };
 }
 
 /** Records the end of an eviction attempt. */
@@ -44,7 +47,8 @@ export function evictionEnded(
     outcome.kind === 'refused' || (outcome.kind === 'unreachable' && outcome.wasAccepted !== true);
   return {
     ...(outcome.kind === 'gone' ? withSpared(state, order, atMs) : state),
-    pending: [...others(state, order.pod), ...settling],
+    pending: [...others(state.pending, order.pod), ...settling],
+    mounted: outcome.kind === 'gone' ? others(state.mounted, order.pod) : state.mounted,
     backOffUntilMs,
     failures: failuresAfter(state.failures, order, end),
     outage: outageAfter(state.outage, order, end),
@@ -59,7 +63,7 @@ export function evictionWithdrawn(state: EvictionState, { pod, cause }: Eviction
     new Map([...byKey].filter(([key]) => key !== podKey(pod)));
   return {
     ...state,
-    pending: others(state, pod),
+    pending: others(state.pending, pod),
     recent,
     failures: without(state.failures),
     backOffUntilMs: without(state.backOffUntilMs),
@@ -127,9 +131,10 @@ function syncRunning(
   policy: EvictionPolicy,
 ): EvictionState {
   const key = podKey(running.order.pod);
-  if (running.isLate) return withoutAnswer(state, running.order, atMs);
-  const isBack = listed.has(key);
   const known = pendingOf(key, state);
+  if (running.isLate)
+    return known?.goneAtMs === undefined ? withoutAnswer(state, running.order, atMs) : state;
+  const isBack = listed.has(key);
   const { place, askingAtMs = -Infinity, evictedAtMs } = running;
   if (known !== undefined && (known.goneAtMs === undefined || !isBack)) {
     const moved = { ...known, evictedAtMs: Math.max(known.evictedAtMs, askingAtMs) };
@@ -150,14 +155,13 @@ function syncRunning(
 }
 
 /** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
-function withoutAnswer(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
-  const { pod, awaitsUnmount } = order;
+function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
   const why = 'the API server has not accepted it in time';
   const failure = { kind: 'unanswered', pod: podName(pod), why, atMs, attempts: 1 } as const;
   return {
     ...state,
-    pending: others(state, pod),
-    failures: new Map(state.failures).set(podKey(pod), { ...failure, refusedOrder: awaitsUnmount && order }),
+    pending: others(state.pending, pod),
+    failures: new Map(state.failures).set(podKey(pod), failure),
   };
 }
 
@@ -188,6 +192,9 @@ function clampedToNow(eviction: PendingEviction, atMs: number): PendingEviction 
   };
 }
 
-function others(state: EvictionState, pod: EvictionOrder['pod']): readonly PendingEviction[] {
-  return state.pending.filter((eviction) => podKey(eviction) !== podKey(pod));
+function others(
+  evictions: readonly PendingEviction[],
+  pod: EvictionOrder['pod'],
+): readonly PendingEviction[] {
+  return evictions.filter((eviction) => podKey(eviction) !== podKey(pod));
 }

@@ -22,6 +22,7 @@ export const UNMOUNT_MS = 2000;
 /** Pending evictions and backoffs as of one tick. */
 export interface PendingUpdate {
   readonly pending: readonly PendingEviction[];
+  readonly mounted: readonly PendingEviction[];
   readonly backOffUntilMs: ReadonlyMap<string, number>;
   /** Evictions that timed out at this tick. */
   readonly failed: readonly PendingEviction[];
@@ -58,13 +59,16 @@ export function updatePending(
   observation: Observation,
   policy: EvictionPolicy,
 ): PendingUpdate {
-  if (policy.compat === 'kubelet') return { pending: [], backOffUntilMs: new Map(), failed: [] };
-  if (state.pending.length + state.backOffUntilMs.size + state.failures.size === 0) {
-    return { pending: state.pending, backOffUntilMs: state.backOffUntilMs, failed: [] };
-  }
+  if (
+    policy.compat === 'kubelet' ||
+    state.pending.length + state.mounted.length + state.backOffUntilMs.size === 0
+  )
+    return { pending: [], mounted: [], backOffUntilMs: new Map(), failed: [] };
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
-  const unsettled = [...state.pending, ...takenByOthers(state, observation, isListed)]
+  const mounted = state.mounted.filter((one) => isListed(podKey(one)));
+  const unmounting = state.mounted.filter((one) => !mounted.includes(one) && !pendingOf(podKey(one), state));
+  const unsettled = [...state.pending, ...unmounting.map((one) => ({ ...one, evictedAtMs: atMs }))]
     .map((eviction) =>
       withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
     )
@@ -78,25 +82,10 @@ export function updatePending(
       .filter((eviction) => !isOverdue(eviction, atMs))
       .map((eviction) => (policy.evictsCause === true ? withBaseline(eviction, observation) : eviction))
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
+    mounted,
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
-}
-
-/** The refused pods that have left the list, as when the kubelet has evicted them, and whose volumes are still to be unmounted. */
-function takenByOthers(
-  state: EvictionState,
-  { atMs, readings }: Observation,
-  isListed: (key: string) => boolean,
-): readonly PendingEviction[] {
-  return [...state.failures].flatMap(([key, { refusedOrder }]) => {
-    if (refusedOrder?.cause.kind !== 'threshold' || isListed(key) || pendingOf(key, state) !== undefined)
-      return [];
-    const { signal } = refusedOrder.cause.threshold;
-    const reading = readings.get(signal);
-    const shortage = reading && { signal, available: availableInForce(reading), back: 0n };
-    return { ...pendingEviction(refusedOrder, atMs), shortage };
-  });
 }
 
 /**

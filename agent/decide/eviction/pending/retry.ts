@@ -142,7 +142,6 @@ export function failuresAfter(
     atMs,
     attempts: retry?.attempt ?? 1,
     outlived,
-    ...(order.awaitsUnmount && !wasAccepted && { refusedOrder: order }),
   };
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);

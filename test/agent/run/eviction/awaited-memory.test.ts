@@ -117,6 +117,28 @@ describe('a memory-backed volume is awaited', () => {
     expect(node.evicted, node.story).toEqual([]);
   });
 
+  it.each([
+    ['SIGTERM', 500],
+    ['SIGKILL', 500],
+    ['SIGTERM', 1500],
+  ] as const)(
+    'if the kubelet evicts a refused pod, and the agent got %s %i ms before',
+    async (signal, ms) => {
+      const node = shipped(252, [
+        db(10, { peakMib: 680, growsFromMs: 20_000 }),
+        steady('batch', 700, { hasVolume: true }),
+      ]);
+      node.protectedPods.add('batch');
+      await untilAsked(node);
+      await node.runFor(3500);
+      node.restart(signal, 1000);
+      await node.runFor(ms);
+      node.pod('batch').racer.endsAtMs = node.clock.nowMs();
+      await node.runFor(10_000);
+      expect(node.evicted, node.story).toEqual([]);
+    },
+  );
+
   it('by a successor, which freezes the cause again', async () => {
     const node = shipped(400, [db(100, { peakMib: 1100 }), batch()]);
     await node.runUntil(() => node.done.includes('kill batch/app'));
