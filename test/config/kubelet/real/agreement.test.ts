@@ -105,9 +105,10 @@ function loggedSettings(log: string): KubeletSettings | undefined {
   );
   const reservations = (logged['ReservedMemory'] ?? []) as readonly PlainRecord[];
   const reservedMemory = reservations.map(({ NumaNode, Limits }) => ({ numaNode: NumaNode, limits: Limits }));
+  const memorySwap = { swapBehavior: (logged['MemorySwap'] as PlainRecord)['SwapBehavior'] };
   return readKubeletConfiguration(undefined, [], {
     version: { minor: MINOR, source: 'option' },
-    flags: { file: 'log', fields: { ...fields, reservedMemory } },
+    flags: { file: 'log', fields: { ...fields, reservedMemory, memorySwap } },
   }).settings;
 }
 
