@@ -147,7 +147,7 @@ describe('honest availability', () => {
     };
     expect([0, 5].flatMap((second) => tick(second, 0, [reader, memoryPod('small', 100)]))).toHaveLength(1);
     story.end(5.1, { kind: 'gone' });
-    expect([5.2, 5.3, 6.2].map((second) => tick(second, 100))).toEqual([[], [], expected]);
+    expect([5.2, 6.2, 10.2].map((second) => tick(second, 100))).toEqual([[], [], expected]);
   });
 
   it.each([

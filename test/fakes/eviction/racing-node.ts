@@ -82,6 +82,10 @@ export class RacingNode {
   evictions: 'on' | 'dry' = 'on';
   stopFile: string | undefined;
   oomKills: OomKill[] = [];
+  /** What is free, and the node's counters do not show yet. */
+  laggingMib = 0;
+  /** The kernel's total of PSI stalls; undefined without PSI. */
+  stalledMs: number | undefined;
   leastLeftMib = Number.POSITIVE_INFINITY;
   readonly #capacityMib: number;
   readonly #placed: readonly Placed[];
@@ -254,18 +258,20 @@ export class RacingNode {
   #reader(): NodeReader {
     const listed = (): readonly Placed[] => this.#placed.filter(({ racer }) => !this.#isGone(racer));
     const bytes = (mib: number): bigint => BigInt(Math.round(mib * MIB));
+    const shown = (): bigint => bytes(this.leftMib - this.laggingMib);
     const left = () => ({
-      available: bytes(this.leftMib),
-      honestBytes: this.policy.accounting && bytes(this.leftMib),
+      available: shown(),
+      honestBytes: this.policy.accounting && shown(),
+      stallUs: this.stalledMs === undefined ? undefined : BigInt(this.stalledMs * 1000),
     });
     return {
       signals: (nowMs) => ({
         readings: countedReadings(readingsOf({ 'memory.available': left() }, nowMs), this.policy.accounting),
-        memAvailableBytes: bytes(this.leftMib),
+        memAvailableBytes: shown(),
         layout: 'single',
         unavailableReasons: [],
       }),
-      memAvailableBytes: () => bytes(this.leftMib),
+      memAvailableBytes: shown,
       pods: () => {
         const key = listed()
           .map(({ racer }) => `${racer.name} ${racer.endsAtMs}`)

@@ -36,6 +36,9 @@ export interface OutsideUsage {
   readonly bytes: bigint;
   /** What the pods without a reading are assumed to hold. */
   readonly unreadBytes: bigint;
+  /** What the pods have released in the last moments, and the part of it that the signal does not show yet. */
+  readonly releasedBytes: bigint;
+  readonly laggingBytes: bigint;
 }
 
 /** The memory of the node and its pods at one moment, from which growth is measured. */
@@ -98,22 +101,6 @@ export function withReadings(
       (signal) => (stalls.get(signal)?.lastedMs ?? 0) >= accounting.stall.durationMs,
     ),
   };
-}
-
-/** After an eviction has freed memory, a PSI stall must last for another SLICE_MS before it counts again. */
-export function afterRelease(
-  history: History,
-  { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
-  accounting: MemoryAccounting | undefined,
-): History {
-  if (history.stalled.length === 0 || accounting === undefined) return history;
-  const lastedMs = accounting.stall.durationMs - SLICE_MS;
-  const stalls = new Map(history.stalls);
-  for (const signal of history.stalled) {
-    const now = stallSample(readings.get(signal), atMs);
-    if (now !== undefined) stalls.set(signal, { ...now, lastedMs });
-  }
-  return { ...history, stalls, stalled: [] };
 }
 
 function stallSample(reading: SignalReading | undefined, atMs: number): Stall | undefined {

@@ -26,10 +26,8 @@ export function outsideUsage(now: Amounts, earlier: readonly GrowthSample[]): Gr
     const lastSeenBytes = greatest(0n, previous.unreadBytes + vanishedBytes);
     // Once most of their memory has become available, the pods without a reading have really exited.
     const unreadBytes = riseBytes * 2n < lastSeenBytes ? riseBytes : lastSeenBytes;
-    outside.set(signal, {
-      bytes: apparentBytes - least(riseBytes, unreadBytes + releasedBytes),
-      unreadBytes,
-    });
+    const bytes = apparentBytes - least(riseBytes, unreadBytes + releasedBytes);
+    outside.set(signal, { bytes, unreadBytes, releasedBytes, laggingBytes: least(riseBytes, releasedBytes) });
   }
   return outside;
 }

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
 import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { db, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import type { Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
@@ -57,6 +58,40 @@ describe('small pods keep their turn beside a slow kubelet', () => {
   });
 });
 
+it('a pod keeps its turn if eviction.limits.perOwner holds it back', async () => {
+  const node = shipped(252, [
+    db(10, { peakMib: 680, growsFromMs: 20_000 }),
+    steady('batch', 700, { requestMib: 650 }),
+  ]);
+  const recent = [{ key: 'predecessor', atMs: 0, owner: 'Job shop/batch', isSuccessor: true }];
+  node.pendingText = JSON.stringify({ schemaVersion: 1, bootId: null, pending: [], recent });
+  node.policy = { ...node.policy, limits: { ...node.policy.limits, perOwner: 1 } };
+  const { pods } = node.reader;
+  const listed = pods(0).pods?.map((one) =>
+    one.name === 'batch' ? { ...one, controllerKind: 'Job', controllerName: 'batch' } : one,
+  );
+  node.reader.pods = () => ({ pods: listed, ageMs: 0 });
+  await node.runFor(50_000);
+  expect(node.evicted, node.story).toEqual([]);
+  expect(node.lines.join()).toContain('perOwner');
+});
+
+it('a pod keeps its turn if a larger one is missing from the list while the API server is down', async () => {
+  const node = shipped(252, [db(10, { peakMib: 680, growsFromMs: 20_000 }), steady('batch', 300)]);
+  const { pods, signals } = node.reader;
+  const kubepods = readingsOf({
+    'allocatableMemory.available': { available: 1000n << 20n, capacity: 2400n << 20n },
+  });
+  node.reader.unlistedPods = () => 1;
+  node.reader.pods = (atMs) => ({ ...pods(atMs), ageMs: 1000 });
+  node.reader.signals = (atMs) => ({
+    ...signals(atMs),
+    readings: new Map([...signals(atMs).readings, ...kubepods]),
+  });
+  await node.runFor(50_000);
+  expect(node.evicted, node.story).toEqual([]);
+});
+
 it('a pod keeps its turn if its request was committed although the connection broke', async () => {
   const node = shipped(252, [db(5, { peakMib: 680, growsFromMs: 30_000 }), steady('batch', 700)]);
   Object.assign(node, { mayKill: false, policy: { ...node.policy, neverKills: true } });
@@ -90,6 +125,72 @@ it('a pod that was refused in an earlier shortage is first again in the next', a
   Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1200 });
   await node.runFor(30_000);
   expect(node.evicted, node.story).toEqual(['batch']);
+});
+
+describe('the pod that nodeqos stepped back for stays when the refused pod dies', () => {
+  it.each([
+    ['the OOM killer', 10, 1000],
+    ['the kubelet', 95, 200],
+    ['the kubelet', 95, 1000],
+  ])('at the hands of %s with %iMi left, if the counters lag by %i ms', async (_, leftMib, lagMs) => {
+    const node = shipped(400, [db(10, { peakMib: 900, growsFromMs: 20_000 }), steady('batch', 2000)]);
+    node.protectedPods.add('batch');
+    await node.runUntil(() => node.leftMib < leftMib);
+    node.pod('batch').racer.usedMib = 0;
+    node.laggingMib = 2000;
+    await node.runFor(lagMs);
+    node.laggingMib = 0;
+    await node.runFor(10_000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+
+  it.each([
+    [0, []],
+    [5000, ['db']],
+  ])('unless the stall goes on: after %i ms more, %j go', async (moreMs, evicted) => {
+    const node = shipped(265, [db(10, { peakMib: 625, growsFromMs: 20_000 }), steady('batch', 130)]);
+    const stallFor = async (ms: number) => {
+      for (let left = ms; left > 0; left -= 100) {
+        node.stalledMs = (node.stalledMs ?? 0) + 50;
+        await node.runFor(100);
+      }
+    };
+    node.protectedPods.add('batch');
+    await node.runFor(33_000);
+    await stallFor(8000);
+    expect(node.done).toContain('POST batch');
+    node.pod('batch').racer.usedMib = 100;
+    await stallFor(moreMs);
+    await node.runFor(5000);
+    expect(node.evicted, node.story).toEqual(evicted);
+  });
+});
+
+it.each([3000, 450])(
+  'a pod of middle priority is not evicted for an older gain, while a budget holds its room of %iMi',
+  async (batchMib) => {
+    const api = { requestMib: 200, priority: 500, mibPerSecond: 300, growsFromMs: 100_000, peakMib: 500 };
+    const node = shipped(1420, [
+      db(100, { growsFromMs: 60_000, peakMib: 1500 }),
+      steady('api', 200, api),
+      steady('batch', batchMib),
+    ]);
+    node.protectedPods.add('batch');
+    await node.runFor(100_000);
+    await node.runFor(70_000);
+    expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
+  },
+);
+
+it.each([8000, 15_000])('answers after %i ms cost two of five replicas that have all grown', async (ms) => {
+  const grown = { requestMib: 500, mibPerSecond: 10, growsFromMs: 60_000, peakMib: 700 };
+  const node = shipped(
+    1120,
+    ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 500, grown)),
+  );
+  node.answerMs = ms;
+  await node.runFor(140_000);
+  expect(node.evicted, node.story).toHaveLength(2);
 });
 
 describe('a memory-backed volume is awaited', () => {
