@@ -64,7 +64,7 @@ interface Run {
   readonly warnings: string[];
   stage: Victim['stage'];
   isAnswered: boolean;
-  /** Its request counts as failed, although it is still open. */
+  /** Its request counts as failed, since the pod is not terminating in time. */
   isLate: boolean;
   askingAtMs?: number;
   isCancelled: boolean;
@@ -161,7 +161,7 @@ export class RunningEvictions {
       if (evictor.name !== 'api') continue;
       if (isTerminating(key, pods)) markTerminating(run);
       if (!run.isAnswered) run.askingAtMs = atMs;
-      run.isLate = !run.isAnswered && (run.isLate || this.#deps.isLate(order, atMs - startedAtMs));
+      run.isLate = run.stage === 'asked' && (run.isLate || this.#deps.isLate(order, atMs - startedAtMs));
     }
   }
 

@@ -24,6 +24,19 @@ export function protect(leftMib: number, racers: readonly Racer[], thresholds = 
   return node;
 }
 
+/** With the shipped intervals and accounting. */
+export function shipped(leftMib: number, racers: readonly Racer[], thresholds = KUBEADM): RacingNode {
+  const node = protect(leftMib, racers, thresholds);
+  const intervals = { intervalMs: 1000, minIntervalMs: 100, pollMemory: true };
+  const accounting = { availability: 'honest', swap: 'ignore', stall: { share: 0.1, durationMs: 5000 } };
+  return Object.assign(node, {
+    intervals,
+    stepMs: 20,
+    unmountMs: 1900,
+    policy: { ...node.policy, accounting },
+  });
+}
+
 export async function untilAsked(node: RacingNode): Promise<void> {
   await node.runUntil(() => node.done.some((what) => what.startsWith('POST')));
 }

@@ -2,6 +2,7 @@
 
 import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/enforcement.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { Room } from '#agent/model/room.ts';
 import { podsBytesPerMs } from '../history/gain.ts';
 import { SAME_SHORTAGE_MS } from '../protect/room.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
@@ -73,10 +74,10 @@ export function withFreezes(ledger: FreezeLedger, victims: readonly Victim[], at
  */
 export function inheritedLedger(
   saved: FreezeLedger,
-  leftFrozen: readonly string[],
+  leftFrozen: readonly Room[],
   atMs: number,
 ): FreezeLedger {
-  const causes = leftFrozen.map((key) => ({ key, isOwn: false }));
+  const causes = leftFrozen.map(({ cause, victims }) => ({ key: cause, isOwn: victims.length === 0 }));
   const wasCutOff = (one: FreezeAccount): boolean =>
     one.frozenSinceMs !== undefined || causes.some((name) => isSame(name, one));
   const accounts = withAccounts(saved.accounts, causes).map((one) =>

@@ -6,6 +6,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
+import { isFrozen } from '../enforcement/ledger.ts';
 import {
   fastestBytesPerMs,
   GAIN_WINDOWS,
@@ -20,7 +21,7 @@ import type { GrowthSample } from '../history/history.ts';
 import { untilLimitBytes } from '../history/until-limit.ts';
 import { roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
-import { isBlocked } from '../verdict/pod-checks.ts';
+import { isExempt } from '../verdict/pod-checks.ts';
 
 /** A pod's growth counts as substantial only if it takes the pod at least this far above its earlier peak. */
 export const MIN_GAIN_BYTES = 100n * MIB;
@@ -58,8 +59,8 @@ export interface Growth {
 }
 
 /**
- * Judges growth over the shortest window in which it is substantial. If no pod can be evicted for the growth in that window, a
- * longer window may still show a cause that has gained more.
+ * Judges growth over the shortest window in which it is substantial. If only exempt pods or other processes have grown in
+ * that window, a longer one may still show a cause that has gained more.
  */
 export function growthOf(
   signal: Signal,
@@ -69,17 +70,17 @@ export function growthOf(
   const outside = outsideHistory(context.state.history.samples, signal);
   let shortest: Growth | undefined;
   let withinRequest: Pod | undefined;
-  let blockedBytes = 0n;
+  let exemptBytes = 0n;
   for (const window of windows) {
     const growth = growthIn(window, { minBytes, outsideBytes: gainIn(outside, window).gainedBytes }, context);
     withinRequest ??= growth.withinRequest;
     if (!isSubstantial(growth)) continue;
-    const blocked = growth.causes.filter(({ pod }) => isBlocked(pod, context));
-    const causes = growth.causes.filter((one) => blocked.includes(one) || one.countedBytes > blockedBytes);
-    if (causes.length > blocked.length) return { ...growth, causes };
+    const exempt = growth.causes.filter(({ pod }) => isExempt(pod, context));
+    const causes = growth.causes.filter((one) => exempt.includes(one) || one.countedBytes > exemptBytes);
+    if (causes.length > exempt.length) return { ...growth, causes };
     shortest ??= growth;
     const outsideBytes = growth.isOutside ? largestOf(GAIN_WINDOWS.map((one) => gainIn(outside, one))) : 0n;
-    blockedBytes = greatest(blockedBytes, outsideBytes, ...blocked.map(({ largestBytes }) => largestBytes));
+    exemptBytes = greatest(exemptBytes, outsideBytes, ...exempt.map(({ largestBytes }) => largestBytes));
   }
   return shortest ?? { causes: [], isOutside: false, withinRequest };
 }
@@ -93,16 +94,6 @@ export function growthAtStatedThreshold(signal: Signal, context: Context): Growt
   return isSubstantial(growth)
     ? growth
     : growthOf(signal, context, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
-}
-
-/** Whether a pod has gained substantially in the last seconds, or minutes. */
-export function hasGained(
-  pod: Pod,
-  within: 'seconds' | 'minutes',
-  samples: readonly GrowthSample[],
-): boolean {
-  const windows = within === 'seconds' ? SHORT_WINDOWS.slice(0, 2) : SHORT_WINDOWS;
-  return largestOf(windows.map(measured(samples, pod).gainOver)) >= MIN_GAIN_BYTES;
 }
 
 /** When a cause began its gain, and what it held then. */
@@ -120,9 +111,16 @@ function growthIn(
   { minBytes, outsideBytes }: { readonly minBytes: bigint; readonly outsideBytes: bigint },
   { state, observation: { pods, usage } }: Context,
 ): Growth {
+  const { samples } = state.history;
+  const rooms = pods.flatMap((pod) => (pod.terminating ? [] : (roomOf(pod, state) ?? [])));
+  const beganAtMs = Math.max(...rooms.map(({ since }) => since.atMs));
   const gains = pods.map((pod) => {
-    const { excessBytes, gainOver } = withKnownGain(measured(state.history.samples, pod), roomOf(pod, state));
-    const gain = gainOver(window);
+    const room = roomOf(pod, state);
+    const { excessBytes, gainOver } = withKnownGain(measured(samples, pod), room);
+    const isPresent = rooms.length === 0 || room?.since.atMs === beganAtMs || isFrozen(pod, state);
+    const gain = isPresent
+      ? gainOver(window)
+      : partSince(beganAtMs, gainOver(window), podHistory(samples, pod));
     const countableBytes = excessBytes > 0n ? excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
   });
@@ -136,12 +134,10 @@ function growthIn(
   const notableBytes = mostBytes / MAX_TIMES_SMALLER;
   const substantialBytes = greatest(minBytes, notableBytes);
   const isOutside = outsideBytes >= substantialBytes;
-  const rooms = gains
+  const untilLimits = gains
     .filter(({ gainedBytes }) => gainedBytes >= notableBytes)
-    .map(({ pod, overMs }) =>
-      untilLimitBytes(pod, usage && usageOf(pod, usage), state.history.samples, overMs),
-    );
-  const isBounded = rooms.every((bytes) => bytes !== undefined) && !isOutside;
+    .map(({ pod, overMs }) => untilLimitBytes(pod, usage && usageOf(pod, usage), samples, overMs));
+  const isBounded = untilLimits.every((bytes) => bytes !== undefined) && !isOutside;
   return {
     causes: gains
       .filter(({ countedBytes }) => countedBytes >= substantialBytes)
@@ -153,8 +149,16 @@ function growthIn(
         return { ...gain, whole, largestBytes: least(whole.gainedBytes, countableBytes), bytesPerMs };
       }),
     isOutside,
-    untilLimitsBytes: isBounded ? rooms.reduce((sum, bytes) => sum + bytes, 0n) : undefined,
+    untilLimitsBytes: isBounded ? untilLimits.reduce((sum, bytes) => sum + bytes, 0n) : undefined,
   };
+}
+
+/** Once a shortage has a cause, other pods count only with what they have gained since that began to grow. */
+function partSince(beganAtMs: number, gain: Gain, history: readonly Sample[]): Gain {
+  const [from, now] = [history.find(({ atMs }) => atMs >= beganAtMs), history.at(-1)];
+  if (from === undefined || now === undefined) return gain;
+  const part = { gainedBytes: greatest(0n, now.bytes - from.bytes), overMs: now.atMs - from.atMs };
+  return part.gainedBytes < gain.gainedBytes ? part : gain;
 }
 
 function largestOf(gains: readonly Gain[]): bigint {

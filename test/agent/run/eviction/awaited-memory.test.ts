@@ -1,19 +1,9 @@
 // Memory that is on its way back must not cost the important pod: after a late answer, before an unmount, across a restart.
 import { describe, expect, it } from 'vitest';
-import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
 import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
-import { readingsOf } from '#test/fakes/eviction/eviction.ts';
-import { db, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
-import type { Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
-
-/** With the shipped intervals and accounting. */
-function shipped(leftMib: number, racers: readonly Racer[], unmountMs = 1900): RacingNode {
-  const node = protect(leftMib, racers);
-  const intervals = { intervalMs: 1000, minIntervalMs: 100, pollMemory: true };
-  const accounting = { availability: 'honest', swap: 'ignore', stall: { share: 0.1, durationMs: 5000 } };
-  return Object.assign(node, { intervals, stepMs: 20, unmountMs, policy: { ...node.policy, accounting } });
-}
+import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import type { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 /** The pod list drops batch after this time, as it does a pod that has finished. */
 function unlistBatchIn(node: RacingNode, ms: number): void {
@@ -43,89 +33,6 @@ it.each([5000, 6500, 8000])(
     expect(node.evicted.toSorted().join(), node.story).toMatch(/^a,b(,c)?$/);
   },
 );
-
-describe('small pods keep their turn beside a slow kubelet', () => {
-  it.each([
-    ['an acceptance after 3 s', 3000, 4500, 700],
-    ['a stop that takes 8 s', 20, 8000, 690],
-  ])('with %s', async (_, answerMs, kubeletMs, peakMib) => {
-    const small = [steady('a', 65), steady('b', 64), steady('c', 63)];
-    const node = shipped(252, [db(10, { peakMib, growsFromMs: 20_000 }), ...small]);
-    node.kubeletMs = kubeletMs;
-    node.webhooks.set('a', [answerMs]);
-    await node.runFor(50_000);
-    expect(node.evicted.join(), node.story).toMatch(/^a(,b(,c)?)?$/);
-  });
-});
-
-it('a pod keeps its turn if eviction.limits.perOwner holds it back', async () => {
-  const node = shipped(252, [
-    db(10, { peakMib: 680, growsFromMs: 20_000 }),
-    steady('batch', 700, { requestMib: 650 }),
-  ]);
-  const recent = [{ key: 'predecessor', atMs: 0, owner: 'Job shop/batch', isSuccessor: true }];
-  node.pendingText = JSON.stringify({ schemaVersion: 1, bootId: null, pending: [], recent });
-  node.policy = { ...node.policy, limits: { ...node.policy.limits, perOwner: 1 } };
-  const { pods } = node.reader;
-  const listed = pods(0).pods?.map((one) =>
-    one.name === 'batch' ? { ...one, controllerKind: 'Job', controllerName: 'batch' } : one,
-  );
-  node.reader.pods = () => ({ pods: listed, ageMs: 0 });
-  await node.runFor(50_000);
-  expect(node.evicted, node.story).toEqual([]);
-  expect(node.lines.join()).toContain('perOwner');
-});
-
-it('a pod keeps its turn if a larger one is missing from the list while the API server is down', async () => {
-  const node = shipped(252, [db(10, { peakMib: 680, growsFromMs: 20_000 }), steady('batch', 300)]);
-  const { pods, signals } = node.reader;
-  const kubepods = readingsOf({
-    'allocatableMemory.available': { available: 1000n << 20n, capacity: 2400n << 20n },
-  });
-  node.reader.unlistedPods = () => 1;
-  node.reader.pods = (atMs) => ({ ...pods(atMs), ageMs: 1000 });
-  node.reader.signals = (atMs) => ({
-    ...signals(atMs),
-    readings: new Map([...signals(atMs).readings, ...kubepods]),
-  });
-  await node.runFor(50_000);
-  expect(node.evicted, node.story).toEqual([]);
-});
-
-it('a pod keeps its turn if its request was committed although the connection broke', async () => {
-  const node = shipped(252, [db(5, { peakMib: 680, growsFromMs: 30_000 }), steady('batch', 700)]);
-  Object.assign(node, { mayKill: false, policy: { ...node.policy, neverKills: true } });
-  node.faults = Array.from({ length: 50 }, () => noAnswer('the connection was reset'));
-  await untilAsked(node);
-  await node.runFor(200);
-  node.faults = [];
-  node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 2000;
-  await node.runFor(10_000);
-  expect(node.evicted, node.story).toEqual([]);
-  expect(node.lines.join()).toContain('shop/batch is making room for shop/db');
-});
-
-it('a pod that was refused in an earlier shortage is first again in the next', async () => {
-  const node = shipped(400, [
-    db(50, { peakMib: 790 }),
-    steady('batch', 1500),
-    steady('api', 700, { priority: 500, requestMib: 800 }),
-  ]);
-  node.protectedPods.add('batch');
-  await untilAsked(node);
-  await node.runFor(2000);
-  Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
-  node.protectedPods.clear();
-  await node.runFor(1000);
-  node.pod('api').racer.usedMib = 820;
-  node.pod('batch').racer.usedMib = 1000;
-  node.stepMs = 500;
-  for (let minutes = 0; minutes < 10; minutes += 2) await node.runFor(120_000);
-  node.stepMs = 20;
-  Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1200 });
-  await node.runFor(30_000);
-  expect(node.evicted, node.story).toEqual(['batch']);
-});
 
 describe('the pod that nodeqos stepped back for stays when the refused pod dies', () => {
   it.each([
@@ -164,33 +71,6 @@ describe('the pod that nodeqos stepped back for stays when the refused pod dies'
     await node.runFor(5000);
     expect(node.evicted, node.story).toEqual(evicted);
   });
-});
-
-it.each([3000, 450])(
-  'a pod of middle priority is not evicted for an older gain, while a budget holds its room of %iMi',
-  async (batchMib) => {
-    const api = { requestMib: 200, priority: 500, mibPerSecond: 300, growsFromMs: 100_000, peakMib: 500 };
-    const node = shipped(1420, [
-      db(100, { growsFromMs: 60_000, peakMib: 1500 }),
-      steady('api', 200, api),
-      steady('batch', batchMib),
-    ]);
-    node.protectedPods.add('batch');
-    await node.runFor(100_000);
-    await node.runFor(70_000);
-    expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
-  },
-);
-
-it.each([8000, 15_000])('answers after %i ms cost two of five replicas that have all grown', async (ms) => {
-  const grown = { requestMib: 500, mibPerSecond: 10, growsFromMs: 60_000, peakMib: 700 };
-  const node = shipped(
-    1120,
-    ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 500, grown)),
-  );
-  node.answerMs = ms;
-  await node.runFor(140_000);
-  expect(node.evicted, node.story).toHaveLength(2);
 });
 
 describe('a memory-backed volume is awaited', () => {

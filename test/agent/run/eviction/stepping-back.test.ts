@@ -261,12 +261,12 @@ describe('a refused pod', () => {
     expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, POST batch');
   });
 
-  it('does not get a pod frozen that has stopped growing', async () => {
+  it('that leaks costs no pod that has stopped growing', async () => {
     const burst = { name: 'burst', usedMib: 500, requestMib: 500, mibPerSecond: 200, peakMib: 1600 };
     const node = protect(1500, [burst, { ...burst, name: 'leak', growsFromMs: 9500, peakMib: undefined }]);
     node.protectedPods.add('leak');
     await node.runFor(12_000);
-    expect([node.evicted, node.done.includes('freeze burst')]).toEqual([['burst'], false]);
+    expect([node.evicted, node.done.includes('freeze burst')]).toEqual([[], false]);
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { beforeGain, growthOf, hasGained } from '#agent/decide/eviction/protect/causes.ts';
+import { beforeGain, growthOf } from '#agent/decide/eviction/protect/causes.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
 import { contextAfter, failureOf, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
@@ -66,13 +66,9 @@ describe('a cause with a room', () => {
   });
 });
 
-it.each([
-  ['more', 0, ['db']],
-  ['no more', 200, []],
-])('beside a refused cause, a longer window shows a pod that has gained %s', (_, moreMi, expected) => {
+it('a refused pod stays the cause, although another has gained more in a longer window', () => {
   const state = { failures: failureOf('leak', 'unanswered'), rooms: [roomOf('db', 400)] };
-  const found = causes({ pods: { leak: [0, 100 + moreMi], db: [700, 700] }, state });
-  expect(found.filter((name) => name !== 'leak')).toEqual(expected);
+  expect(causes({ pods: { leak: [0, 100], db: [700, 700] }, state })).toEqual(['leak']);
 });
 
 describe('a pod that gained 100Mi a minute ago', () => {
@@ -99,14 +95,6 @@ describe('a pod that gained 100Mi a minute ago', () => {
     );
     return { ...now, observation: observations.at(-1), state: { ...after, ...state } };
   }
-
-  it('has gained in the last minutes, and not in the last seconds', () => {
-    const { samples } = context().state.history;
-    expect(['seconds', 'minutes'].map((within) => hasGained(podNamed('a'), within, samples))).toEqual([
-      false,
-      true,
-    ]);
-  });
 
   it('is a cause with that gain, even if its room knows of less', () => {
     const now = context({ rooms: [roomOf('a', 590)] });

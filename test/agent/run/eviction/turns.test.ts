@@ -1,0 +1,157 @@
+// Whatever holds up the eviction of a pod of lower priority, that pod keeps its turn, and the shortage keeps its cause.
+import { describe, expect, it } from 'vitest';
+import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
+import { readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+
+describe('small pods keep their turn beside a slow kubelet', () => {
+  it.each([
+    ['an acceptance after 3 s', 3000, 4500, 700],
+    ['a stop that takes 8 s', 20, 8000, 690],
+  ])('with %s', async (_, answerMs, kubeletMs, peakMib) => {
+    const small = [steady('a', 65), steady('b', 64), steady('c', 63)];
+    const node = shipped(252, [db(10, { peakMib, growsFromMs: 20_000 }), ...small]);
+    node.kubeletMs = kubeletMs;
+    node.webhooks.set('a', [answerMs]);
+    await node.runFor(50_000);
+    expect(node.evicted.join(), node.story).toMatch(/^a(,b(,c)?)?$/);
+  });
+});
+
+it('a pod keeps its turn if eviction.limits.perOwner holds it back', async () => {
+  const node = shipped(252, [
+    db(10, { peakMib: 680, growsFromMs: 20_000 }),
+    steady('batch', 700, { requestMib: 650 }),
+  ]);
+  const recent = [{ key: 'predecessor', atMs: 0, owner: 'Job shop/batch', isSuccessor: true }];
+  node.pendingText = JSON.stringify({ schemaVersion: 1, bootId: null, pending: [], recent });
+  node.policy = { ...node.policy, limits: { ...node.policy.limits, perOwner: 1 } };
+  const { pods } = node.reader;
+  const listed = pods(0).pods?.map((one) =>
+    one.name === 'batch' ? { ...one, controllerKind: 'Job', controllerName: 'batch' } : one,
+  );
+  node.reader.pods = () => ({ pods: listed, ageMs: 0 });
+  await node.runFor(50_000);
+  expect(node.evicted, node.story).toEqual([]);
+  expect(node.lines.join()).toContain('perOwner');
+});
+
+it('a pod keeps its turn if a larger one is missing from the list while the API server is down', async () => {
+  const node = shipped(252, [db(10, { peakMib: 680, growsFromMs: 20_000 }), steady('batch', 300)]);
+  const { pods, signals } = node.reader;
+  const kubepods = readingsOf({
+    'allocatableMemory.available': { available: 1000n << 20n, capacity: 2400n << 20n },
+  });
+  node.reader.unlistedPods = () => 1;
+  node.reader.pods = (atMs) => ({ ...pods(atMs), ageMs: 1000 });
+  node.reader.signals = (atMs) => ({
+    ...signals(atMs),
+    readings: new Map([...signals(atMs).readings, ...kubepods]),
+  });
+  await node.runFor(50_000);
+  expect(node.evicted, node.story).toEqual([]);
+});
+
+it('a pod keeps its turn if its request was committed although the connection broke', async () => {
+  const node = shipped(252, [db(5, { peakMib: 680, growsFromMs: 30_000 }), steady('batch', 700)]);
+  Object.assign(node, { mayKill: false, policy: { ...node.policy, neverKills: true } });
+  node.faults = Array.from({ length: 50 }, () => noAnswer('the connection was reset'));
+  await untilAsked(node);
+  await node.runFor(200);
+  node.faults = [];
+  node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 2000;
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual([]);
+  expect(node.lines.join()).toContain('shop/batch is making room for shop/db');
+});
+
+it('a pod that was refused in an earlier shortage is first again in the next', async () => {
+  const node = shipped(400, [
+    db(50, { peakMib: 790 }),
+    steady('batch', 1500),
+    steady('api', 700, { priority: 500, requestMib: 800 }),
+  ]);
+  node.protectedPods.add('batch');
+  await untilAsked(node);
+  await node.runFor(2000);
+  Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
+  node.protectedPods.clear();
+  await node.runFor(1000);
+  node.pod('api').racer.usedMib = 820;
+  node.pod('batch').racer.usedMib = 1000;
+  node.stepMs = 500;
+  for (let minutes = 0; minutes < 10; minutes += 2) await node.runFor(120_000);
+  node.stepMs = 20;
+  Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1200 });
+  await node.runFor(30_000);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});
+
+it.each([
+  ['its volume is unmounted after 12 s', { hasVolume: true, kubeletMs: 16_000 }, { unmountMs: 12_000 }],
+  ['the kubelet needs 40 s', { kubeletMs: 40_000 }, { mayKill: false }],
+  ['it is stuck in the kernel', { isStuck: true }, {}],
+])('a victim keeps its turn if %s', async (_, batch, settings) => {
+  const racers = [db(100, { growsFromMs: 20_000, peakMib: 800 }), steady('batch', 2000, batch)];
+  const node = Object.assign(shipped(420, racers), settings);
+  await node.runFor(70_000);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});
+
+it('a pod that is left to its terminating namespace, and stays, blocks no other', async () => {
+  const racers = [
+    db(100, { growsFromMs: 20_000, peakMib: 1500 }),
+    steady('batch', 2000),
+    steady('report', 1500),
+  ];
+  const node = shipped(600, racers, K3S);
+  const causes = [{ reason: 'NamespaceTerminating', message: 'namespace shop is being terminated' }];
+  node.webhooks.set('batch', [20, refusal(403, { reason: 'Forbidden', details: { causes } })]);
+  await node.runFor(35_000);
+  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['report'], true]);
+});
+
+it.each([
+  [1000, 260_000],
+  [2000, 220_000],
+])(
+  'after a step back, the older gain of a pod of priority %i costs no pod',
+  async (priority, growsFromMs) => {
+    const node = shipped(1420, [
+      db(100, { name: 'idle', priority, growsFromMs: 200_000, peakMib: 1500 }),
+      db(100, { usedMib: 1000, requestMib: 1000, growsFromMs, peakMib: 1300 }),
+      steady('batch', 600),
+    ]);
+    node.protectedPods.add('batch');
+    node.stepMs = 100;
+    for (const ms of [140_000, 140_000, 30_000]) await node.runFor(ms);
+    expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
+  },
+);
+
+it.each([3000, 450])(
+  'a pod of middle priority is not evicted for an older gain, while a budget holds its room of %iMi',
+  async (batchMib) => {
+    const api = { requestMib: 200, priority: 500, mibPerSecond: 300, growsFromMs: 100_000, peakMib: 500 };
+    const node = shipped(1420, [
+      db(100, { growsFromMs: 60_000, peakMib: 1500 }),
+      steady('api', 200, api),
+      steady('batch', batchMib),
+    ]);
+    node.protectedPods.add('batch');
+    await node.runFor(100_000);
+    await node.runFor(70_000);
+    expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
+  },
+);
+
+it.each([8000, 15_000])('answers after %i ms cost two of five replicas that have all grown', async (ms) => {
+  const grown = { requestMib: 500, mibPerSecond: 10, growsFromMs: 60_000, peakMib: 700 };
+  const node = shipped(
+    1120,
+    ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 500, grown)),
+  );
+  node.answerMs = ms;
+  await node.runFor(140_000);
+  expect(node.evicted, node.story).toHaveLength(2);
+});
