@@ -323,7 +323,8 @@ export class SimulatedAgent {
     const { freezing, ledger } = this.#parts;
     const control = this.#control(() => undefined);
     const pending = ledger.stored.flatMap(({ unfinished }) => unfinished?.place ?? []);
-    for (const place of [...freezing.records.values(), ...pending]) await thawLeftBehind(control, place);
+    for (const place of [...freezing.records.values(), ...pending])
+      await thawLeftBehind(control, place, this.#clock);
     freezing.records.clear();
   }
 

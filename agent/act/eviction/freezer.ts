@@ -12,6 +12,8 @@ export interface FreezerOptions {
   control(): ControlFiles | undefined;
   readonly records: Pick<FrozenRecords, 'add' | 'remove'>;
   roomOf?(pod: Pod): Room | undefined;
+  /** Whether the record of a freeze that ends now has to stay, for the room in it. */
+  keepsRecords?(): boolean;
   /** undefined on a fake tree. */
   readonly processes: Processes | undefined;
   readonly clock: Clock;
@@ -161,7 +163,7 @@ export class CgroupFreezer implements Freezer {
     if (this.#frozen.get(inode)?.whole === whole) this.#frozen.delete(inode);
     whole.release();
     // A freeze that has begun since keeps the record.
-    if (this.#frozen.has(inode)) return;
+    if (this.#frozen.has(inode) || this.#options.keepsRecords?.() === true) return;
     const removal = this.#options.records.remove(whole).then(() => {
       if (this.#removals.get(inode) === removal) this.#removals.delete(inode);
     });

@@ -175,6 +175,9 @@ function isFrozen(cgroup: CgroupHandle): boolean {
   return events.kind !== 'read' || parseCgroupEvents(events.text).frozen === true;
 }
 
+/** A thaw can fail while the kernel is out of memory, as it may be just after the agent was killed. */
+const THAW_RETRY_DELAYS_MS = [100, 300, 1000] as const;
+
 /**
  * Thaws a pod that a killed agent may have left frozen. Returns an error message on failure; a removed or recreated cgroup
  * needs nothing.
@@ -182,7 +185,16 @@ function isFrozen(cgroup: CgroupHandle): boolean {
 export async function thawLeftBehind(
   control: ControlFiles,
   place: CgroupIdentity,
+  clock: Pick<Clock, 'sleep'>,
 ): Promise<string | undefined> {
+  for (const delayMs of THAW_RETRY_DELAYS_MS) {
+    if ((await thawOnce(control, place)) === undefined) return undefined;
+    await clock.sleep(delayMs, new AbortController().signal);
+  }
+  return await thawOnce(control, place);
+}
+
+async function thawOnce(control: ControlFiles, place: CgroupIdentity): Promise<string | undefined> {
   const opened = control.hold(place.cgroup, place.inode);
   if (opened.kind !== 'held') {
     return opened.kind === 'failed' ? opened.error : undefined;

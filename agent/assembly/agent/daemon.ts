@@ -212,6 +212,7 @@ export class Daemon {
       control: () => this.access.control,
       records: new FrozenRecords(this.stateDirectory, bootId),
       roomOf: (pod) => roomOf(pod, this.evictions.state),
+      keepsRecords: () => this.evictions.endsUnsaved,
       processes,
       clock,
       onThawed: () => void this.reporter.reportFailure('freezer', undefined),

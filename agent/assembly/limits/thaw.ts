@@ -13,6 +13,7 @@ import type { Room } from '#agent/model/room.ts';
 import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
@@ -159,7 +160,7 @@ async function thaw(
   const mount = openMount(paths.cgroupMountPath, root.kind !== 'host' || root.isFake);
   if (!mount.ok) return mount.message;
   try {
-    return await thawLeftBehind(controlFiles(mount.value), place);
+    return await thawLeftBehind(controlFiles(mount.value), place, systemClock);
   } finally {
     closeMount(mount.value);
   }

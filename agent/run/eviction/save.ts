@@ -15,12 +15,12 @@ export interface SavingDependencies {
   readonly pending: { save(stored: StoredEvictions): Promise<string | undefined> };
 }
 
-/** Saves the evictions, so that a restarted agent does not evict more pods for the same shortage. Waits only for a limited time. */
-export async function saveEvictions(
-  stored: StoredEvictions,
-  { pending, reporter, clock }: SavingDependencies,
+/** Evictions are saved so that a restarted agent does not evict more pods for the same shortage. Waits only for a limited time. */
+export async function awaitSave(
+  save: Promise<string | undefined>,
+  { reporter, clock }: SavingDependencies,
 ): Promise<void> {
-  const saving = pending.save(stored).then((error) => reporter.reportFailure('pending', error));
+  const saving = save.then((error) => reporter.reportFailure('pending', error));
   void finishesWithin(saving, SAVE_TIMEOUT_MS + SLOW_SAVE_MS, clock).then(async (isSaved) => {
     if (!isSaved)
       await reporter.reportFailure('pending', 'pending evictions are not saved yet: the disk is slow');

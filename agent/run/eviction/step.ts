@@ -53,7 +53,7 @@ import { EvictionNotices, outcomeEvent } from './notices.ts';
 import { InheritedEvictions } from './resume.ts';
 import { type EvictionRules, type PodListAt, podList, type TickInput } from './rules.ts';
 import { type RunningDependencies, RunningEvictions, type StartedEviction } from './running.ts';
-import { type SavingDependencies, saveEvictions } from './save.ts';
+import { awaitSave, type SavingDependencies } from './save.ts';
 import { TaintEvictionStep } from './taint-step.ts';
 
 export interface EvictionDependencies extends RunningDependencies, SavingDependencies {
@@ -89,6 +89,7 @@ export class EvictionStep {
   /** Evictions for NoExecute taints. */
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
+  #openSaves = 0;
 
   constructor(deps: EvictionDependencies) {
     this.#deps = deps;
@@ -118,6 +119,11 @@ export class EvictionStep {
   /** Evictions in progress, and those whose pod is gone but whose signal has not recovered yet. */
   get pending(): readonly PendingEviction[] {
     return [...this.#inherited.awaitingPodList, ...this.#state.pending];
+  }
+
+  /** Whether the agent is shutting down before the disk has taken what its successor needs. */
+  get endsUnsaved(): boolean {
+    return this.#deps.signal.aborted && this.#openSaves > 0;
   }
 
   /** The longest time until the next tick. Freezes and kills depend on the time, and only a tick decides them. */
@@ -464,7 +470,9 @@ export class EvictionStep {
   }
 
   #save(): Promise<void> {
-    return saveEvictions(this.#state, this.#deps);
+    this.#openSaves += 1;
+    const saving = this.#deps.pending.save(this.#state).finally(() => (this.#openSaves -= 1));
+    return awaitSave(saving, this.#deps);
   }
 }
 

@@ -176,6 +176,7 @@ export class RacingAgent {
     return new CgroupFreezer({
       ...{ control: () => kernel.control, processes: kernel.processes, clock: this.#clock },
       roomOf: (pod) => roomOf(pod, this.step.state),
+      keepsRecords: () => this.step.endsUnsaved,
       records: {
         add: async ({ cgroup }, room) => {
           node.note(`record ${cgroup}`);

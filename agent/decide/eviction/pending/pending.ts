@@ -8,6 +8,7 @@ import type { Observation } from '#agent/model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
+import { wasAskedForRoom } from '../protect/room.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { isMemoryBack } from './emptied.ts';
@@ -66,8 +67,8 @@ export function updatePending(
     return { pending: [], mounted: [], backOffUntilMs: new Map(), failed: [] };
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
-  const mounted = state.mounted.filter((one) => isListed(podKey(one)));
-  const unmounting = state.mounted.filter((one) => !mounted.includes(one) && !pendingOf(podKey(one), state));
+  const asked = state.mounted.filter((one) => wasAskedForRoom(podKey(one), state));
+  const unmounting = asked.filter((one) => !isListed(podKey(one)) && !pendingOf(podKey(one), state));
   const unsettled = [...state.pending, ...unmounting.map((one) => ({ ...one, evictedAtMs: atMs }))]
     .map((eviction) =>
       withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
@@ -82,7 +83,7 @@ export function updatePending(
       .filter((eviction) => !isOverdue(eviction, atMs))
       .map((eviction) => (policy.evictsCause === true ? withBaseline(eviction, observation) : eviction))
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
-    mounted,
+    mounted: asked.filter((one) => isListed(podKey(one))).map((one) => withLatestUsage(one, usage)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };

@@ -6,7 +6,6 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
-import { isFrozen } from '../enforcement/ledger.ts';
 import {
   fastestBytesPerMs,
   GAIN_WINDOWS,
@@ -116,12 +115,13 @@ function growthIn(
   const beganAtMs = Math.max(...rooms.map(({ since }) => since.atMs));
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
-    const { excessBytes, gainOver } = withKnownGain(measured(samples, pod), room);
-    const isPresent = rooms.length === 0 || room?.since.atMs === beganAtMs || isFrozen(pod, state);
-    const gain = isPresent
-      ? gainOver(window)
-      : partSince(beganAtMs, gainOver(window), podHistory(samples, pod));
-    const countableBytes = excessBytes > 0n ? excessBytes + minBytes : 0n;
+    const known = withKnownGain(measured(samples, pod), room);
+    const isPresent = rooms.length === 0 || room?.since.atMs === beganAtMs;
+    const partOver = (one: GainWindow): Gain =>
+      isPresent ? known.gainOver(one) : partSince(beganAtMs, known.gainOver(one), podHistory(samples, pod));
+    // An earlier cause that still grows is compared with other pods' memory by all that it has gained.
+    const [gain, gainOver] = [partOver(window), room === undefined ? partOver : known.gainOver];
+    const countableBytes = known.excessBytes > 0n ? known.excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
   });
   const mostBytes = greatest(outsideBytes, ...gains.map(({ countedBytes }) => countedBytes));

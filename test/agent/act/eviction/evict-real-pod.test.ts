@@ -117,11 +117,11 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
     if (held.kind !== 'held') throw new Error(held.error);
     await held.held.write('cgroup.freeze', '1');
     held.held.release();
-    expect(await thawLeftBehind(control, { cgroup: pod, inode: inode + 1n })).toBeUndefined();
+    expect(await thawLeftBehind(control, { cgroup: pod, inode: inode + 1n }, systemClock)).toBeUndefined();
     expect(cgroups.read(pod, 'cgroup.freeze')).toBe('1\n');
-    expect(await thawLeftBehind(control, { cgroup: pod, inode })).toBeUndefined();
+    expect(await thawLeftBehind(control, { cgroup: pod, inode }, systemClock)).toBeUndefined();
     expect(cgroups.read(pod, 'cgroup.freeze')).toBe('0\n');
-    expect(await thawLeftBehind(control, { cgroup: pod, inode })).toBeUndefined();
+    expect(await thawLeftBehind(control, { cgroup: pod, inode }, systemClock)).toBeUndefined();
   });
 
   it('that is recreated is not the one that was held', async () => {

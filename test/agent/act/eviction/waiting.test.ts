@@ -83,7 +83,7 @@ describe('a pod that an agent left frozen', () => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');
-    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode })).toBeUndefined();
+    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode }, kernel)).toBeUndefined();
     expect(kernel.log).toEqual(['0 thaw pod']);
     expect(kernel.held).toBe(0);
   });
@@ -92,22 +92,34 @@ describe('a pod that an agent left frozen', () => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');
-    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode: inode + 1n })).toBeUndefined();
+    expect(
+      await thawLeftBehind(kernel.control, { cgroup: 'pod', inode: inode + 1n }, kernel),
+    ).toBeUndefined();
     expect(kernel.log).toEqual([]);
   });
 
   it('is left alone where it runs', async () => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup('pod');
-    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode })).toBeUndefined();
+    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode }, kernel)).toBeUndefined();
     expect(kernel.log).toEqual([]);
+  });
+
+  it('is thawed by a later attempt if the kernel is out of memory at first', async () => {
+    const limits = { writes: 'pod/cgroup.freeze: out of memory' };
+    const kernel = new FakeKernel(limits);
+    const inode = kernel.cgroup('pod');
+    kernel.freeze('pod');
+    const clock = { sleep: async () => void delete limits.writes };
+    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode }, clock)).toBeUndefined();
+    expect(kernel.isFrozen('pod')).toBe(false);
   });
 
   it('is reported where it cannot be thawed', async () => {
     const kernel = new FakeKernel({ writes: 'pod/cgroup.freeze: permission denied' });
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');
-    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode })).toBe(
+    expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode }, kernel)).toBe(
       'pod/cgroup.freeze: permission denied',
     );
     expect(kernel.held).toBe(0);

@@ -120,6 +120,24 @@ describe('a memory-backed volume is awaited', () => {
     },
   );
 
+  it.each([20_000, 140_000])('only at its present size, %i ms after the refusal', async (laterMs) => {
+    const node = shipped(600, [
+      db(50, { peakMib: 1000 }),
+      steady('batch', 2000, { hasVolume: true }),
+      steady('leak', 20),
+    ]);
+    node.protectedPods.add('batch');
+    await node.runFor(12_000);
+    Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
+    node.pod('batch').racer.usedMib = 50;
+    await node.runFor(laterMs);
+    node.pod('leak').racer.mibPerSecond = 300;
+    await node.runUntil(() => node.leftMib < 330);
+    node.pod('batch').racer.endsAtMs = node.clock.nowMs();
+    await node.runFor(8000);
+    expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
+  });
+
   it('by a successor, which freezes the cause again', async () => {
     const node = shipped(400, [db(100, { peakMib: 1100 }), batch()]);
     await node.runUntil(() => node.done.includes('kill batch/app'));
@@ -169,3 +187,27 @@ it("a successor knows that the cause rests at its container's limit, beside a si
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual(['batch']);
 });
+
+it.each([
+  [0, 0],
+  [2000, 1],
+])(
+  'after SIGTERM on a disk that takes %i ms, %i records tell the successor the gain',
+  async (diskMs, records) => {
+    const node = shipped(500, [db(50), steady('batch', 2000)]);
+    node.webhooks.set('batch', [1000]);
+    await node.runUntil(() => node.leftMib < 200);
+    node.diskMs = diskMs;
+    await node.runUntil(() => node.isFrozen('db'));
+    await node.runFor(300);
+    const { agent } = node;
+    node.restart('SIGTERM', 1100);
+    await node.runFor(1000);
+    agent.kill();
+    expect([node.isFrozen('db'), node.onRecord.size]).toEqual([false, records]);
+    node.diskMs = 0;
+    node.webhooks.clear();
+    await node.runFor(10_000);
+    expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['batch'], true]);
+  },
+);

@@ -1,6 +1,7 @@
 // Whatever holds up the eviction of a pod of lower priority, that pod keeps its turn, and the shortage keeps its cause.
 import { describe, expect, it } from 'vitest';
 import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
+import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
@@ -154,4 +155,48 @@ it.each([8000, 15_000])('answers after %i ms cost two of five replicas that have
   node.answerMs = ms;
   await node.runFor(140_000);
   expect(node.evicted, node.story).toHaveLength(2);
+});
+
+it.each([20, 30_000])(
+  'a low leak that is put off after %i ms does not cost the pod frozen beside it',
+  async (ms) => {
+    const node = shipped(1530, [
+      db(20, { growsFromMs: 60_000, peakMib: 1540 }),
+      steady('leak', 20, { mibPerSecond: 200, growsFromMs: 108_000 }),
+    ]);
+    node.webhooks.set('leak', [ms, BUSY]);
+    await node.runFor(120_000);
+    expect([node.done.includes('freeze db'), node.evicted], node.story).toEqual([true, []]);
+  },
+);
+
+it('a refused low leak does not cost a pod that has gained less since the leak began', async () => {
+  const node = shipped(1930, [
+    db(200, { growsFromMs: 60_000, peakMib: 1500 }),
+    steady('leak', 20, { mibPerSecond: 60, growsFromMs: 100_000, peakMib: 660 }),
+  ]);
+  node.protectedPods.add('leak');
+  await node.runFor(100_000);
+  Object.assign(node.pod('db').racer, { mibPerSecond: 18, peakMib: 1720 });
+  await node.runFor(40_000);
+  expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
+});
+
+it('a slow API server costs two of the low pods that grow along with the cause', async () => {
+  const grows = { growsFromMs: 100_000, peakMib: 900 };
+  const workers = [...'abcde'].map((name) => steady(name, 600, { ...grows, mibPerSecond: 30 }));
+  const node = Object.assign(shipped(2020, [db(40, grows), ...workers]), { answerMs: 16_000 });
+  await node.runFor(145_000);
+  expect(node.evicted, node.story).toEqual(['a', 'b']);
+});
+
+it.each([
+  [850, []],
+  [1200, ['db']],
+])('refused pods of two priorities count together: with a peak of %iMi, %j go', async (peakMib, evicted) => {
+  const low = [steady('a', 300), steady('b', 300, { priority: 1 })];
+  const node = shipped(peakMib - 460, [db(20, { growsFromMs: 40_000, peakMib }), ...low]);
+  node.protectedPods.add('a').add('b');
+  await node.runFor(90_000);
+  expect(node.evicted, node.story).toEqual(evicted);
 });
