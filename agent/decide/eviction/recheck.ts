@@ -5,6 +5,7 @@ import type { Threshold } from '#config/signal.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { isFrozen, unfrozenBytesPerMs } from './enforcement/ledger.ts';
 import { isGrowing } from './history/gain.ts';
+import { isStalled } from './history/history.ts';
 import { isOverdue, listedPods } from './pending/pending.ts';
 import { headroomOf, untilOomMarginBytes } from './protect/headroom.ts';
 import { mayStepBack, untilDue } from './protect/rule.ts';
@@ -49,7 +50,7 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   const reading = observation.readings.get(threshold.signal);
   if (reading === undefined || hasCauseGone(order, context)) return false;
   if (!isEarly(cause) && isFreedByOthers(order, threshold, context)) return false;
-  const { samples, stalled } = state.history;
+  const { samples } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
   const noiseBytes = MEMORY_SIGNALS.includes(threshold.signal) ? NOISE_BYTES : 0n;
@@ -59,8 +60,8 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
     true,
   );
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
-  if (isBelow && (policy.isLastResort === true || stalled.includes(threshold.signal))) return true;
-  return untilDue(headroomOf(threshold, reading, samples, -noiseBytes), unfrozenBytesPerMs(state)).bytes < 0n;
+  if (isBelow && (policy.isLastResort === true || isStalled(threshold.signal, state.history))) return true;
+  return untilDue(headroomOf(threshold, reading, samples), unfrozenBytesPerMs(state)).bytes < noiseBytes;
 }
 
 /** Another pod may have made the room while the request was open. */
@@ -82,15 +83,12 @@ const ANSWER_WITHIN_MS = 3500;
 const LAST_ANSWER_MS = 500;
 
 /** Whether a request of the rule of `profile: protect` that is still open counts as failed. */
-export function isLate(
-  order: EvictionOrder,
-  openMs: number,
-  { state, observation, policy }: Context,
-): boolean {
+export function isLate(order: EvictionOrder, openMs: number, context: Context): boolean {
+  const { state, observation, policy } = context;
   const { cause, roomFor } = order;
   if (cause.kind !== 'threshold' || (roomFor === undefined && cause.threshold.basis === undefined))
     return false;
-  if (openMs >= ANSWER_WITHIN_MS) return true;
+  if (openMs >= ANSWER_WITHIN_MS || hasCauseGone(order, context)) return true;
   const reading = observation.readings.get(cause.threshold.signal);
   if (roomFor === undefined || reading === undefined || mayStepBack(cause.threshold, policy)) return false;
   const headroom = headroomOf(cause.threshold, reading, state.history.samples);

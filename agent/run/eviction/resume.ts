@@ -4,7 +4,6 @@ import { graceLeftMs } from '#agent/decide/eviction/pending/in-time.ts';
 import { adoptPending } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { isOverdue } from '#agent/decide/eviction/pending/pending.ts';
 import { hasVictim } from '#agent/decide/eviction/protect/room.ts';
-import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { skipReasonOf } from '#agent/decide/eviction/verdict/verdict.ts';
@@ -12,7 +11,7 @@ import type { EvictionOutcome, PendingEviction } from '#agent/model/eviction.ts'
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { NodeReader } from '#agent/ports.ts';
-import type { EvictionRules, PodListAt } from './rules.ts';
+import type { EvictionRules } from './rules.ts';
 import type { StartedEviction } from './running.ts';
 
 /** The message of a resumed eviction. The original message is not stored across restarts. */
@@ -58,8 +57,8 @@ export class InheritedEvictions {
     return this.#awaitingResume.length === 0;
   }
 
-  mergeInto(state: EvictionState, list: PodListAt, policy: EvictionPolicy): EvictionState {
-    const merged = adoptPending(state, this.#awaitingPodList, list, policy);
+  mergeInto(state: EvictionState, atMs: number): EvictionState {
+    const merged = adoptPending(state, this.#awaitingPodList, atMs);
     this.#awaitingPodList = [];
     return merged;
   }

@@ -321,7 +321,7 @@ export class EvictionStep {
     stopFile: string | undefined,
   ): void {
     if (this.#inherited.areResumed || input.pods.pods === undefined) return;
-    this.#state = this.#inherited.mergeInto(this.#state, podList(input), rules.policy);
+    this.#state = this.#inherited.mergeInto(this.#state, input.atMs);
     if (rules.evictions !== 'on') return;
     const { readings, layout } = input.signals;
     const observation = { ...podList(input), readings, layout, usage: undefined, stopFile };

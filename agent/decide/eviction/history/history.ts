@@ -5,6 +5,7 @@ import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import {
   MEMORY_SIGNALS,
   type MemoryTrend,
+  NOISE_BYTES,
   type Sample,
   withSamples,
 } from '#agent/decide/signals/memory-trend.ts';
@@ -101,6 +102,11 @@ export function withReadings(
       (signal) => (stalls.get(signal)?.lastedMs ?? 0) >= accounting.stall.durationMs,
     ),
   };
+}
+
+/** Whether the node stalls, and the pods have not just released memory that may end that. */
+export function isStalled(signal: Signal, { stalled, samples }: History): boolean {
+  return stalled.includes(signal) && (samples.at(-1)?.outside.get(signal)?.releasedBytes ?? 0n) < NOISE_BYTES;
 }
 
 function stallSample(reading: SignalReading | undefined, atMs: number): Stall | undefined {

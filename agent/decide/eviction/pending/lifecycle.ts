@@ -6,7 +6,7 @@ import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { uncounted } from './limits.ts';
-import { isOverdue, listedKeys, listedPods, pendingEviction } from './pending.ts';
+import { isOverdue, listedKeys, pendingEviction } from './pending.ts';
 import { type AttemptEnd, failuresAfter, isEvictorFailure, outageAfter, overdueFailure } from './retry.ts';
 
 /**
@@ -169,17 +169,12 @@ function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: numbe
 export function adoptPending(
   state: EvictionState,
   pending: readonly PendingEviction[],
-  list: Pick<Observation, 'atMs' | 'pods' | 'podsAgeMs'>,
-  policy: EvictionPolicy,
+  atMs: number,
 ): EvictionState {
   if (pending.length === 0) return state;
-  const isListed = listedPods(list, policy);
   const adopted = pending
     .filter((eviction) => pendingOf(podKey(eviction), state) === undefined)
-    // Drop pods that vanished while no agent ran, or a crash-looping agent would wait for their memory after every restart.
-    // A volume is awaited for a moment only.
-    .filter((one) => one.goneAtMs !== undefined || one.awaitsUnmount === true || isListed(podKey(one)))
-    .map((eviction) => clampedToNow(eviction, list.atMs));
+    .map((eviction) => clampedToNow(eviction, atMs));
   return { ...state, pending: [...adopted, ...state.pending] };
 }
 

@@ -8,6 +8,7 @@ import type { Observation } from '#agent/model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
+import type { History } from '../history/history.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
@@ -81,7 +82,9 @@ export function updatePending(
   return {
     pending: unsettled
       .filter((eviction) => !isOverdue(eviction, atMs))
-      .map((eviction) => (policy.evictsCause === true ? withBaseline(eviction, observation) : eviction))
+      .map((eviction) =>
+        policy.evictsCause === true ? withBaseline(eviction, observation, state.history) : eviction,
+      )
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
     mounted: asked.filter((one) => isListed(podKey(one))).map((one) => withLatestUsage(one, usage)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
@@ -201,15 +204,18 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
 }
 
 /**
- * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts from now. That
- * waits for the unmount of a memory-backed volume, whose memory no pod's usage may show.
+ * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts anew. If the
+ * pod has exited, that waits a moment for the signal to catch up, and for the unmount of a memory-backed volume.
  */
 function withBaseline(
   eviction: PendingEviction,
-  { atMs, readings, usageNow: podUsage }: Observation,
+  observation: Observation,
+  { samples }: History,
 ): PendingEviction {
-  const { shortage, awaitsUnmount, goneAtMs = atMs } = eviction;
-  if (awaitsUnmount === true && atMs - goneAtMs < UNMOUNT_MS) return eviction;
+  const { atMs, readings, usageNow: podUsage } = observation;
+  const { shortage, awaitsUnmount, goneAtMs = awaitsUnmount ? atMs : (samples[0]?.atMs ?? atMs) } = eviction;
+  if (atMs - goneAtMs < UNMOUNT_MS && (awaitsUnmount || isGoneOrEmpty(eviction, observation)))
+    return eviction;
   const reading = shortage && readings.get(shortage.signal);
   if (
     shortage === undefined ||

@@ -211,3 +211,37 @@ it.each([
     expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['batch'], true]);
   },
 );
+
+it.each([
+  ['has left the list', 2000],
+  ['is still listed', 8000],
+])('a successor waits for lagging counters if the victim %s', async (_, kubeletMs) => {
+  const node = shipped(400, [
+    db(10, { growsFromMs: 12_000, peakMib: 850 }),
+    steady('batch', 2000, { kubeletMs }),
+  ]);
+  await node.runUntil(() => node.evicted.length > 0);
+  await node.runFor(100);
+  node.restart('SIGTERM', 2400);
+  await node.runFor(1800);
+  node.pod('batch').racer.usedMib = 0;
+  node.laggingMib = 2000;
+  await node.runFor(1500);
+  node.laggingMib = 0;
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});
+
+it('a request is not repeated once another pod has released enough, although the counters lag', async () => {
+  const job = steady('job', 1000, { requestMib: 1200 });
+  const node = shipped(400, [db(10, { growsFromMs: 12_000, peakMib: 900 }), steady('batch', 2000), job]);
+  node.faults = [BUSY];
+  await untilAsked(node);
+  await node.runFor(100);
+  node.pod('job').racer.usedMib = 10;
+  node.laggingMib = 990;
+  await node.runFor(1200);
+  node.laggingMib = 0;
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual([]);
+});

@@ -200,3 +200,24 @@ it.each([
   await node.runFor(90_000);
   expect(node.evicted, node.story).toEqual(evicted);
 });
+
+it('a successor asks an untried pod before the one whose request hung', async () => {
+  const low = [steady('hung', 3000), steady('report', 1200), steady('third', 2500, { priority: 1 })];
+  const node = shipped(400, [db(100, { growsFromMs: 12_000, peakMib: 2300 }), ...low]);
+  node.webhooks.set('hung', [30_000, BUSY]);
+  await node.runUntil(() => node.leftMib > 1000);
+  await node.runFor(2000);
+  node.restart('SIGTERM', 300);
+  await node.runFor(30_000);
+  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['report', 'third'], true]);
+});
+
+it('a request for a cause that has been deleted does not hold up its kill', async () => {
+  const node = shipped(600, [db(100, { growsFromMs: 12_000 }), steady('batch', 2000)]);
+  node.webhooks.set('batch', [30_000, BUSY]);
+  await untilAsked(node);
+  await node.runFor(200);
+  node.pod('db').racer.endsAtMs = node.clock.nowMs() + 30_000;
+  await node.runFor(10_000);
+  expect([node.done.includes('kill db/app'), node.leastLeftMib > 20], node.story).toEqual([true, true]);
+});

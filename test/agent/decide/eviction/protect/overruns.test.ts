@@ -30,7 +30,7 @@ it('no signal is overrun at a tick that has not sampled the pods', () => {
 });
 
 it('page cache that is in use counts as used', () => {
-  const samples = [{ cacheInUseBytes: mi(200) }];
+  const samples = [{ cacheInUseBytes: mi(200), outside: new Map() }];
   const reading = (left) => ({
     available: 0n,
     capacity: mi(8192),
