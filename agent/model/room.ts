@@ -6,12 +6,18 @@ export interface Room {
   readonly cause: string;
   /** When the cause began to gain, and what it held then. A freeze or a restart of the agent would otherwise hide that gain. */
   readonly since: { readonly atMs: number; readonly bytes: bigint };
+  /** When its latest growth began, if that was later. */
+  readonly resumedAtMs?: number;
   /** When the last eviction for this cause began. */
   readonly lastEvictionAtMs: number;
   /** The fastest pace at which the cause was seen to grow. */
   readonly bytesPerMs: number;
   /** The pods that were asked, in that order, including those that were refused. */
   readonly victims: readonly RoomVictim[];
+}
+
+export function growingSinceMs({ since, resumedAtMs = since.atMs }: Room): number {
+  return resumedAtMs;
 }
 
 export interface RoomVictim {

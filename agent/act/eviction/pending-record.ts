@@ -75,6 +75,7 @@ const RECENT = z.object({ key: z.string(), atMs: z.number(), owner: lenient(z.st
 const ROOM = z.object({
   cause: z.string(),
   since: z.object({ atMs: z.number(), bytes: integer }),
+  resumedAtMs: lenient(z.number()),
   lastEvictionAtMs: z.number(),
   bytesPerMs: z.number(),
   victims: z.array(

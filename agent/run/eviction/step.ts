@@ -149,9 +149,10 @@ export class EvictionStep {
     { pending, mounted = [], recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
     leftFrozen: readonly Room[] = [],
   ): void {
+    const causes = leftFrozen.map(({ cause }) => cause);
     this.#state = {
       ...{ ...this.#state, mounted, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
-      freezes: inheritedLedger(freezes, leftFrozen, this.#deps.clock.nowMs()),
+      freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
     };
     this.#inherited = new InheritedEvictions(pending);
   }

@@ -29,6 +29,10 @@ it.each(inBatches(sample(sized(150, 4000), true)))(
   keepsTheContract,
 );
 
+it("a victim's volume is not credited with the memory of a cause that has ended", async () => {
+  expect(await play(sceneOf(1606, true))).toBeUndefined();
+});
+
 const STOPPING: Scene['causes'] = [
   { pace: 'slow', stops: true },
   { pace: 'slow', stops: true },

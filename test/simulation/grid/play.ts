@@ -7,6 +7,7 @@ const NOTICED_MS = 140;
 const PLAYED_MS = 22_000;
 const MAX_FROZEN_MS = 5000;
 const ANSWER_WITHIN_MS = 3500;
+const REPEATED_WITHIN_MS = 1500;
 /** The agent compares amounts that are a tick old, and ignores noise. */
 const SLACK_MIB = 12;
 
@@ -15,6 +16,8 @@ interface Fate {
   readonly racer: Racer;
   readonly startMib: number;
   askedAtMs?: number;
+  /** When its latest request began, and when that was last repeated. */
+  request?: { readonly sinceMs: number; readonly lastMs: number };
   frozenMs: number;
   /** The part of `frozenMs` before its own first request. */
   frozenForOthersMs: number;
@@ -86,6 +89,11 @@ class Play {
     if (this.#isStopped) return `${verb} follows the ${this.#scene.mishap}`;
     if (verb !== 'POST') return undefined;
     const broken = this.#ofRequest(fate, together);
+    const [lastMs, before] = [this.node.clock.nowMs(), fate.request];
+    fate.request = {
+      sinceMs: before && lastMs - before.lastMs < REPEATED_WITHIN_MS ? before.sinceMs : lastMs,
+      lastMs,
+    };
     // A successor knows nothing of the requests before it.
     if (fate.askedAtMs === undefined || this.#wasDown(500)) fate.askedAtMs = this.node.clock.nowMs();
     this.#firstRequestMs = Math.min(this.#firstRequestMs, fate.askedAtMs);
@@ -190,8 +198,12 @@ class Play {
     const mayKill = setup !== 'api' && setup !== 'lookahead';
     if (going.some(({ racer }) => !mayKill || racer.isStuck)) return undefined;
     // The memory of a volume or of a late answer comes back too late for a cause that may not be frozen any longer.
+    // At a soft threshold, none is frozen at all.
+    const isUnfrozen = setup === 'soft' && this.#causes.every(({ frozenMs }) => frozenMs === 0);
     const isOutOfTime =
-      this.#causes.some(({ frozenMs }) => frozenMs > MAX_FROZEN_MS - 500) || this.#wasDown(PLAYED_MS);
+      isUnfrozen ||
+      this.#causes.some(({ frozenMs }) => frozenMs > MAX_FROZEN_MS - 500) ||
+      this.#wasDown(PLAYED_MS);
     const wasDelayed = this.#fates.some(
       (one) => one.askedAtMs !== undefined && answerFor(one.racer.name, this.#scene) !== 'at once',
     );
@@ -207,9 +219,9 @@ class Play {
       racer.endsAtMs === undefined &&
       answerFor(racer.name, this.#scene) !== 'at once';
     const held = this.#fates.filter(isHeld);
-    const isOpen = ({ racer, askedAtMs = 0 }: Fate): boolean =>
+    const isOpen = ({ racer, request }: Fate): boolean =>
       answerFor(racer.name, this.#scene) !== 'budget' &&
-      this.node.clock.nowMs() - askedAtMs < ANSWER_WITHIN_MS + 500;
+      this.node.clock.nowMs() - (request?.sinceMs ?? 0) < ANSWER_WITHIN_MS + 500;
     if (held.length === 0) return false;
     if (
       held.some((one) => this.#causes.includes(one) || isOpen(one)) ||

@@ -2,7 +2,6 @@
 
 import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/enforcement.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Room } from '#agent/model/room.ts';
 import { podsBytesPerMs } from '../history/gain.ts';
 import { SAME_SHORTAGE_MS } from '../protect/room.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
@@ -70,14 +69,14 @@ export function withFreezes(ledger: FreezeLedger, victims: readonly Victim[], at
 /**
  * The ledger of an agent that has ended. If that was killed during a freeze, the freeze has outlasted its bound, but evicting its
  * pod would be worse than freezing it again. It counts as half of the time that was left, so that repeated kills cannot renew it.
- * The causes in `leftFrozen` count too, since a freeze does not wait until the ledger is saved.
+ * The causes in `leftFrozen` count so on both accounts, since a freeze does not wait until the ledger is saved.
  */
 export function inheritedLedger(
   saved: FreezeLedger,
-  leftFrozen: readonly Room[],
+  leftFrozen: readonly string[],
   atMs: number,
 ): FreezeLedger {
-  const causes = leftFrozen.map(({ cause, victims }) => ({ key: cause, isOwn: victims.length === 0 }));
+  const causes = leftFrozen.flatMap((key) => [false, true].map((isOwn) => ({ key, isOwn })));
   const wasCutOff = (one: FreezeAccount): boolean =>
     one.frozenSinceMs !== undefined || causes.some((name) => isSame(name, one));
   const accounts = withAccounts(saved.accounts, causes).map((one) =>

@@ -23,9 +23,10 @@ export function evictionStarted(
   // Evicting a terminating pod again does not clear the failure of its first eviction.
   if (!order.pod.terminating) failures.delete(podKey(order.pod));
   const started = { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } };
-  // The kubelet may end the pod much later, so what the other pods use now is no baseline for that.
-  const withVolume = order.awaitsUnmount ? [pendingEviction({ ...order, podUsage: undefined }, atMs)] : [];
-  const mounted = [...others(state.mounted, order.pod), ...withVolume];
+  const mounted = [
+    ...others(state.mounted, order.pod),
+    ...(order.awaitsUnmount ? [pendingEviction(order, atMs)] : []),
+  ];
   return { ...state, failures, mounted, pending: [...others(state.pending, order.pod), started] };
 }
 

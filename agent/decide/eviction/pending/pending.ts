@@ -9,7 +9,6 @@ import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import type { History } from '../history/history.ts';
-import { wasAskedForRoom } from '../protect/room.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { isMemoryBack } from './emptied.ts';
@@ -68,7 +67,7 @@ export function updatePending(
     return { pending: [], mounted: [], backOffUntilMs: new Map(), failed: [] };
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
-  const asked = state.mounted.filter((one) => wasAskedForRoom(podKey(one), state));
+  const asked = state.rooms.length === 0 ? [] : state.mounted;
   const unmounting = asked.filter((one) => !isListed(podKey(one)) && !pendingOf(podKey(one), state));
   const unsettled = [...state.pending, ...unmounting.map((one) => ({ ...one, evictedAtMs: atMs }))]
     .map((eviction) =>
@@ -86,7 +85,9 @@ export function updatePending(
         policy.evictsCause === true ? withBaseline(eviction, observation, state.history) : eviction,
       )
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
-    mounted: asked.filter((one) => isListed(podKey(one))).map((one) => withLatestUsage(one, usage)),
+    mounted: asked
+      .filter((one) => isListed(podKey(one)))
+      .map((one) => fromNow(withLatestUsage(one, usage), observation)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,
   };
@@ -204,26 +205,28 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
 }
 
 /**
- * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts anew. If the
- * pod has exited, that waits a moment for the signal to catch up, and for the unmount of a memory-backed volume.
+ * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts anew: at once,
+ * or a moment after the pod has exited. That of a mounted volume does at each tick, since other pods may exit before the unmount.
  */
 function withBaseline(
   eviction: PendingEviction,
   observation: Observation,
   { samples }: History,
 ): PendingEviction {
-  const { atMs, readings, usageNow: podUsage } = observation;
-  const { shortage, awaitsUnmount, goneAtMs = awaitsUnmount ? atMs : (samples[0]?.atMs ?? atMs) } = eviction;
-  if (atMs - goneAtMs < UNMOUNT_MS && (awaitsUnmount || isGoneOrEmpty(eviction, observation)))
-    return eviction;
+  const { atMs } = observation;
+  const { shortage, awaitsUnmount, goneAtMs = samples[0]?.atMs ?? atMs } = eviction;
+  const isInherited = shortage?.podUsage === undefined;
+  const isDue = isGoneOrEmpty(eviction, observation)
+    ? isInherited && atMs - goneAtMs >= UNMOUNT_MS
+    : isInherited || awaitsUnmount === true;
+  return isDue ? fromNow(eviction, observation) : eviction;
+}
+
+/** The eviction with this tick's signal and usage as the baseline of its prediction. */
+function fromNow(eviction: PendingEviction, { readings, usageNow: podUsage }: Observation): PendingEviction {
+  const { shortage } = eviction;
   const reading = shortage && readings.get(shortage.signal);
-  if (
-    shortage === undefined ||
-    shortage.podUsage !== undefined ||
-    reading === undefined ||
-    podUsage === undefined
-  )
-    return eviction;
+  if (shortage === undefined || reading === undefined || podUsage === undefined) return eviction;
   return { ...eviction, shortage: { ...shortage, podUsage, available: availableInForce(reading) } };
 }
 

@@ -3,7 +3,7 @@
 import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Room } from '#agent/model/room.ts';
+import { growingSinceMs, type Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import {
@@ -111,12 +111,12 @@ function growthIn(
   { state, observation: { pods, usage } }: Context,
 ): Growth {
   const { samples } = state.history;
-  const rooms = pods.flatMap((pod) => (pod.terminating ? [] : (roomOf(pod, state) ?? [])));
-  const beganAtMs = Math.max(...rooms.map(({ since }) => since.atMs));
+  const rooms = pods.flatMap((pod) => roomOf(pod, state) ?? []);
+  const beganAtMs = Math.max(...rooms.map(growingSinceMs));
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
     const known = withKnownGain(measured(samples, pod), room);
-    const isPresent = rooms.length === 0 || room?.since.atMs === beganAtMs;
+    const isPresent = rooms.length === 0 || (room !== undefined && growingSinceMs(room) === beganAtMs);
     const partOver = (one: GainWindow): Gain =>
       isPresent ? known.gainOver(one) : partSince(beganAtMs, known.gainOver(one), podHistory(samples, pod));
     // An earlier cause that still grows is compared with other pods' memory by all that it has gained.

@@ -221,3 +221,43 @@ it('a request for a cause that has been deleted does not hold up its kill', asyn
   await node.runFor(10_000);
   expect([node.done.includes('kill db/app'), node.leastLeftMib > 20], node.story).toEqual([true, true]);
 });
+
+describe('a refused low leak does not cost a pod that has gained more before it', () => {
+  async function refused(more = {}, others = []) {
+    const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 120_000, peakMib: 420, ...more });
+    const node = shipped(1520, [db(100, { growsFromMs: 100_000, peakMib: 1500 }), leak, ...others]);
+    node.protectedPods.add('leak');
+    await untilAsked(node);
+    await node.runFor(7000);
+    return node;
+  }
+
+  it.each([
+    ['is deleted', {}, 30_000],
+    ['ends, and its volume is unmounted 4 s later', { hasVolume: true }, 0],
+  ])('if it %s', async (_, more, graceMs) => {
+    const node = Object.assign(await refused(more), { unmountMs: 4000 });
+    node.pod('leak').racer.endsAtMs = node.clock.nowMs() + graceMs;
+    await node.runFor(40_000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+
+  it('if it resumes in the same shortage', async () => {
+    const node = await refused({}, [steady('job', 1200, { requestMib: 2000 })]);
+    node.pod('job').racer.usedMib = 0;
+    node.pod('db').racer.peakMib = 2500;
+    await node.runFor(45_000);
+    node.pod('leak').racer.peakMib = 620;
+    await node.runFor(40_000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+});
+
+it('requests that end in an error may have been committed, so only two pods are asked', async () => {
+  const low = [...'abcde'].map((name) => steady(name, 1000));
+  const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 685 }), ...low]);
+  for (const { name } of low)
+    node.webhooks.set(name, [7000, refusal(500, { message: 'etcdserver: request timed out' })]);
+  await node.runFor(110_000);
+  expect([...new Set(node.done.filter((what) => what.startsWith('POST')))]).toEqual(['POST a', 'POST b']);
+});

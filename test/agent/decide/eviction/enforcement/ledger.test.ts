@@ -50,21 +50,14 @@ it("a freeze is charged to the pod's own account only for its own eviction", () 
   expect(isFrozen(podNamed('db'), { freezes: withFreezes(second, [], 1600) })).toBe(false);
 });
 
-it('the freeze of a cause that was to go itself counts as its own', () => {
-  const { accounts } = inheritedLedger({ ...LEDGER, accounts: [] }, [{ cause: 'db', victims: [] }], 300_000);
-  expect(accounts).toEqual([{ key: 'db', isOwn: true, frozenMs: 2500 }]);
-});
-
 it('a freeze that a killed agent could not end counts as half of what was left', () => {
   const saved = { ...LEDGER, accounts: [DB, { key: 'web', isOwn: true, frozenMs: 3000, frozenSinceMs: 9 }] };
-  const roomsOf = (keys) => keys.map((cause) => ({ cause, victims: [{ key: 'batch' }] }));
-  const times = (keys) =>
-    inheritedLedger(saved, roomsOf(keys), 300_000).accounts.map(({ frozenMs }) => frozenMs);
+  const times = (keys) => inheritedLedger(saved, keys, 300_000).accounts.map(({ frozenMs }) => frozenMs);
   expect([times([]), times(['db', 'unsaved'])]).toEqual([
     [1000, 4000],
-    [3000, 4000, 2500],
+    [3000, 4000, 2500, 2500, 2500],
   ]);
-  expect([[], ['db']].map((keys) => inheritedLedger(saved, roomsOf(keys), 300_000).evictingAtMs)).toEqual([
+  expect([[], ['db']].map((keys) => inheritedLedger(saved, keys, 300_000).evictingAtMs)).toEqual([
     100_000, 300_000,
   ]);
 });

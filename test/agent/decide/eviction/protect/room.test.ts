@@ -38,6 +38,7 @@ describe('a room', () => {
       {
         cause: 'db',
         since: { atMs: 10 },
+        resumedAtMs: 40,
         lastEvictionAtMs: 40,
         bytesPerMs: 5,
         victims: [{ key: 'b' }, { key: 'a' }],
