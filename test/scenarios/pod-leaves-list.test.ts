@@ -116,11 +116,20 @@ describe('an eviction of a former run whose pod is on no list', () => {
     shortage: { signal: 'memory.available', available: 50n * MI, back: 0n },
   };
 
-  it('counts no more: the exit time of the pod is unknown', async () => {
+  it('counts for ten seconds, since the pod may only just have exited', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt({ pending: [left] });
     await node.look(5);
+    expect(node.told).toEqual([]);
+    await node.look(15);
+    expect(node.told).toEqual(['evicting db']);
+  });
+  it('counts no more once its deadline is ten seconds past', async () => {
+    const { node } = waitingNode();
+    node.pods = [DB];
+    node.turn.adopt({ pending: [left] });
+    await node.look(42);
     expect(node.told).toEqual(['evicting db']);
   });
   it('counts ten seconds from when the previous run saw it exit', async () => {

@@ -3,6 +3,7 @@ import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import { byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { sumOfKnown } from '#config/numbers/bytes.ts';
 import {
   addQuantities,
   compareQuantities,
@@ -188,10 +189,7 @@ function totalBreach(
  */
 function totalBytes(usage: PodUsage, compat: Compatibility): bigint | undefined {
   if (usage.ephemeralStorageBytes !== undefined || compat === 'kubelet') return usage.ephemeralStorageBytes;
-  const known = [usage.rootfsBytes, usage.logsBytes, usage.localVolumesBytes].filter(
-    (part) => part !== undefined,
-  );
-  return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);
+  return sumOfKnown([usage.rootfsBytes, usage.logsBytes, usage.localVolumesBytes]);
 }
 
 function containerBreach(

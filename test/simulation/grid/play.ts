@@ -89,7 +89,7 @@ class Play {
     if (this.#isStopped) return `${verb} follows the ${this.#scene.mishap}`;
     if (verb !== 'POST') return undefined;
     const broken = this.#ofRequest(fate, together);
-    const [lastMs, before] = [this.node.clock.nowMs(), fate.request];
+    const [lastMs, before] = [this.node.clock.nowMs(), this.#wasDown(500) ? undefined : fate.request];
     fate.request = {
       sinceMs: before && lastMs - before.lastMs < REPEATED_WITHIN_MS ? before.sinceMs : lastMs,
       lastMs,

@@ -20,8 +20,9 @@ export function evictionStarted(
   place?: UnfinishedEviction['place'],
 ): EvictionState {
   const failures = new Map(state.failures);
-  // Evicting a terminating pod again does not clear the failure of its first eviction.
-  if (!order.pod.terminating) failures.delete(podKey(order.pod));
+  // Evicting a terminating pod again does not clear the record that it has outlived its first eviction.
+  if (!order.pod.terminating || !failures.get(podKey(order.pod))?.outlived)
+    failures.delete(podKey(order.pod));
   const started = { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } };
   const mounted = [
     ...others(state.mounted, order.pod),
@@ -158,7 +159,14 @@ function syncRunning(
 /** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
 function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
   const why = 'the API server has not accepted it in time';
-  const failure = { kind: 'unanswered', pod: podName(pod), why, atMs, attempts: 1 } as const;
+  const failure = {
+    kind: 'unanswered',
+    pod: podName(pod),
+    why,
+    atMs,
+    attempts: 1,
+    mayTakeEffect: true,
+  } as const;
   return {
     ...state,
     pending: others(state.pending, pod),

@@ -142,6 +142,7 @@ export function failuresAfter(
     atMs,
     attempts: retry?.attempt ?? 1,
     outlived,
+    mayTakeEffect: kind === 'unreachable' ? before.get(podKey(pod))?.mayTakeEffect : undefined,
   };
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);

@@ -78,8 +78,8 @@ export function growthOf(
     const causes = growth.causes.filter((one) => exempt.includes(one) || one.countedBytes > exemptBytes);
     if (causes.length > exempt.length) return { ...growth, causes };
     shortest ??= growth;
-    const outsideBytes = growth.isOutside ? largestOf(GAIN_WINDOWS.map((one) => gainIn(outside, one))) : 0n;
-    exemptBytes = greatest(exemptBytes, outsideBytes, ...exempt.map(({ largestBytes }) => largestBytes));
+    const outsideBytes = growth.isOutside ? GAIN_WINDOWS.map((one) => gainIn(outside, one).gainedBytes) : [];
+    exemptBytes = greatest(exemptBytes, ...outsideBytes, ...exempt.map(({ largestBytes }) => largestBytes));
   }
   return shortest ?? { causes: [], isOutside: false, withinRequest };
 }
@@ -116,11 +116,12 @@ function growthIn(
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
     const known = withKnownGain(measured(samples, pod), room);
-    const isPresent = rooms.length === 0 || (room !== undefined && growingSinceMs(room) === beganAtMs);
-    const partOver = (one: GainWindow): Gain =>
-      isPresent ? known.gainOver(one) : partSince(beganAtMs, known.gainOver(one), podHistory(samples, pod));
-    // An earlier cause that still grows is compared with other pods' memory by all that it has gained.
-    const [gain, gainOver] = [partOver(window), room === undefined ? partOver : known.gainOver];
+    // Once a shortage has a cause, other pods count only with what they have gained since that began to grow.
+    const isLatest = rooms.length === 0 || (room !== undefined && growingSinceMs(room) === beganAtMs);
+    const gain = isLatest ? known.gainOver(window) : gainsSince(beganAtMs, known)(window);
+    // Only a sole cause is compared with other pods' memory by its gains from before the shortage too.
+    const isSole = rooms.every((one) => one === room);
+    const gainOver = isSole ? known.gainOver : gainsSince(room?.since.atMs ?? beganAtMs, known);
     const countableBytes = known.excessBytes > 0n ? known.excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
   });
@@ -153,16 +154,9 @@ function growthIn(
   };
 }
 
-/** Once a shortage has a cause, other pods count only with what they have gained since that began to grow. */
-function partSince(beganAtMs: number, gain: Gain, history: readonly Sample[]): Gain {
-  const [from, now] = [history.find(({ atMs }) => atMs >= beganAtMs), history.at(-1)];
-  if (from === undefined || now === undefined) return gain;
-  const part = { gainedBytes: greatest(0n, now.bytes - from.bytes), overMs: now.atMs - from.atMs };
-  return part.gainedBytes < gain.gainedBytes ? part : gain;
-}
-
-function largestOf(gains: readonly Gain[]): bigint {
-  return greatest(0n, ...gains.map(({ gainedBytes }) => gainedBytes));
+function gainsSince(sinceMs: number, { now, gainOver }: MeasuredPod): MeasuredPod['gainOver'] {
+  const lengthMs = (now?.atMs ?? sinceMs) - sinceMs;
+  return (window) => gainOver(window.lengthMs <= lengthMs ? window : { ...window, lengthMs });
 }
 
 interface MeasuredPod {
@@ -177,7 +171,8 @@ function withKnownGain(pod: MeasuredPod, room: Room | undefined): MeasuredPod {
   const known = { gainedBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
   const gainOver = (window: GainWindow): Gain => {
     const gain = pod.gainOver(window);
-    return window === SHORT_WINDOWS.at(-1) && known.gainedBytes > gain.gainedBytes ? known : gain;
+    const isCovered = window === SHORT_WINDOWS.at(-1) || window.lengthMs === known.overMs;
+    return isCovered && known.gainedBytes > gain.gainedBytes ? known : gain;
   };
   return { ...pod, gainOver };
 }

@@ -253,11 +253,88 @@ describe('a refused low leak does not cost a pod that has gained more before it'
   });
 });
 
-it('requests that end in an error may have been committed, so only two pods are asked', async () => {
+it('requests that have timed out may have been committed, so only two pods are asked', async () => {
   const low = [...'abcde'].map((name) => steady(name, 1000));
   const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 685 }), ...low]);
   for (const { name } of low)
     node.webhooks.set(name, [7000, refusal(500, { message: 'etcdserver: request timed out' })]);
   await node.runFor(110_000);
   expect([...new Set(node.done.filter((what) => what.startsWith('POST')))]).toEqual(['POST a', 'POST b']);
+});
+
+it('two requests that never reached the API server block no third pod', async () => {
+  const low = [steady('a', 185), steady('b', 185, { priority: 1 }), steady('c', 2000, { priority: 2 })];
+  const node = shipped(300, [db(30, { growsFromMs: 30_000, peakMib: 1000 }), ...low]);
+  node.faults = Array.from({ length: 50 }, () => noAnswer('connection refused'));
+  await untilAsked(node);
+  await node.runFor(1000);
+  node.faults = [];
+  await node.runFor(40_000);
+  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['c'], true]);
+});
+
+it('a leak that two hanging requests hold up is not said to be no cause', async () => {
+  const node = shipped(300, [
+    db(10, { peakMib: 680 }),
+    steady('a', 2000),
+    steady('b', 1900),
+    steady('leak', 20),
+  ]);
+  for (const name of ['a', 'b']) node.webhooks.set(name, [60_000, BUSY]);
+  await node.runFor(30_000);
+  node.pod('db').racer.usedMib = 500;
+  Object.assign(node.pod('leak').racer, { mibPerSecond: 50, peakMib: 220 });
+  await node.runFor(6000);
+  expect([node.evicted, node.lines.filter((line) => line.includes('grown substantially'))]).toEqual([[], []]);
+});
+
+it('a heap that refills below its peak is no cause after a leak was refused', async () => {
+  const leak = steady('leak', 20, { mibPerSecond: 6, growsFromMs: 240_000, peakMib: 270 });
+  const node = Object.assign(shipped(1360, [db(100, { growsFromMs: 200_000, peakMib: 1500 }), leak]), {
+    stepMs: 100,
+  });
+  node.protectedPods.add('leak');
+  for (const ms of [120_000, 100_000]) await node.runFor(ms);
+  Object.assign(node.pod('db').racer, {
+    usedMib: 1000,
+    mibPerSecond: 25,
+    growsFromMs: 258_000,
+    peakMib: 1495,
+  });
+  await node.runFor(120_000);
+  expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
+});
+
+it('a second cause does not get its older gain back by asking for room', async () => {
+  const node = shipped(1520, [
+    db(100, { growsFromMs: 100_000, peakMib: 1500 }),
+    steady('leak', 20, { mibPerSecond: 100, growsFromMs: 120_000, peakMib: 420 }),
+    steady('job', 150, { requestMib: 500 }),
+  ]);
+  node.protectedPods.add('leak');
+  await node.runFor(125_000);
+  node.pod('job').racer.usedMib = 0;
+  await node.runFor(10_000);
+  Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1650 });
+  await node.runFor(20_000);
+  expect([node.lines.join().includes('makes room for shop/db'), node.evicted], node.story).toEqual([
+    true,
+    [],
+  ]);
+});
+
+it('an old refusal does not prevent a freeze for a pod that is deleted later', async () => {
+  const node = shipped(400, [
+    db(50, { growsFromMs: 20_000, peakMib: 790 }),
+    steady('batch', 2000, { hasVolume: true }),
+  ]);
+  node.protectedPods.add('batch');
+  await node.runFor(28_000);
+  Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
+  node.pod('batch').racer.usedMib = 1400;
+  await node.runFor(140_000);
+  node.pod('batch').racer.endsAtMs = node.clock.nowMs() + 30_000;
+  Object.assign(node.pod('db').racer, { mibPerSecond: 200, peakMib: 1800 });
+  await node.runFor(20_000);
+  expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
 });
