@@ -100,12 +100,16 @@ export function wouldRunOut(
   signal: Signal,
   sinceAcceptedMs = 0,
   isSlow = false,
+  unmountMs = 0,
 ): boolean {
   const samples = trend.get(signal) ?? [];
   const now = samples.at(-1);
   if (now === undefined) return false;
   if (now.bytes < EXHAUSTED_BYTES) return true;
-  const neededMs = Math.max(MIN_LASTING_MS, isSlow ? 0 : KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs);
+  const neededMs = Math.max(
+    MIN_LASTING_MS + unmountMs,
+    isSlow ? 0 : KUBELET_ENDS_WITHIN_MS - sinceAcceptedMs,
+  );
   return samples.some(({ atMs, bytes }) => {
     const fallBytes = bytes - now.bytes;
     const spanMs = Math.max(FALL_SPAN_MS, now.atMs - atMs);

@@ -29,8 +29,11 @@ it.each(inBatches(sample(sized(150, 4000), true)))(
   keepsTheContract,
 );
 
-it("a victim's volume is not credited with the memory of a cause that has ended", async () => {
-  expect(await play(sceneOf(1606, true))).toBeUndefined();
+it.each([
+  ["is not credited with that cause's memory", 1606],
+  ['is killed in time for its unmount', 3812],
+])('a victim with a volume, whose cause has ended, %s', async (_, seed) => {
+  expect(await play(sceneOf(seed, true))).toBeUndefined();
 });
 
 const STOPPING: Scene['causes'] = [

@@ -205,8 +205,9 @@ function keepsRunningOut(
   graceMs: number,
   trend: MemoryTrend,
 ): boolean {
+  const unmountMs = order.roomFor !== undefined && hasMemoryVolume(order.pod) ? UNMOUNT_MS : 0;
   if (freeze === undefined || order.roomFor === undefined)
-    return wouldRunOut(trend, signal, graceMs, order.isSlow);
+    return wouldRunOut(trend, signal, graceMs, order.isSlow, unmountMs);
   const samples = trend.get(signal)?.filter(({ atMs }) => atMs > freeze.sinceMs + FREEZE_TAKES_MS) ?? [];
   return wouldRunOut(new Map([[signal, samples]]), signal, 0, true);
 }
