@@ -144,12 +144,12 @@ export async function kubeletAway(node: LeakingNode): Promise<void> {
 /** Every fifth eviction is accepted. A budget refuses the others, so that their pod serves again: a new one takes long here. */
 export async function killedAtRandom(node: LeakingNode, seed: number, pods: number): Promise<void> {
   const random = new SimRandom(seed);
-  const kill = async (): Promise<void> => {
+  const kill = async (...afterwards: readonly string[]): Promise<void> => {
     const runs = (await node.records('start')).length;
     const seconds = (2 * random.share() ** 2).toFixed(3);
     const answer = random.chance(0.4) ? ['free_api'] : [];
     const begin = random.chance(0.25) ? [FALL] : ['hang_api', FALL, 'until_frozen', ...answer];
-    const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', 'unsqueeze', 'free_api'];
+    const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', ...afterwards, 'unsqueeze', 'free_api'];
     const frozen = await node.steps('find_agent', ...begin, ...end);
     // Its successor keeps the pod frozen until it is ready to evict.
     await node.untilAgentTicks(runs);
@@ -161,7 +161,7 @@ export async function killedAtRandom(node: LeakingNode, seed: number, pods: numb
   for (let index = 0; index < pods; index += 1) {
     await node.stageHog(`hog-${index}`);
     await withBudget(node, async () => {
-      for (let refused = 0; refused < 4; refused += 1) await kill();
+      for (let refused = 0; refused < 4; refused += 1) await kill('forget');
     });
     await kill();
     await node.remove(`hog-${index}`);

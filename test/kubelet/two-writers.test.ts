@@ -178,7 +178,8 @@ async function expectNoFight(node: KubeletNode): Promise<string> {
       .filter((line) => /warn|err|crit/.test(line))
       .join('\n')}`,
   );
-  expect.soft(log.match(/warning: .*kubelet.*/g)).toHaveLength(1);
+  // A line with a time of its own comes from the running agent, and not from reading the configuration.
+  expect.soft(log.match(/Z warning: .*kubelet.*/g)).toHaveLength(1);
   return records.find(({ part }) => part === 'plan')?.sentence ?? '';
 }
 
