@@ -56,6 +56,7 @@ it.each<[string, Partial<Scene>]>([
       hasKubeletThreshold: false,
     },
   ],
+  ["a victim's volume is awaited although an emptied victim is still listed", GRID[4583]],
 ])('%s', async (_, parts) => {
   const scene = { ...GRID[0], causes: STOPPING, mishap: 'kill', mishapAfterMs: 300, ...parts } as Scene;
   expect(await play(scene)).toBeUndefined();

@@ -222,11 +222,12 @@ function withBaseline(
   return isDue ? fromNow(eviction, observation) : eviction;
 }
 
-/** The eviction with this tick's signal and usage as the baseline of its prediction. */
-function fromNow(eviction: PendingEviction, { readings, usageNow: podUsage }: Observation): PendingEviction {
-  const { shortage } = eviction;
+/** The eviction with this tick as the baseline of its prediction. Other victims count with their peaks, as in `withExpected`. */
+function fromNow(eviction: PendingEviction, { readings, usage, usageNow }: Observation): PendingEviction {
+  const { shortage, cgroupUid = '' } = eviction;
   const reading = shortage && readings.get(shortage.signal);
-  if (shortage === undefined || reading === undefined || podUsage === undefined) return eviction;
+  if (shortage === undefined || reading === undefined || usageNow === undefined) return eviction;
+  const podUsage = new Map(usage).set(cgroupUid, usageNow.get(cgroupUid) ?? {});
   return { ...eviction, shortage: { ...shortage, podUsage, available: availableInForce(reading) } };
 }
 
