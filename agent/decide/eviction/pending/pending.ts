@@ -60,10 +60,8 @@ export function updatePending(
   observation: Observation,
   policy: EvictionPolicy,
 ): PendingUpdate {
-  if (
-    policy.compat === 'kubelet' ||
-    state.pending.length + state.mounted.length + state.backOffUntilMs.size === 0
-  )
+  const isIdle = state.pending.length + state.mounted.length + state.backOffUntilMs.size === 0;
+  if (isIdle || policy.compat === 'kubelet')
     return { pending: [], mounted: [], backOffUntilMs: new Map(), failed: [] };
   const { atMs, usage } = observation;
   const isListed = listedPods(observation, policy);
@@ -86,7 +84,7 @@ export function updatePending(
       )
       .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
     mounted: asked
-      .filter((one) => isListed(podKey(one)))
+      .filter((one) => isListed(podKey(one)) && !isGoneOrEmpty(one, observation))
       .map((one) => fromNow(withLatestUsage(one, usage), observation)),
     backOffUntilMs: new Map([...held, ...failedUntil]),
     failed,

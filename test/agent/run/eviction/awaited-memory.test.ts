@@ -138,6 +138,21 @@ describe('a memory-backed volume is awaited', () => {
     expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
   });
 
+  it('no longer once its cgroup has gone, although the pod stays listed for a moment', async () => {
+    const node = shipped(400, [db(50, { peakMib: 790 }), batch()]);
+    node.protectedPods.add('batch');
+    await node.runFor(8000);
+    const { uid, racer } = node.pod('batch');
+    const { usage } = node.reader;
+    const mounted = () => node.agent.step.state.mounted.map(({ name }) => name);
+    expect(mounted()).toEqual(['batch']);
+    racer.usedMib = 0;
+    node.reader.usage = (...args) => new Map([...usage(...args)].filter(([key]) => key !== uid));
+    node.pod('db').racer.peakMib = 1450;
+    await node.runFor(15_000);
+    expect(mounted()).toEqual([]);
+  });
+
   it('by a successor, which freezes the cause again', async () => {
     const node = shipped(400, [db(100, { peakMib: 1100 }), batch()]);
     await node.runUntil(() => node.done.includes('kill batch/app'));
