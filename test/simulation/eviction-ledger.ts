@@ -55,7 +55,9 @@ export class EvictionLedger {
     // The memory that a pod has given back may have been taken by others already.
     const holds = ({ cgroupUid = '', usage }: PendingEviction): boolean => {
       if (!/memory/i.test(signal) || seen.usage === undefined) return true;
-      const nowBytes = seen.usage.get(cgroupUid)?.memoryWorkingSetBytes ?? 0n;
+      const { memoryWorkingSetBytes: nowBytes = 0n, taskCount } = seen.usage.get(cgroupUid) ?? {};
+      // What a pod holds without any process, as in tmpfs, does not come back by stopping it.
+      if (taskCount === 0n) return false;
       return seen.usage.has(cgroupUid) && nowBytes * 10n >= (usage?.memoryWorkingSetBytes ?? 0n);
     };
     const going = [...this.told].filter(
