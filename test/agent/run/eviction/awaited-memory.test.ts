@@ -5,6 +5,15 @@ import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import type { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
+/** The pod shrinks to this size at once, and the node's counters follow so much later. */
+async function shrinkWithLag(node: RacingNode, name: string, toMib: number, lagMs: number): Promise<void> {
+  const { racer } = node.pod(name);
+  node.laggingMib = racer.usedMib - toMib;
+  racer.usedMib = toMib;
+  await node.runFor(lagMs);
+  node.laggingMib = 0;
+}
+
 /** The pod list drops batch after this time, as it does a pod that has finished. */
 function unlistBatchIn(node: RacingNode, ms: number): void {
   const [{ pods }, fromMs] = [node.reader, node.clock.nowMs() + ms];
@@ -43,10 +52,7 @@ describe('the pod that nodeqos stepped back for stays when the refused pod dies'
     const node = shipped(400, [db(10, { peakMib: 900, growsFromMs: 20_000 }), steady('batch', 2000)]);
     node.protectedPods.add('batch');
     await node.runUntil(() => node.leftMib < leftMib);
-    node.pod('batch').racer.usedMib = 0;
-    node.laggingMib = 2000;
-    await node.runFor(lagMs);
-    node.laggingMib = 0;
+    await shrinkWithLag(node, 'batch', 0, lagMs);
     await node.runFor(10_000);
     expect(node.evicted, node.story).toEqual([]);
   });
@@ -239,10 +245,7 @@ it.each([
   await node.runFor(100);
   node.restart('SIGTERM', 2400);
   await node.runFor(1800);
-  node.pod('batch').racer.usedMib = 0;
-  node.laggingMib = 2000;
-  await node.runFor(1500);
-  node.laggingMib = 0;
+  await shrinkWithLag(node, 'batch', 0, 1500);
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual(['batch']);
 });
@@ -253,10 +256,7 @@ it('a request is not repeated once another pod has released enough, although the
   node.faults = [BUSY];
   await untilAsked(node);
   await node.runFor(100);
-  node.pod('job').racer.usedMib = 10;
-  node.laggingMib = 990;
-  await node.runFor(1200);
-  node.laggingMib = 0;
+  await shrinkWithLag(node, 'job', 10, 1200);
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual([]);
 });
