@@ -1,7 +1,7 @@
-/**
- * A text of one run as it is in every run: times, PIDs, durations and the node's folder are named and not told. What is
- * measured comes and goes; what is decided stays.
- */
+/** Adjacent reports of memory.high writes, in the log or the audit log. Two such writes run at once, and either may end first. */
+const HIGH_WRITES = /^(?:.*(?:wrote memory\.high|"file":"memory\.high".*"outcome":"written").*\n)+/gm;
+
+/** Replaces what differs from run to run: times, PIDs, durations, the node's folder and the order of concurrent writes. */
 export function normalised(text: string, root: string): string {
   return text
     .replaceAll(root, 'NODE')
@@ -11,5 +11,6 @@ export function normalised(text: string, root: string): string {
     .replace(/"(reactionMs|tookMs)":[\d.]+/g, '"$1":"MS"')
     .replace(/gone after [^()]+ \(/g, 'gone after MS (')
     .replace(/nodeqos \d+\.\d+\.\d+\S* starts/g, 'nodeqos VERSION starts')
-    .replace(/"version":"[^"]+"/g, '"version":"VERSION"');
+    .replace(/"version":"[^"]+"/g, '"version":"VERSION"')
+    .replace(HIGH_WRITES, (lines) => lines.split(/^/m).toSorted().join(''));
 }
