@@ -212,7 +212,7 @@ class ApiEviction {
     if (timeoutMs !== undefined) {
       this.#answerByMs = this.#options.clock.nowMs() + FALLBACK_AFTER_MS;
     }
-    onAnswer?.();
+    onAnswer?.(this.#isLeftToNamespace);
   }
 
   async #send(request: 'eviction' | 'deletion'): Promise<Verdict> {
@@ -227,9 +227,17 @@ class ApiEviction {
             await this.#request('POST', '/eviction', this.#eviction()),
             { verb: 'create', resource: 'pods/eviction' },
           ] as const);
-    return typeof answer === 'string'
-      ? { kind: 'unreachable', why: answer }
-      : readVerdict(answer, { client, ...what });
+    if (typeof answer === 'string') return await this.#unlessDeleted({ kind: 'unreachable', why: answer });
+    const verdict = readVerdict(answer, { client, ...what });
+    return verdict.kind === 'busy' && answer.status >= 500 ? await this.#unlessDeleted(verdict) : verdict;
+  }
+
+  /** A request can fail after its deletion was committed, and the pod list may be slow to show that. */
+  async #unlessDeleted(failure: Verdict): Promise<Verdict> {
+    if (this.#signal.aborted) return failure;
+    const status = await this.#getPod(MIN_REQUEST_TIMEOUT_MS);
+    if (status.kind === 'gone') return status;
+    return status.kind === 'there' && status.endsBy !== undefined ? { kind: 'accepted' } : failure;
   }
 
   #eviction(): PlainRecord {
@@ -275,8 +283,8 @@ class ApiEviction {
     }
   }
 
-  async #getPod(): Promise<EvictedPodStatus> {
-    const answer = await this.#request('GET', '');
+  async #getPod(timeoutMs?: number): Promise<EvictedPodStatus> {
+    const answer = await this.#request('GET', '', undefined, timeoutMs);
     return typeof answer === 'string'
       ? { kind: 'unknown', why: answer }
       : readEvictedPod(answer, this.#target.uid, {
@@ -287,13 +295,17 @@ class ApiEviction {
   }
 
   /** The answer, or why there is none. */
-  async #request(method: string, end: string, body?: PlainRecord): Promise<ApiAnswer | string> {
+  async #request(
+    method: string,
+    end: string,
+    body?: PlainRecord,
+    timeoutMs?: number,
+  ): Promise<ApiAnswer | string> {
     const path = `${this.#path}${end}`;
     const sent = body === undefined ? {} : { body };
     const { client, clock } = this.#options;
-    if (this.#target.timeoutMs === undefined)
-      return await asked(client.request(method, path, sent, this.#signal));
-    const ms = Math.max(MIN_REQUEST_TIMEOUT_MS, this.#answerByMs - clock.nowMs());
+    const ms = timeoutMs ?? Math.max(MIN_REQUEST_TIMEOUT_MS, this.#answerByMs - clock.nowMs());
+    if (ms === Infinity) return await asked(client.request(method, path, sent, this.#signal));
     return await withDeadline({ clock, ms, parent: this.#signal }, async (over) => {
       const answer = await asked(client.request(method, path, sent, over));
       return typeof answer === 'string' && over.aborted ? `${client.name} did not answer in time` : answer;

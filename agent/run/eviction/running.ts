@@ -64,7 +64,8 @@ interface Run {
   readonly warnings: string[];
   stage: Victim['stage'];
   isAnswered: boolean;
-  /** Its request counts as failed, since the pod is not terminating in time. */
+  isLeftToNamespace?: boolean;
+  /** Its request counts as failed, since it has had no answer in time, or the pod's namespace has not deleted it. */
   isLate: boolean;
   askingAtMs?: number;
   isCancelled: boolean;
@@ -119,9 +120,7 @@ export class RunningEvictions {
     const target: EvictionTarget = {
       ...{ pod: order.pod, place, gracePeriodSeconds, timeoutMs },
       graceCut: grace && grace.cut,
-      onAnswer: () => {
-        run.isAnswered = true;
-      },
+      onAnswer: (isLeftToNamespace) => Object.assign(run, { isAnswered: true, isLeftToNamespace }),
       onDeleted: () => {
         markTerminating(run);
         deps.wake();
@@ -161,7 +160,8 @@ export class RunningEvictions {
       if (evictor.name !== 'api') continue;
       if (isTerminating(key, pods)) markTerminating(run);
       if (!run.isAnswered) run.askingAtMs = atMs;
-      run.isLate = run.stage === 'asked' && (run.isLate || this.#deps.isLate(order, atMs - startedAtMs));
+      const isOpen = run.stage === 'asked' && (!run.isAnswered || run.isLeftToNamespace === true);
+      run.isLate = isOpen && (run.isLate || this.#deps.isLate(order, atMs - startedAtMs));
     }
   }
 

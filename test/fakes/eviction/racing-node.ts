@@ -69,8 +69,12 @@ export class RacingNode {
   answerMs = 300;
   /** How long reading a pod takes. */
   readMs = 0;
+  /** How long the pod list takes to show a deletion. */
+  listLagMs = 0;
   /** What the next requests to evict or delete end with. */
   faults: (ApiAnswer | Error)[] = [];
+  /** The connection breaks after each deletion, before the answer. */
+  losesAnswers = false;
   /** From the acceptance until the pod is gone. */
   kubeletMs = 3000;
   /** How long an audit record or the pending file takes, and the record of a freeze. */
@@ -92,7 +96,7 @@ export class RacingNode {
   readonly #exitedAtMs = new Map<Racer, number>();
   readonly #timeline: (readonly [number, string])[] = [];
   readonly #killed = new Set<string>();
-  #listed = { key: '', pods: [] as readonly Pod[] };
+  readonly #lists: { key: string; atMs: number; pods: readonly Pod[] }[] = [];
   #running: Promise<void> | undefined;
 
   constructor(leftMib: number, racers: readonly Racer[], limits: KernelLimits = {}) {
@@ -230,6 +234,7 @@ export class RacingNode {
     if (this.dryRunPods.has(racer.name)) return TOLD;
     this.note(`accept ${racer.name}`);
     racer.endsAtMs ??= this.clock.nowMs() + (racer.kubeletMs ?? this.kubeletMs);
+    if (this.losesAnswers) throw noAnswer('the connection was reset');
     return TOLD;
   }
 
@@ -276,8 +281,10 @@ export class RacingNode {
         const key = listed()
           .map(({ racer }) => `${racer.name} ${racer.endsAtMs}`)
           .join();
-        if (key !== this.#listed.key) this.#listed = { key, pods: listed().map(podOfRacer) };
-        return { pods: this.#listed.pods, ageMs: 0 };
+        const [lists, atMs] = [this.#lists, this.clock.nowMs()];
+        if (key !== lists.at(-1)?.key) lists.push({ key, atMs, pods: listed().map(podOfRacer) });
+        const shownList = lists.findLast((one) => one.atMs <= atMs - this.listLagMs) ?? lists[0];
+        return { pods: shownList?.pods, ageMs: 0 };
       },
       usage: () =>
         new Map(

@@ -202,9 +202,17 @@ describe('a server that fails', () => {
       'the API server at https://10.0.0.1:443 did not answer within 10 s',
     ],
   ])('is unreachable, which says nothing about the pod: %s', async (_, answer, why) => {
-    const { outcome, asked } = await play({ tell: [answer] });
-    expect(asked).toEqual(['POST/eviction 0']);
+    const { outcome, asked } = await play({ tell: [answer], look: [there()] });
+    expect(asked.filter((one) => !one.startsWith('GET'))).toEqual(['POST/eviction 0']);
     expect(outcome).toEqual({ kind: 'unreachable', why });
+  });
+
+  it.each([
+    ['a broken connection', noAnswer('the connection was reset')],
+    ['a gateway timeout', refusal(504)],
+  ])('may have deleted the pod before %s', async (_, answer) => {
+    const { outcome, deletedAtMs } = await play({ tell: [answer], look: [DYING, DYING, GONE] });
+    expect([outcome, deletedAtMs]).toEqual([{ kind: 'gone' }, [0]]);
   });
 
   it('has its Retry-After passed on', async () => {

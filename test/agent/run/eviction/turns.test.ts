@@ -262,6 +262,27 @@ it('requests that have timed out may have been committed, so only two pods are a
   expect([...new Set(node.done.filter((what) => what.startsWith('POST')))]).toEqual(['POST a', 'POST b']);
 });
 
+describe('while the pod list lags, one pod is enough', () => {
+  const lagging = () => {
+    const low = [...'abcde'].map((name) => steady(name, 1000));
+    return Object.assign(shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 800 }), ...low]), {
+      listLagMs: 2000,
+    });
+  };
+
+  it('if it is accepted in time, and its deletion is seen late', async () => {
+    const node = Object.assign(lagging(), { answerMs: 2000, readMs: 2000 });
+    await node.runFor(70_000);
+    expect(node.evicted, node.story).toEqual(['a']);
+  });
+
+  it('if every answer is lost after the deletion', async () => {
+    const node = Object.assign(lagging(), { losesAnswers: true });
+    await node.runFor(70_000);
+    expect(node.evicted, node.story).toEqual(['a']);
+  });
+});
+
 it('two requests that never reached the API server block no third pod', async () => {
   const low = [steady('a', 185), steady('b', 185, { priority: 1 }), steady('c', 2000, { priority: 2 })];
   const node = shipped(300, [db(30, { growsFromMs: 30_000, peakMib: 1000 }), ...low]);
