@@ -89,6 +89,7 @@ class ApiEviction {
   #answerByMs: number;
   #isLeftToNamespace = false;
   #isSeenDeleted = false;
+  #mayTakeEffect = false;
 
   constructor(options: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
     const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = options;
@@ -123,10 +124,10 @@ class ApiEviction {
         return undefined;
       case 'gone':
       case 'refused':
-      case 'unreachable':
         return verdict;
+      case 'unreachable':
       case 'busy':
-        return { ...verdict, kind: 'unreachable' };
+        return { ...verdict, kind: 'unreachable', ...(this.#mayTakeEffect && { mayTakeEffect: true }) };
       case 'budget': {
         const { why, retryAfterMs } = verdict;
         return {
@@ -201,6 +202,10 @@ class ApiEviction {
     return `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
   }
 
+  get #timeoutMessage(): string {
+    return `${this.#options.client.name} did not answer in time`;
+  }
+
   #seenDeleted(): void {
     if (!this.#isSeenDeleted) this.#target.onDeleted?.();
     this.#isSeenDeleted = true;
@@ -236,6 +241,8 @@ class ApiEviction {
   async #unlessDeleted(failure: Verdict): Promise<Verdict> {
     if (this.#signal.aborted) return failure;
     const status = await this.#getPod(MIN_REQUEST_TIMEOUT_MS);
+    // A server that fails at once is down, and takes no eviction either.
+    this.#mayTakeEffect = status.kind === 'unknown' && status.why === this.#timeoutMessage;
     if (status.kind === 'gone') return status;
     return status.kind === 'there' && status.endsBy !== undefined ? { kind: 'accepted' } : failure;
   }
@@ -308,7 +315,7 @@ class ApiEviction {
     if (ms === Infinity) return await asked(client.request(method, path, sent, this.#signal));
     return await withDeadline({ clock, ms, parent: this.#signal }, async (over) => {
       const answer = await asked(client.request(method, path, sent, over));
-      return typeof answer === 'string' && over.aborted ? `${client.name} did not answer in time` : answer;
+      return typeof answer === 'string' && over.aborted ? this.#timeoutMessage : answer;
     });
   }
 }

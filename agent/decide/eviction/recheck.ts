@@ -1,6 +1,12 @@
 // Judges an eviction again: just before it starts, and while its request is open.
 
-import { type EvictionOrder, isEarly, type PressureOrder } from '#agent/model/eviction.ts';
+import {
+  type EvictionOrder,
+  isEarly,
+  type PendingEviction,
+  type PressureOrder,
+} from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import type { Threshold } from '#config/signal.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { isFrozen, unfrozenBytesPerMs } from './enforcement/ledger.ts';
@@ -11,7 +17,7 @@ import { headroomOf, untilOomMarginBytes } from './protect/headroom.ts';
 import { mayStepBack, untilDue } from './protect/rule.ts';
 import { isTerminating, pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
-import type { Context } from './verdict/context.ts';
+import type { Context, Outlook } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
 import type { SkipReason } from './verdict/reasons.ts';
 
@@ -49,7 +55,8 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   const { threshold, expectedGrowthBytes = 0n } = cause;
   const reading = observation.readings.get(threshold.signal);
   if (reading === undefined || hasCauseGone(order, context)) return false;
-  if (!isEarly(cause) && isFreedByOthers(order, threshold, context)) return false;
+  const others = outlookWithout(pod, threshold, context);
+  if (!isEarly(cause) && beingFreed(others) !== undefined) return false;
   const { samples } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
@@ -61,20 +68,17 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   );
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
   if (isBelow && (policy.isLastResort === true || isStalled(threshold.signal, state.history))) return true;
-  return untilDue(headroomOf(threshold, reading, samples), unfrozenBytesPerMs(state)).bytes < noiseBytes;
+  const headroom = headroomOf(threshold, reading, samples, others.freed);
+  return untilDue(headroom, unfrozenBytesPerMs(state)).bytes < noiseBytes;
 }
 
-/** Another pod may have made the room while the request was open. */
-function isFreedByOthers({ pod, roomFor }: EvictionOrder, threshold: Threshold, context: Context): boolean {
-  if (roomFor === undefined) return false;
+/** What the other evictions that have been accepted will free. They may have made the room while this request was open. */
+function outlookWithout(pod: Pod, threshold: Threshold, context: Context): Outlook {
   const { state, observation } = context;
-  const pending = state.pending.filter(
-    (one) => podKey(one) !== podKey(pod) && isTerminating(podKey(one), observation.pods),
-  );
-  return (
-    beingFreed(outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } })) !==
-    undefined
-  );
+  const isAccepted = (one: PendingEviction): boolean =>
+    one.goneAtMs !== undefined || isTerminating(podKey(one), observation.pods);
+  const pending = state.pending.filter((one) => podKey(one) !== podKey(pod) && isAccepted(one));
+  return outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } });
 }
 
 /** A request that is open for this long counts as failed, which leaves time to ask another pod during one freeze. */

@@ -277,7 +277,7 @@ export class EvictionStep {
     return true;
   }
 
-  /** Decides what is frozen and killed, and has the keeper do it. Resolves with whether a pod was frozen or thawed. */
+  /** Decides what is frozen and killed, and has the keeper do it. Resolves with whether the ledger has to be saved. */
   async #enforce(tick: Tick): Promise<boolean> {
     const keeper = this.#keeper;
     if (keeper === undefined) return false;
@@ -477,7 +477,7 @@ export class EvictionStep {
   }
 }
 
-/** Changes when a pod is frozen or thawed, which a restarted agent has to know. */
+/** Changes when a pod is frozen or thawed, or a refusal is noted or forgotten. A restarted agent has to know that. */
 function frozenIn({ freezes }: EvictionState): string {
-  return freezes.accounts.map(({ frozenSinceMs }) => frozenSinceMs).join();
+  return [...freezes.accounts.map(({ frozenSinceMs }) => frozenSinceMs), ...freezes.refused].join();
 }

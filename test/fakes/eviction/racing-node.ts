@@ -207,6 +207,7 @@ export class RacingNode {
     ): Promise<ApiAnswer> => {
       const { racer, uid, cgroup } = this.pod(path.split('/')[6] ?? '');
       if (method === 'GET' && this.readMs > 0) await clock.sleep(this.readMs, signal);
+      if (method === 'GET' && signal.aborted) throw noAnswer('it was broken off');
       if (method === 'GET')
         return this.#isGone(racer)
           ? podNotFound(racer.name)

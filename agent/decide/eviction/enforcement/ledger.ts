@@ -82,7 +82,7 @@ export function inheritedLedger(
   const accounts = withAccounts(saved.accounts, causes).map((one) =>
     wasCutOff(one) ? { ...one, frozenMs: (one.frozenMs + MAX_FREEZE_MS) / 2, frozenSinceMs: undefined } : one,
   );
-  return { ...saved, accounts, evictingAtMs: causes.length > 0 ? atMs : saved.evictingAtMs };
+  return { ...saved, accounts, shortAtMs: atMs, evictingAtMs: causes.length > 0 ? atMs : saved.evictingAtMs };
 }
 
 function withAccounts(

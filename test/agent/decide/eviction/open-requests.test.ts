@@ -56,7 +56,7 @@ it.each([
   ['once another pod makes the room', ROOM, at(100, going('report')), false],
   ['while that is only asked', ROOM, at(100, { state: { pending: [pendingOf('report')] } }), true],
   ['while only the pod itself is terminating', ROOM, at(100, going('batch')), true],
-  ['for a second leak', OWN, at(100, going('report')), true],
+  ['for a second leak, once the first makes the room', OWN, at(100, going('report')), false],
   ['early, while the cause grows', early(ROOM), at(700, going('report')), true],
   ['early, while it is frozen', early(OWN), at(700, { state: FROZEN }), true],
   ['early, once it has stopped', early(ROOM), at(700), false],

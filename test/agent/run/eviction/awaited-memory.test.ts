@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
-import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import type { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 /** The pod shrinks to this size at once, and the node's counters follow so much later. */
@@ -259,4 +259,47 @@ it('a request is not repeated once another pod has released enough, although the
   await shrinkWithLag(node, 'job', 10, 1200);
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual([]);
+});
+
+it.each([
+  ['the API server shows its deletion late', K3S, 522, {}, { readMs: 4000, listLagMs: 4000 }],
+  ['nodeqos may not kill it', K3S, 522, {}, { mayKill: false }],
+  ['it is stuck in the kernel', undefined, 692, { mibPerSecond: 12, isStuck: true }, {}],
+])(
+  'an evicted leak costs no pod that has stopped growing if %s',
+  async (_, thresholds, leftMib, more, settings) => {
+    const leak = steady('leak', 300, { mibPerSecond: 9, growsFromMs: 60_000, kubeletMs: 4500, ...more });
+    const node = Object.assign(
+      shipped(leftMib, [db(50, { growsFromMs: 78_000, peakMib: 700 }), leak], thresholds),
+      settings,
+    );
+    node.policy = { ...node.policy, neverKills: !node.mayKill };
+    await node.runFor(110_000);
+    expect(node.evicted, node.story).toEqual(['leak']);
+  },
+);
+
+describe('a request is not repeated once a late acceptance has made the room', () => {
+  it.each([
+    [true, 4800],
+    [false, 4960],
+  ])('for the cause itself (with a volume: %s)', async (hasVolume, answerMs) => {
+    const node = shipped(282, [
+      db(50, { growsFromMs: 20_000, peakMib: 740 }),
+      steady('a', 200, { hasVolume }),
+    ]);
+    node.webhooks.set('a', [answerMs]);
+    node.faults = [BUSY];
+    await node.runFor(50_000);
+    expect([node.done.includes('POST db'), node.evicted], node.story).toEqual([true, ['a']]);
+  });
+
+  it('for the next small pod', async () => {
+    const small = [steady('a', 150), steady('b', 149), steady('c', 148)];
+    const node = shipped(252, [db(10, { growsFromMs: 20_000, peakMib: 680 }), ...small]);
+    node.webhooks.set('a', [4200]);
+    node.faults = [BUSY, BUSY];
+    await node.runFor(60_000);
+    expect([node.done.includes('POST b'), node.evicted], node.story).toEqual([true, ['a']]);
+  });
 });

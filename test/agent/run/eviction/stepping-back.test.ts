@@ -175,7 +175,7 @@ describe('a request that is open for 3.5 s', () => {
     ]);
     node.webhooks.set('a', HANGING);
     await node.runUntil(() => node.done.includes('thaw b'));
-    expect(deedsOf(node)).toBe('freeze a, freeze b, POST a, POST b, kill b/app, thaw b');
+    expect(deedsOf(node)).toBe('freeze a, freeze b, POST a, POST b, kill b/app, thaw a, thaw b');
   });
 
   it('is not counted among the three pods of a group', async () => {

@@ -359,3 +359,31 @@ it('an old refusal does not prevent a freeze for a pod that is deleted later', a
   await node.runFor(20_000);
   expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
 });
+
+it('lost answers cost only two pods if the API server is also too slow to show them', async () => {
+  const low = [...'abcde'].map((name) => steady(name, 1000));
+  const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 800 }), ...low]);
+  Object.assign(node, { listLagMs: 2000, losesAnswers: true, readMs: 600, kubeletMs: 4000 });
+  await node.runFor(70_000);
+  expect([...new Set(node.evicted)], node.story).toEqual(['a', 'b']);
+});
+
+it.each([
+  ['stays crossed', 850, 1],
+  ['has been clear', 500, 2],
+])('a successor knows of a refusal only if the threshold %s', async (_, usedMib, freezes) => {
+  const node = shipped(600, [db(100, { growsFromMs: 20_000, peakMib: 1000 }), steady('batch', 2000)]);
+  node.protectedPods.add('batch');
+  await untilAsked(node);
+  await node.runFor(1000);
+  Object.assign(node.pod('db').racer, { usedMib, mibPerSecond: 0 });
+  await node.runFor(40_000);
+  node.restart('SIGTERM', 500);
+  await node.runFor(5000);
+  node.pod('db').racer.mibPerSecond = 100;
+  await node.runFor(6000);
+  expect(
+    node.done.filter((what) => what === 'freeze db'),
+    node.story,
+  ).toHaveLength(freezes);
+});
