@@ -55,7 +55,7 @@ export const EMPTY_LEDGER: FreezeLedger = { accounts: [], refused: [], evictingA
 /** What an agent leaves to the next one, in pending.json. */
 export interface StoredEvictions {
   readonly pending: readonly PendingEviction[];
-  readonly mounted?: readonly PendingEviction[];
+  readonly asked?: readonly PendingEviction[];
   /** What counts towards the limits. */
   readonly recent?: readonly RecentEviction[];
   readonly rooms?: readonly Room[];

@@ -16,7 +16,10 @@ export interface Room {
   readonly victims: readonly RoomVictim[];
 }
 
-export function growingSinceMs({ since, resumedAtMs = since.atMs }: Room): number {
+export function growingSinceMs({
+  since,
+  resumedAtMs = since.atMs,
+}: Pick<Room, 'since' | 'resumedAtMs'>): number {
   return resumedAtMs;
 }
 

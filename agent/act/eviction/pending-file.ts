@@ -24,21 +24,21 @@ const CONTENT = z.object({
   schemaVersion: z.unknown().optional(),
   bootId: z.unknown().optional(),
   pending: z.array(z.unknown().transform(parsePending)),
-  mounted: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parsePending(one) ?? []))),
+  asked: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parsePending(one) ?? []))),
   recent: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRecent(one) ?? []))),
   rooms: lenient(z.array(z.unknown())),
   freezes: z.unknown().optional(),
 });
 
 export function printStored(
-  { pending, mounted = [], recent = [], rooms = [], freezes }: StoredEvictions,
+  { pending, asked = [], recent = [], rooms = [], freezes }: StoredEvictions,
   bootId: string | null,
 ): string {
   const content = {
     schemaVersion: SCHEMA_VERSION,
     bootId,
     pending: pending.map(printPending),
-    ...(mounted.length === 0 ? {} : { mounted: mounted.map(printPending) }),
+    ...(asked.length === 0 ? {} : { asked: asked.map(printPending) }),
     ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
     ...(rooms.length === 0 ? {} : { rooms: rooms.map(printRoom) }),
     ...(freezes === undefined || freezes.accounts.length + freezes.refused.length === 0 ? {} : { freezes }),
@@ -50,13 +50,13 @@ export function printStored(
 export function parseStored(text: string, bootId: string | null): StoredEvictions | string {
   const content = parseAs(CONTENT, text);
   if (content === undefined) return 'is damaged';
-  const { pending, mounted, recent, rooms, freezes } = content;
+  const { pending, asked, recent, rooms, freezes } = content;
   if (content.schemaVersion !== SCHEMA_VERSION) return 'was written by another version of nodeqos';
   if (!pending.every((one) => one !== undefined)) return 'is damaged';
   if (content.bootId !== bootId) return { pending: [] };
   return {
     pending,
-    mounted,
+    asked,
     recent,
     rooms: rooms?.flatMap((one) => parseRoom(one) ?? []),
     freezes: parseLedger(freezes, rooms),

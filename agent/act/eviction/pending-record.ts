@@ -55,6 +55,11 @@ const unfinished = z.codec(
   },
 );
 
+const podBytes = z.codec(z.record(z.string(), integer), z.custom<ReadonlyMap<string, bigint>>(), {
+  decode: (byUid) => new Map(Object.entries(byUid)),
+  encode: (byUid) => Object.fromEntries(byUid),
+});
+
 const PENDING = z.object({
   namespace: z.string(),
   name: z.string(),
@@ -64,7 +69,7 @@ const PENDING = z.object({
   gracePeriodSeconds: z.number(),
   goneAtMs: lenient(z.number()),
   awaitsUnmount: lenient(z.literal(true)),
-  shortage: z.object({ signal, available: integer, back: integer }).optional(),
+  shortage: z.object({ signal, available: integer, back: integer, podBytes: podBytes.optional() }).optional(),
   usage: z.object(each(USAGE_NUMBERS, integer.optional())).optional(),
   unfinished: unfinished.optional(),
 });

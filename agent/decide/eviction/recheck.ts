@@ -19,6 +19,7 @@ import { isTerminating, pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context, Outlook } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
+import { isExempt } from './verdict/pod-checks.ts';
 import type { SkipReason } from './verdict/reasons.ts';
 
 /**
@@ -54,7 +55,7 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
   if (cause.kind !== 'threshold') return true;
   const { threshold, expectedGrowthBytes = 0n } = cause;
   const reading = observation.readings.get(threshold.signal);
-  if (reading === undefined || hasCauseGone(order, context)) return false;
+  if (reading === undefined || hasCauseGone(order, context) || isExempt(pod, context)) return false;
   const others = outlookWithout(pod, threshold, context);
   if (!isEarly(cause) && beingFreed(others) !== undefined) return false;
   const { samples } = state.history;

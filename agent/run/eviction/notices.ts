@@ -7,7 +7,7 @@ import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type {
   Enforced,
   EvictionDecision,
-  EvictionOutcome,
+  EvictionOrder,
   PendingEviction,
   PressureOrder,
   Withheld,
@@ -77,7 +77,7 @@ export class EvictionNotices {
     await this.#reporter.reportFailure(
       'evictor',
       outage &&
-        `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted, and no other pod is evicted in its place`,
+        `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted`,
     );
     // Keep reporting a refusal after its backoff has expired, for as long as the shortage lasts.
     const stands = (key: string): boolean =>
@@ -114,17 +114,7 @@ export class EvictionNotices {
     const key = order === undefined ? undefined : `${podKey(order.pod)} ${causeKey(order)}`;
     const isNew = key !== this.#dryRun;
     this.#dryRun = key;
-    if (order === undefined || !isNew) return;
-    const outcome = dryOutcome(because);
-    const event = {
-      kind: 'eviction',
-      order,
-      evictor: 'dry',
-      outcome,
-      reactionMs: undefined,
-      tookMs: 0,
-    } as const;
-    await this.#reporter.event(event);
+    if (order !== undefined && isNew) await this.#reporter.event(dryRunEvent(order, because));
   }
 
   /**
@@ -183,8 +173,9 @@ export function outcomeEvent(
   };
 }
 
-export function dryOutcome(because: string | undefined): EvictionOutcome {
-  return { kind: 'dry-run', because };
+export function dryRunEvent(order: EvictionOrder, because: string | undefined): AgentEvent {
+  const outcome = { kind: 'dry-run', because } as const;
+  return { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: undefined, tookMs: 0 };
 }
 
 function causeKey({ cause }: PressureOrder): string {

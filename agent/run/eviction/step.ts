@@ -90,6 +90,7 @@ export class EvictionStep {
   readonly taints: TaintEvictionStep;
   #inherited = new InheritedEvictions([]);
   #openSaves = 0;
+  #savedFreezes = '';
 
   constructor(deps: EvictionDependencies) {
     this.#deps = deps;
@@ -146,14 +147,15 @@ export class EvictionStep {
 
   /** Takes what an earlier run of the agent stored, and the rooms in the records of the pods that it left frozen. */
   adopt(
-    { pending, mounted = [], recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
+    { pending, asked = [], recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
     leftFrozen: readonly Room[] = [],
   ): void {
     const causes = leftFrozen.map(({ cause }) => cause);
     this.#state = {
-      ...{ ...this.#state, mounted, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
+      ...{ ...this.#state, asked, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
       freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
     };
+    this.#savedFreezes = frozenIn(this.#state);
     this.#inherited = new InheritedEvictions(pending);
   }
 
@@ -198,7 +200,7 @@ export class EvictionStep {
     const decided = { state, observation, policy, decision, reader, memAvailableBytes };
     const withheld = mitigations?.reclaimInstead(decided) ?? decision.withheld;
     const result = await this.#recheckAndEvict(withEvidence({ ...decision, withheld }, input, clock), tick);
-    if (await this.#enforce(tick)) await this.#save();
+    await this.#enforceAndSave(tick);
     mitigations?.review(result, observation, policy);
 
     // 6. Report what was not evicted, and why.
@@ -227,7 +229,7 @@ export class EvictionStep {
     if (tick === undefined) return;
     const catchUp = async (): Promise<void> => {
       await this.#recordOutcomes({ ...tick.observation, atMs: clock.nowMs() }, tick.rules.policy);
-      if (await this.#enforce(tick)) await this.#save();
+      await this.#enforceAndSave(tick);
     };
     // After the single tick of `--once`, a victim may still have to be killed.
     const ended = this.#running.idle();
@@ -277,19 +279,20 @@ export class EvictionStep {
     return true;
   }
 
-  /** Decides what is frozen and killed, and has the keeper do it. Resolves with whether the ledger has to be saved. */
-  async #enforce(tick: Tick): Promise<boolean> {
-    const keeper = this.#keeper;
-    if (keeper === undefined) return false;
-    const before = this.#state;
+  /** Decides what is frozen and killed, and has the keeper do it. */
+  async #enforce(tick: Tick): Promise<void> {
     const mayKill = tick.rules.mayKill === true && !this.#deps.signal.aborted;
     this.#state = enforce(this.#contextOf(tick), {
-      isAllowed: mayKill && before.victims.length > 0 && this.#deps.stopFile?.() === undefined,
+      isAllowed: mayKill && this.#state.victims.length > 0 && this.#deps.stopFile?.() === undefined,
       isShort: tick.isShort,
-      whyNotFrozen: (pod, victim) => keeper.whyNotFrozen(pod, victim),
+      whyNotFrozen: (pod, victim) => this.#keeper?.whyNotFrozen(pod, victim),
     });
-    await keeper.match(this.#state.victims, tick.reader);
-    return frozenIn(before) !== frozenIn(this.#state);
+    await this.#keeper?.match(this.#state.victims, tick.reader);
+  }
+
+  async #enforceAndSave(tick: Tick): Promise<void> {
+    await this.#enforce(tick);
+    if (frozenIn(this.#state) !== this.#savedFreezes) await this.#save();
   }
 
   /** Whether a request may be sent right now, which can be seconds after the decision. */
@@ -472,6 +475,7 @@ export class EvictionStep {
 
   #save(): Promise<void> {
     this.#openSaves += 1;
+    this.#savedFreezes = frozenIn(this.#state);
     const saving = this.#deps.pending.save(this.#state).finally(() => (this.#openSaves -= 1));
     return awaitSave(saving, this.#deps);
   }

@@ -19,7 +19,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { TaintEvictionStatus } from '#agent/model/tick.ts';
 import type { Clock, NodeReader, TaintReading } from '#agent/ports.ts';
 import type { EventReporter } from '../event-reporter.ts';
-import { dryOutcome } from './notices.ts';
+import { dryRunEvent } from './notices.ts';
 import type { EvictionRules, TaintRules, TickInput } from './rules.ts';
 
 interface TaintDependencies {
@@ -156,14 +156,7 @@ export class TaintEvictionStep {
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {
     this.#reported = new Map([...this.#reported, [podKey(order.pod), taintText(order.cause.taint)]]);
-    await this.#deps.reporter.event({
-      kind: 'eviction',
-      order,
-      evictor: 'dry',
-      outcome: dryOutcome(because),
-      reactionMs: undefined,
-      tookMs: 0,
-    });
+    await this.#deps.reporter.event(dryRunEvent(order, because));
   }
 
   /** Reports why a pod is not evicted for a taint, once per pod and again when the reason changes. */

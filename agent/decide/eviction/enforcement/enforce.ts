@@ -12,7 +12,6 @@ import type { Pod } from '#agent/model/pod.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
-import { UNMOUNT_MS } from '../pending/pending.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
@@ -34,6 +33,8 @@ const LAST_TICKS_MS = 2 * ENFORCING_TICK_MS;
 const FREEZE_TAKES_MS = 50;
 /** How long killed containers may take to exit. */
 const EXIT_WITHIN_MS = 1000;
+/** How long the kubelet may take to unmount a memory-backed volume once the pod's containers have exited. */
+const UNMOUNT_MS = 2000;
 /** While memory lasts, nodeqos waits this long for the kubelet, so that the pod still gets its preStop hook and SIGTERM. */
 const OVERDUE_AFTER_MS = 8000;
 /** A pod other than the cause is frozen if it would use up the memory within this time on its own. */
@@ -51,15 +52,7 @@ export interface Circumstances {
 /** The state after one more tick, with each victim's `freeze` and `kill`. */
 export function enforce(before: Context, circumstances: Circumstances): EvictionState {
   const { state, observation } = before;
-  const ledger = carriedOver(state, circumstances.isShort, observation.atMs);
-  // A pod stays frozen for as long as its own request is open, since nothing else can stop it.
-  const refused = state.victims
-    .filter(
-      ({ order, stage }) =>
-        state.failures.has(podKey(order.pod)) && (stage === 'ended' || order.roomFor !== undefined),
-    )
-    .map(({ order }) => podKey(order.pod));
-  const freezes = { ...ledger, refused: [...new Set([...ledger.refused, ...refused])] };
+  const freezes = carriedOver(state, circumstances.isShort, observation.atMs);
   const context = { ...before, state: { ...state, freezes } };
   const victims = state.victims
     .map((victim): Victim => {

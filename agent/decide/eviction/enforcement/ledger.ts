@@ -1,7 +1,9 @@
 // Keeps count of how long each pod has been frozen in a shortage.
 
 import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/enforcement.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { hardMemorySignal } from '../grace.ts';
 import { podsBytesPerMs } from '../history/gain.ts';
 import { SAME_SHORTAGE_MS } from '../protect/room.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
@@ -39,6 +41,12 @@ export function unfrozenBytesPerMs({ victims, history }: EvictionState): number 
     freeze && acceptedAtMs === undefined ? freeze.bytesPerMs : [],
   );
   return Math.max(podsBytesPerMs(history.samples), ...paces);
+}
+
+/** Notes that a request for a hard memory threshold was refused or has failed. */
+export function withRefusal(ledger: FreezeLedger, { pod, cause }: EvictionOrder): FreezeLedger {
+  if (hardMemorySignal(cause) === undefined) return ledger;
+  return { ...ledger, refused: [...new Set([...ledger.refused, podKey(pod)])] };
 }
 
 /** Forgets what belongs to a shortage that is over, and notes whether the present one continues. */

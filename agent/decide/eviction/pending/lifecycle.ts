@@ -2,6 +2,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
+import { withRefusal } from '../enforcement/ledger.ts';
 import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
@@ -24,11 +25,8 @@ export function evictionStarted(
   if (!order.pod.terminating || !failures.get(podKey(order.pod))?.outlived)
     failures.delete(podKey(order.pod));
   const started = { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } };
-  const mounted = [
-    ...others(state.mounted, order.pod),
-    ...(order.awaitsUnmount ? [pendingEviction(order, atMs)] : []),
-  ];
-  return { ...state, failures, mounted, pending: [...others(state.pending, order.pod), started] };
+  const asked = [...others(state.asked, order.pod), ...(order.room ? [pendingEviction(order, atMs)] : [])];
+  return { ...state, failures, asked, pending: [...others(state.pending, order.pod), started] };
 }
 
 /** Records the end of an eviction attempt. */
@@ -50,7 +48,8 @@ export function evictionEnded(
   return {
     ...(outcome.kind === 'gone' ? withSpared(state, order, atMs) : state),
     pending: [...others(state.pending, order.pod), ...settling],
-    mounted: outcome.kind === 'gone' ? others(state.mounted, order.pod) : state.mounted,
+    asked: outcome.kind === 'gone' ? others(state.asked, order.pod) : state.asked,
+    freezes: outcome.kind === 'gone' ? state.freezes : withRefusal(state.freezes, order),
     backOffUntilMs,
     failures: failuresAfter(state.failures, order, end),
     outage: outageAfter(state.outage, order, end),
@@ -157,7 +156,8 @@ function syncRunning(
 }
 
 /** The pod's memory is no longer awaited. It still counts towards eviction.limits, since the request may yet be accepted. */
-function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: number): EvictionState {
+function withoutAnswer(state: EvictionState, order: EvictionOrder, atMs: number): EvictionState {
+  const { pod, roomFor } = order;
   const why = 'the API server has not accepted it in time';
   const failure = {
     kind: 'unanswered',
@@ -171,6 +171,8 @@ function withoutAnswer(state: EvictionState, { pod }: EvictionOrder, atMs: numbe
     ...state,
     pending: others(state.pending, pod),
     failures: new Map(state.failures).set(podKey(pod), failure),
+    // A pod stays frozen for as long as its own request is open, since nothing else can stop it.
+    freezes: roomFor === undefined ? state.freezes : withRefusal(state.freezes, order),
   };
 }
 

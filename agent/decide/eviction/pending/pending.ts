@@ -8,7 +8,6 @@ import type { Observation } from '#agent/model/observation.ts';
 import { type Pod, type PodUsage, USAGE_NUMBERS, type UsageByUid } from '#agent/model/pod.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import type { History } from '../history/history.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, pendingOf, podKey } from '../state/state.ts';
 import { isMemoryBack } from './emptied.ts';
@@ -17,26 +16,21 @@ import { isMemoryBack } from './emptied.ts';
 const CLEAN_UP_MS = 30_000;
 /** The longest wait for the signal to recover after an evicted pod is gone. */
 const SETTLING_MS = 10_000;
-/** How long the kubelet may take to unmount a memory-backed volume once the pod's containers have exited. */
-export const UNMOUNT_MS = 2000;
 
 /** Pending evictions and backoffs as of one tick. */
-export interface PendingUpdate {
-  readonly pending: readonly PendingEviction[];
-  readonly mounted: readonly PendingEviction[];
-  readonly backOffUntilMs: ReadonlyMap<string, number>;
+export interface PendingUpdate extends Pick<EvictionState, 'pending' | 'asked' | 'backOffUntilMs'> {
   /** Evictions that timed out at this tick. */
   readonly failed: readonly PendingEviction[];
 }
 
 export function pendingEviction(
-  { pod, cause, gracePeriodSeconds, usage, podUsage, awaitsUnmount }: EvictionOrder,
+  { pod, cause, gracePeriodSeconds, usage, podBytes, awaitsUnmount }: EvictionOrder,
   atMs: number,
 ): PendingEviction {
   const { namespace, name, uid, cgroupUid } = pod;
   const shortage =
     cause.kind === 'threshold'
-      ? { signal: cause.threshold.signal, available: availableInForce(cause), back: 0n, podUsage }
+      ? { signal: cause.threshold.signal, available: availableInForce(cause), back: 0n, podBytes }
       : undefined;
   return {
     namespace,
@@ -60,35 +54,43 @@ export function updatePending(
   observation: Observation,
   policy: EvictionPolicy,
 ): PendingUpdate {
-  const isIdle = state.pending.length + state.mounted.length + state.backOffUntilMs.size === 0;
+  const isIdle = state.pending.length + state.asked.length + state.backOffUntilMs.size === 0;
   if (isIdle || policy.compat === 'kubelet')
-    return { pending: [], mounted: [], backOffUntilMs: new Map(), failed: [] };
-  const { atMs, usage } = observation;
+    return { pending: [], asked: [], backOffUntilMs: new Map(), failed: [] };
+  const { atMs } = observation;
   const isListed = listedPods(observation, policy);
-  const asked = state.rooms.length === 0 ? [] : state.mounted;
-  const unmounting = asked.filter((one) => !isListed(podKey(one)) && !pendingOf(podKey(one), state));
-  const unsettled = [...state.pending, ...unmounting.map((one) => ({ ...one, evictedAtMs: atMs }))]
-    .map((eviction) =>
-      withRecovery(isListed(podKey(eviction)) ? eviction : gone(eviction, atMs), observation),
-    )
-    .filter((eviction) => eviction.goneAtMs === undefined || !hasSettled(eviction, observation, policy));
+  const unsettled = state.pending.flatMap((one) => {
+    const isRebased = policy.evictsCause === true && one.awaitsUnmount === true;
+    return followed(isListed(podKey(one)) ? one : gone(one, atMs), isRebased, observation, policy);
+  });
+  const asked = (state.rooms.length === 0 ? [] : state.asked).flatMap((one) => {
+    if (isListed(podKey(one)) && !isGoneOrEmpty(one, observation))
+      return followed(one, true, observation, policy);
+    const ended = { ...one, goneAtMs: one.goneAtMs ?? atMs };
+    return pendingOf(podKey(one), state) ? [] : followed(ended, false, observation, policy);
+  });
   const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
   // Drop the backoff of a pod that has left the list, or a pod without a UID would pass it on to a replacement.
   const held = [...state.backOffUntilMs].filter(([key, untilMs]) => atMs < untilMs && isListed(key));
   const failedUntil = failed.map((eviction) => [podKey(eviction), atMs + policy.backOffMs] as const);
-  return {
-    pending: unsettled
-      .filter((eviction) => !isOverdue(eviction, atMs))
-      .map((eviction) =>
-        policy.evictsCause === true ? withBaseline(eviction, observation, state.history) : eviction,
-      )
-      .map((eviction) => withExpected(withLatestUsage(eviction, usage), observation, policy)),
-    mounted: asked
-      .filter((one) => isListed(podKey(one)) && !isGoneOrEmpty(one, observation))
-      .map((one) => fromNow(withLatestUsage(one, usage), observation)),
-    backOffUntilMs: new Map([...held, ...failedUntil]),
-    failed,
-  };
+  const pending = unsettled.filter((eviction) => !failed.includes(eviction));
+  return { pending, asked, backOffUntilMs: new Map([...held, ...failedUntil]), failed };
+}
+
+/**
+ * The eviction after one more tick; none once it has settled. If its pod may hold its memory for long, it `isRebased`: its
+ * prediction starts anew at each tick until then, since other pods may exit first.
+ */
+function followed(
+  eviction: PendingEviction,
+  isRebased: boolean,
+  observation: Observation,
+  policy: EvictionPolicy,
+): readonly PendingEviction[] {
+  const seen = withRecovery(eviction, observation);
+  if (seen.goneAtMs !== undefined && hasSettled(seen, observation, policy)) return [];
+  const based = isRebased && !isGoneOrEmpty(seen, observation) ? fromNow(seen, observation, policy) : seen;
+  return [withExpected(withLatestUsage(based, observation.usage), observation, policy)];
 }
 
 /**
@@ -202,31 +204,27 @@ export function shortfall(threshold: Threshold, reading: SignalReading): bigint 
   return amountIn(threshold.value, reading.capacity) - left;
 }
 
-/**
- * An inherited eviction does not know how much of its memory other pods have taken since, so its prediction starts anew: at once,
- * or a moment after the pod has exited. That of a mounted volume does at each tick, since other pods may exit before the unmount.
- */
-function withBaseline(
-  eviction: PendingEviction,
-  observation: Observation,
-  { samples }: History,
-): PendingEviction {
-  const { atMs } = observation;
-  const { shortage, awaitsUnmount, goneAtMs = samples[0]?.atMs ?? atMs } = eviction;
-  const isInherited = shortage?.podUsage === undefined;
-  const isDue = isGoneOrEmpty(eviction, observation)
-    ? isInherited && atMs - goneAtMs >= UNMOUNT_MS
-    : isInherited || awaitsUnmount === true;
-  return isDue ? fromNow(eviction, observation) : eviction;
+/** What each pod that has a reading takes from available memory, by cgroup UID. */
+export function residentBytes(
+  usage: UsageByUid,
+  { accounting }: EvictionPolicy,
+): ReadonlyMap<string, bigint> {
+  const resident = residentOnly(accounting);
+  const counted = [...usage].map(([uid, one]) => [uid, countedMemoryBytes(one, resident)] as const);
+  return new Map(counted.filter((one): one is [string, bigint] => one[1] !== undefined));
 }
 
 /** The eviction with this tick as the baseline of its prediction. Other victims count with their peaks, as in `withExpected`. */
-function fromNow(eviction: PendingEviction, { readings, usage, usageNow }: Observation): PendingEviction {
+function fromNow(
+  eviction: PendingEviction,
+  { readings, usage, usageNow }: Observation,
+  policy: EvictionPolicy,
+): PendingEviction {
   const { shortage, cgroupUid = '' } = eviction;
   const reading = shortage && readings.get(shortage.signal);
   if (shortage === undefined || reading === undefined || usageNow === undefined) return eviction;
-  const podUsage = new Map(usage).set(cgroupUid, usageNow.get(cgroupUid) ?? {});
-  return { ...eviction, shortage: { ...shortage, podUsage, available: availableInForce(reading) } };
+  const podBytes = residentBytes(new Map(usage).set(cgroupUid, usageNow.get(cgroupUid) ?? {}), policy);
+  return { ...eviction, shortage: { ...shortage, podBytes, available: availableInForce(reading) } };
 }
 
 /**
@@ -239,16 +237,15 @@ function withExpected(
   { accounting }: EvictionPolicy,
 ): PendingEviction {
   const { shortage } = eviction;
-  if (shortage?.podUsage === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
+  if (shortage?.podBytes === undefined || starvedResource(shortage.signal) !== 'memory') return eviction;
   const resident = residentOnly(accounting);
   let expected = shortage.available;
-  for (const [uid, atEviction] of shortage.podUsage) {
-    const before = countedMemoryBytes(atEviction, resident);
+  for (const [uid, beforeBytes] of shortage.podBytes) {
     const usage = observation.usage?.get(uid) ?? {};
     const isLeaving = uid === eviction.cgroupUid && !leavesMemoryBehind(eviction, usage);
     const now = isLeaving ? undefined : countedMemoryBytes(usage, resident);
     // Count an unreadable pod as empty. That raises the prediction, so the agent waits rather than evicting another pod.
-    if (before !== undefined) expected += before - (now ?? 0n);
+    expected += beforeBytes - (now ?? 0n);
   }
   const isEmpty = isGoneOrEmpty(eviction, observation);
   return { ...eviction, shortage: { ...shortage, expected: isEmpty ? expected : undefined } };

@@ -96,7 +96,11 @@ export function growthAtStatedThreshold(signal: Signal, context: Context): Growt
 }
 
 /** When a cause began its gain, and what it held then. */
-export function beforeGain({ pod, gainedBytes, overMs }: PodGain, samples: readonly GrowthSample[]): Sample {
+export function beforeGain(
+  pod: Pod,
+  { gainedBytes, overMs }: Gain,
+  samples: readonly GrowthSample[],
+): Sample {
   const { atMs = 0, bytes = 0n } = podHistory(samples, pod).at(-1) ?? {};
   return { atMs: atMs - overMs, bytes: bytes - gainedBytes };
 }
@@ -111,17 +115,14 @@ function growthIn(
   { state, observation: { pods, usage } }: Context,
 ): Growth {
   const { samples } = state.history;
-  const rooms = pods.flatMap((pod) => roomOf(pod, state) ?? []);
-  const beganAtMs = Math.max(...rooms.map(growingSinceMs));
+  const beganAtMs = Math.max(...pods.flatMap((pod) => roomOf(pod, state) ?? []).map(growingSinceMs));
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
     const known = withKnownGain(measured(samples, pod), room);
     // Once a shortage has a cause, other pods count only with what they have gained since that began to grow.
-    const isLatest = rooms.length === 0 || (room !== undefined && growingSinceMs(room) === beganAtMs);
+    const gainOver = gainsSince(room?.since.atMs ?? beganAtMs, known);
+    const isLatest = room !== undefined && growingSinceMs(room) === beganAtMs;
     const gain = isLatest ? known.gainOver(window) : gainsSince(beganAtMs, known)(window);
-    // Only a sole cause is compared with other pods' memory by its gains from before the shortage too.
-    const isSole = rooms.every((one) => one === room);
-    const gainOver = isSole ? known.gainOver : gainsSince(room?.since.atMs ?? beganAtMs, known);
     const countableBytes = known.excessBytes > 0n ? known.excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
   });

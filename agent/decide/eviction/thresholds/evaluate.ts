@@ -2,23 +2,20 @@ import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type NodeCondition, type Signal, type Threshold } from '#config/signal.ts';
-import { type History, withReadings } from '../history/history.ts';
+import { withReadings } from '../history/history.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
 import { confirmation, needsConfirmation } from './confirmation.ts';
 import { isMet } from './thresholds.ts';
 
 /** One tick's evaluation of all thresholds, and the state to carry forward. */
-export interface ThresholdEvaluation {
+export interface ThresholdEvaluation
+  extends Pick<EvictionState, 'firstSeenMs' | 'pastGrace' | 'conditionSeenMs' | 'history'> {
   /** One status for each threshold, in the order of `policy.thresholds`. */
   readonly statuses: readonly ThresholdStatus[];
   /** The met thresholds that are past their grace period, in policy order. Each stays met until its minimum reclaim is reached. */
   readonly past: readonly Threshold[];
   readonly conditions: readonly NodeCondition[];
-  readonly firstSeenMs: ReadonlyMap<string, number>;
-  readonly pastGrace: ReadonlySet<string>;
-  readonly conditionSeenMs: ReadonlyMap<NodeCondition, number>;
-  readonly history: History;
 }
 
 /** The part of an observation that thresholds are evaluated against. */

@@ -44,7 +44,8 @@ export function outlookOf(
 ): Outlook {
   const { atMs, layout, readings } = observation;
   const now = { trend: state.history.trend, atMs };
-  const awaited = state.pending.filter(
+  const ended = state.asked.filter(({ goneAtMs }) => goneAtMs !== undefined);
+  const awaited = [...state.pending, ...ended].filter(
     (one) => regardless.includes(one) || comesInTime(one, threshold ?? { signal, type: 'hard' }, now),
   );
   const reading = readings.get(signal);

@@ -157,7 +157,7 @@ describe('over the wire, the API evictor', () => {
 
   it('reports a server that is down as unreachable', async () => {
     await server.stop();
-    expect(await evicted()).toEqual({
+    expect(await evicted()).toMatchObject({
       kind: 'unreachable',
       why: `${client.name} refused the connection; check the address, and that it is running`,
     });

@@ -82,7 +82,14 @@ describe('pending evictions on disk', () => {
   it('keep the room that is being made for a cause, and how long it was frozen', async () => {
     const stored = {
       pending: [BARE],
-      mounted: [{ ...BARE, name: 'held', awaitsUnmount: true as const }],
+      asked: [
+        {
+          ...BARE,
+          name: 'held',
+          awaitsUnmount: true as const,
+          shortage: { signal: 'memory.available', available: 5n, back: 0n, podBytes: new Map([['u1', 7n]]) },
+        },
+      ],
       rooms: [{ ...ROOM, victims: [{ key: 'batch', heldBytes: 100n << 20n, isSmall: true, priority: -10 }] }],
       freezes: { accounts: [ACCOUNT], refused: ['held'], evictingAtMs: 950, shortAtMs: 960 },
     };

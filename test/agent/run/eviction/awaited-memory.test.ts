@@ -150,13 +150,13 @@ describe('a memory-backed volume is awaited', () => {
     await node.runFor(8000);
     const { uid, racer } = node.pod('batch');
     const { usage } = node.reader;
-    const mounted = () => node.agent.step.state.mounted.map(({ name }) => name);
-    expect(mounted()).toEqual(['batch']);
+    const asked = () => node.agent.step.state.asked.map(({ name }) => name);
+    expect(asked()).toEqual(['batch']);
     racer.usedMib = 0;
     node.reader.usage = (...args) => new Map([...usage(...args)].filter(([key]) => key !== uid));
     node.pod('db').racer.peakMib = 1450;
     await node.runFor(15_000);
-    expect(mounted()).toEqual([]);
+    expect(asked()).toEqual([]);
   });
 
   it('by a successor, which freezes the cause again', async () => {

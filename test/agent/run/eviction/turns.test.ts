@@ -387,3 +387,30 @@ it.each([
     node.story,
   ).toHaveLength(freezes);
 });
+
+it('refusals last as long as the shortage, also where nodeqos may not freeze', async () => {
+  const low = [steady('a', 400), steady('b', 400, { priority: 100 })];
+  const node = Object.assign(shipped(520, [db(10, { growsFromMs: 100_000, peakMib: 915 }), ...low]), {
+    mayKill: false,
+    stepMs: 100,
+  });
+  node.protectedPods.add('a').add('b');
+  for (const ms of [100_000, 140_000, 60_000]) await node.runFor(ms);
+  expect([node.done.includes('POST b'), node.evicted], node.story).toEqual([true, []]);
+});
+
+it('a request that is repeated in the tick of its failure freezes nobody', async () => {
+  const node = shipped(400, [steady('leak', 100, { mibPerSecond: 5, growsFromMs: 60_000 })]);
+  node.webhooks.set('leak', [16_000, BUSY]);
+  await node.runFor(145_000);
+  expect(node.done.join(), node.story).toMatch(/^(POST leak,)+POST leak$/);
+});
+
+it('a pod that becomes exempt is not asked again', async () => {
+  const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 700 }), steady('batch', 2000)]);
+  node.faults = [BUSY];
+  await untilAsked(node);
+  node.policy = { ...node.policy, protected: { ...node.policy.protected, namespaces: ['shop'] } };
+  await node.runFor(5000);
+  expect(node.done, node.story).toEqual(['POST batch']);
+});

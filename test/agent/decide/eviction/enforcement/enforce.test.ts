@@ -92,12 +92,7 @@ describe('who is frozen', () => {
       'db,web',
     ],
     ['nobody for a refused pod', forDb(), { refused: ['batch'] }, ''],
-    [
-      'nobody once a request for room has failed',
-      forDb(),
-      { state: { failures: failureOf('batch', 'unanswered') } },
-      '',
-    ],
+    ['nobody once a request for room has failed', forDb(), { refused: ['batch'] }, ''],
     [
       'a cause while its own request is open',
       own(),
@@ -182,12 +177,9 @@ describe('who is frozen', () => {
     });
   });
 
-  it('an eviction that has ended is dropped, and remembered only if it has failed', () => {
+  it('an eviction that has ended is dropped', () => {
     const ended = [own({ stage: 'ended' }), forDb({ stage: 'ended' })];
-    expect(enforced(ended, { refused: ['old'], state: { failures: failureOf('db') } })).toMatchObject({
-      victims: [],
-      freezes: { refused: ['old', 'db'] },
-    });
+    expect(enforced(ended, {}).victims).toEqual([]);
   });
 });
 

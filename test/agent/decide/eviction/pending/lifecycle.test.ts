@@ -18,8 +18,8 @@ function orderFor(one: UsedPod): EvictionOrder {
   story.look(0, { 'memory.available': '600Mi' }, { pods: [one] });
   const [order] = story.orders;
   if (order === undefined) throw new Error('nothing was decided');
-  const { podUsage, ...ofThePod } = order;
-  expect(podUsage).toBeDefined();
+  const { podBytes, ...ofThePod } = order;
+  expect(podBytes).toBeDefined();
   return ofThePod;
 }
 
@@ -109,6 +109,7 @@ describe('an eviction that has ended', () => {
     expect(state).toEqual({
       ...INITIAL_EVICTION_STATE,
       pending: begun.pending.slice(0, 1),
+      freezes: { ...begun.freezes, refused: ['uid-a'] },
       backOffUntilMs: new Map([['uid-a', 61_000]]),
       failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1, outlived }]]),
     });

@@ -49,7 +49,7 @@ describe('a cause with a room', () => {
     const context = contextAfter({ pods: { a: [700, 700] }, state: { rooms: [roomOf('a', 400)] } });
     const [gain] = growthOf(SIGNAL, context).causes;
     expect(gain).toMatchObject({ gainedBytes: mi(300), overMs: 60_000 });
-    expect(beforeGain(gain, context.state.history.samples)).toEqual(roomOf('a', 400).since);
+    expect(beforeGain(gain.pod, gain, context.state.history.samples)).toEqual(roomOf('a', 400).since);
   });
 
   it('does not hide a more recent cause', () => {
@@ -99,7 +99,11 @@ describe('a pod that gained 100Mi a minute ago', () => {
   it('is a cause with that gain, even if its room knows of less', () => {
     const now = context({ rooms: [roomOf('a', 590)] });
     const [gain] = growthOf(SIGNAL, now).causes;
-    expect(beforeGain(gain, now.state.history.samples).bytes).toBe(mi(500));
+    expect(beforeGain(gain.pod, gain, now.state.history.samples).bytes).toBe(mi(500));
+  });
+
+  it('has the pace of that gain', () => {
+    const [gain] = growthOf(SIGNAL, context({})).causes;
     expect(gain.bytesPerMs).toBe(Number(mi(100)) / gain.overMs);
   });
 

@@ -34,7 +34,14 @@ describe('a room', () => {
 
   it('keeps the first gain, the fastest pace, and each victim once', () => {
     expect(state.rooms).toEqual([
-      { cause: 'web', since: { atMs: 20 }, lastEvictionAtMs: 20, bytesPerMs: 1, victims: [] },
+      {
+        cause: 'web',
+        since: { atMs: 20 },
+        resumedAtMs: 20,
+        lastEvictionAtMs: 20,
+        bytesPerMs: 1,
+        victims: [],
+      },
       {
         cause: 'db',
         since: { atMs: 10 },

@@ -1,0 +1,59 @@
+// An agent that takes over in a shortage judges it as its predecessor would have.
+import { describe, expect, it } from 'vitest';
+import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+
+const SMALL = ['a', 'b', 'c'].map((name) => steady(name, 150));
+
+describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
+  it('knows that a leak has outgrown its small neighbours', async () => {
+    const node = Object.assign(shipped(1500, [db(100, { growsFromMs: 40_000 }), ...SMALL]), {
+      answerMs: 300,
+    });
+    await untilAsked(node);
+    await node.runFor(100);
+    node.restart(signal, 300);
+    await node.runFor(15_000);
+    expect(node.evicted, node.story).toEqual(['db']);
+  });
+
+  it('goes on stepping back for a large pod, and spares the small ones', async () => {
+    const node = shipped(1500, [
+      db(100, { growsFromMs: 20_000, peakMib: 1885 }),
+      steady('batch', 2000),
+      ...SMALL,
+    ]);
+    node.protectedPods.add('batch');
+    await untilAsked(node);
+    await node.runFor(2000);
+    node.restart(signal, 500);
+    await node.runFor(40_000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+
+  it('awaits a volume whose pod is no longer listed', async () => {
+    const batch = steady('batch', 2000, { hasVolume: true });
+    const node = Object.assign(shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1500 }), batch]), {
+      unmountMs: 3000,
+    });
+    await node.runUntil(() => !node.kernel.isPopulated(`${node.pod('batch').cgroup}/app`));
+    await node.runFor(500);
+    node.restart(signal, 300);
+    await node.runFor(15_000);
+    expect(node.evicted, node.story).toEqual(['batch']);
+  });
+
+  it('awaits the memory of a refused pod that the OOM killer has just taken', async () => {
+    const node = shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1500 }), steady('batch', 2000)]);
+    node.protectedPods.add('batch');
+    await node.runUntil(() => node.leftMib === 0);
+    node.restart(signal, 2000);
+    await node.runFor(1700);
+    node.pod('batch').racer.usedMib = 5;
+    node.pod('db').racer.mibPerSecond = 0;
+    node.laggingMib = 1995;
+    await node.runFor(1000);
+    node.laggingMib = 0;
+    await node.runFor(5000);
+    expect(node.evicted, node.story).toEqual([]);
+  });
+});
