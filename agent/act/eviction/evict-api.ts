@@ -84,7 +84,6 @@ class ApiEviction {
   readonly #signal: AbortSignal;
   readonly #graceSeconds: number;
   readonly #startedAtMs: number;
-  readonly #endMs: number;
   /** Until when a fallback waits for the server's next answer. */
   #answerByMs: number;
   #isLeftToNamespace = false;
@@ -92,13 +91,11 @@ class ApiEviction {
   #mayTakeEffect = false;
 
   constructor(options: ApiEvictorOptions, target: KnownTarget, signal: AbortSignal) {
-    const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = options;
     this.#options = options;
     this.#target = target;
     this.#signal = signal;
     this.#graceSeconds = Math.max(1, target.gracePeriodSeconds);
-    this.#startedAtMs = clock.nowMs();
-    this.#endMs = this.#startedAtMs + this.#graceSeconds * MS_PER_SECOND + longestDyingMs;
+    this.#startedAtMs = options.clock.nowMs();
     this.#answerByMs = this.#startedAtMs + (target.timeoutMs ?? Number.POSITIVE_INFINITY);
   }
 
@@ -268,7 +265,8 @@ class ApiEviction {
   }
 
   async #untilGone(): Promise<EvictionOutcome> {
-    const { clock } = this.#options;
+    const { clock, longestDyingMs = TERMINATION_TIMEOUT_MS } = this.#options;
+    const endMs = clock.nowMs() + this.#graceSeconds * MS_PER_SECOND + longestDyingMs;
     let delayMs = FIRST_POLL_MS;
     for (;;) {
       const status = await this.#getPod();
@@ -278,7 +276,7 @@ class ApiEviction {
       if (status.kind === 'gone') return status;
       if (status.kind === 'there') this.#answered();
       const waitedMs = clock.nowMs() - this.#startedAtMs;
-      const leftMs = Math.min(this.#endMs, this.#answerByMs) - clock.nowMs();
+      const leftMs = Math.min(endMs, this.#answerByMs) - clock.nowMs();
       if (this.#signal.aborted)
         return stillThere('its eviction was accepted, and the agent stopped before it was gone');
       if (leftMs <= 0) {

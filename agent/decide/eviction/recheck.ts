@@ -19,7 +19,7 @@ import { isTerminating, pendingOf, podKey } from './state/state.ts';
 import { isMet } from './thresholds/thresholds.ts';
 import type { Context, Outlook } from './verdict/context.ts';
 import { beingFreed, outlookOf } from './verdict/node-checks.ts';
-import { isExempt } from './verdict/pod-checks.ts';
+import { isOutOfLine } from './verdict/pod-checks.ts';
 import type { SkipReason } from './verdict/reasons.ts';
 
 /**
@@ -48,27 +48,29 @@ export function recheckEviction(
   return beingFreed(outlook);
 }
 
-/** Whether the request of an eviction that has started may still be sent. Memory that has come back only by noise changes nothing. */
+/**
+ * Whether the request of an eviction that has started may still be sent, by the present settings, pods and readings. Memory that
+ * has come back only by noise changes nothing.
+ */
 export function isStillDue(order: EvictionOrder, context: Context): boolean {
   const { state, observation, policy } = context;
   const { cause, roomFor, pod } = order;
   if (cause.kind !== 'threshold') return true;
-  const { threshold, expectedGrowthBytes = 0n } = cause;
-  const reading = observation.readings.get(threshold.signal);
-  if (reading === undefined || hasCauseGone(order, context) || isExempt(pod, context)) return false;
+  const { signal, type } = cause.threshold;
+  const threshold = policy.thresholds.find((one) => one.signal === signal && one.type === type);
+  const reading = observation.readings.get(signal);
+  if (threshold === undefined || reading === undefined) return false;
+  if (hasCauseGone(order, context) || isOutOfLine(pod, signal, context)) return false;
   const others = outlookWithout(pod, threshold, context);
   if (!isEarly(cause) && beingFreed(others) !== undefined) return false;
   const { samples } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
-  const noiseBytes = MEMORY_SIGNALS.includes(threshold.signal) ? NOISE_BYTES : 0n;
-  const isBelow = isMet(
-    threshold,
-    { ...reading, expectedGrowthBytes: expectedGrowthBytes + noiseBytes },
-    true,
-  );
+  const noiseBytes = MEMORY_SIGNALS.includes(signal) ? NOISE_BYTES : 0n;
+  const expectedGrowthBytes = (cause.expectedGrowthBytes ?? 0n) + noiseBytes;
+  const isBelow = isMet(threshold, { ...reading, expectedGrowthBytes }, true);
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
-  if (isBelow && (policy.isLastResort === true || isStalled(threshold.signal, state.history))) return true;
+  if (isBelow && (policy.isLastResort === true || isStalled(signal, state.history))) return true;
   const headroom = headroomOf(threshold, reading, samples, others.freed);
   return untilDue(headroom, unfrozenBytesPerMs(state)).bytes < noiseBytes;
 }
@@ -104,11 +106,13 @@ export function isLate(order: EvictionOrder, openMs: number, context: Context): 
   );
 }
 
-/** Whether the pod that an eviction makes room for has left the node, or is about to. */
-export function hasCauseGone({ roomFor }: EvictionOrder, { state, observation, policy }: Context): boolean {
-  if (roomFor === undefined) return false;
+/** Whether the pod that an eviction makes room for has left the node, is about to, or can no longer be a cause. */
+export function hasCauseGone({ roomFor, cause }: EvictionOrder, context: Context): boolean {
+  const { state, observation, policy } = context;
+  if (roomFor === undefined || cause.kind !== 'threshold') return false;
   const key = podKey(roomFor.pod);
   return (
+    isOutOfLine(roomFor.pod, cause.threshold.signal, context) ||
     isTerminating(key, observation.pods) ||
     pendingOf(key, state) !== undefined ||
     !listedPods(observation, policy)(key)

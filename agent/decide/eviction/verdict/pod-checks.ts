@@ -9,13 +9,14 @@ import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
 import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
+import type { Signal } from '#config/signal.ts';
 import { risesBehind } from '../history/rise.ts';
 import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isInOutage, isRefusalOld } from '../pending/retry.ts';
 import { wasAskedForRoom } from '../protect/room.ts';
-import { isCause } from '../ranking/candidate.ts';
+import { candidateOf, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { pendingOf, podKey, usageOf } from '../state/state.ts';
 import type { Backlog, Context, PodContext, Shortage } from './context.ts';
@@ -44,6 +45,14 @@ export function protectedPod(pod: Pod, { policy }: Context): SkipReason | undefi
 /** Whether the pod is never evicted. */
 export function isExempt(pod: Pod, context: Context): boolean {
   return [critical, possiblyCritical, protectedPod].some((check) => check(pod, context) !== undefined);
+}
+
+/** Whether a pod that was chosen has since become exempt, or gone back to within a request that protects it. */
+export function isOutOfLine(chosen: Pod, signal: Signal, context: Context): boolean {
+  const { pods, layout, usage = new Map<string, never>(), usageNow = usage } = context.observation;
+  const pod = pods.find((one) => podKey(one) === podKey(chosen)) ?? chosen;
+  const isWithin = isWithinRequest(candidateOf(pod, usageNow, { ...context.policy, signal, layout }));
+  return isExempt(pod, context) || (isWithin && context.policy.withinRequests === 'never');
 }
 
 /** Whether the pod will keep running for the time being, however much it grows. */

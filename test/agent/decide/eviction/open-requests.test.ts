@@ -17,11 +17,14 @@ const STILL = { db: [600, 600], batch: [1000, 1000] };
 const GROWING = { ...STILL, db: [100, 600] };
 const FROZEN = { freezes: { accounts: [{ key: 'db', frozenSinceMs: NOW_MS }] } };
 const TERMINATING = [1000, 1000, { terminating: true }];
+const CRITICAL = [1000, 1000, { priority: 2_000_000_000 }];
 
 const at = (left, more = {}) => ({ left: [left, left], pods: STILL, ...more });
 const stated = (cause, more = {}, threshold = STATED) =>
   orderFor(cause ? 'batch' : 'db', cause, more, threshold);
 const early = (order) => ({ ...order, cause: { ...order.cause, expectedGrowthBytes: mi(500) } });
+const shrunk = (withinRequests) =>
+  at(100, { pods: { ...STILL, batch: [910, 890, { memory: '900Mi' }] }, policy: { withinRequests } });
 const going = (name) => ({
   pods: { ...GROWING, [name]: TERMINATING },
   state: { pending: [pendingOf(name)] },
@@ -52,7 +55,11 @@ it.each([
   ['for a storage limit', { cause: { kind: 'storage-limit' } }, at(900), true],
   ['for a cause that is terminating', ROOM, at(100, { pods: { ...STILL, db: TERMINATING } }), false],
   ['for one that is being evicted', ROOM, at(100, { state: { pending: [pendingOf('db')] } }), false],
-  ['for one that is gone', ROOM, at(100, { pods: { batch: STILL.batch } }), false],
+  ['for one that has become exempt', ROOM, at(100, { pods: { ...STILL, db: CRITICAL } }), false],
+  ['for a pod that has', ROOM, at(100, { pods: { ...STILL, batch: CRITICAL } }), false],
+  ['for a pod that is back within its request', ROOM, shrunk('never'), false],
+  ['unless that does not protect it', ROOM, shrunk('last-resort'), true],
+  ['for a cause that is gone', ROOM, at(100, { pods: { batch: STILL.batch } }), false],
   ['once another pod makes the room', ROOM, at(100, going('report')), false],
   ['while that is only asked', ROOM, at(100, { state: { pending: [pendingOf('report')] } }), true],
   ['while only the pod itself is terminating', ROOM, at(100, going('batch')), true],
@@ -62,7 +69,16 @@ it.each([
   ['early, once it has stopped', early(ROOM), at(700), false],
   ['early, once memory is back', early(OWN), at(900, { pods: GROWING }), false],
 ])('a request is still due, or not, %s', (_, order, scene, expected) => {
-  expect(isStillDue(order, contextAfter(scene))).toBe(expected);
+  const { policy, ...context } = contextAfter(scene);
+  const thresholds = [order.cause.threshold];
+  expect(isStillDue(order, { ...context, policy: { ...policy, thresholds } })).toBe(expected);
+});
+
+it.each([
+  ['lowered', [hard(SIGNAL, '50Mi')]],
+  ['removed', []],
+])('a request is no longer due once a reload has %s its threshold', (_, thresholds) => {
+  expect(isStillDue(stated(), contextAfter(at(100, { policy: { thresholds } })))).toBe(false);
 });
 
 it('a request is still due while the node stalls below the threshold, and a count of PIDs has no noise', () => {
@@ -74,7 +90,7 @@ it('a request is still due while the node stalls below the threshold, and a coun
     isStillDue(stated(undefined, {}, hard('pid.available', '100')), {
       state,
       observation: { ...observation, readings },
-      policy,
+      policy: { ...policy, thresholds: [hard('pid.available', '100')] },
     }),
   ).toBe(false);
 });

@@ -4,6 +4,17 @@ import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-
 
 const SMALL = ['a', 'b', 'c'].map((name) => steady(name, 150));
 
+it('a successor goes on with a group that only the record of a freeze knows of', async () => {
+  const node = Object.assign(shipped(500, [db(100, { growsFromMs: 20_000, peakMib: 1150 }), ...SMALL]), {
+    diskMs: 1000,
+  });
+  await untilAsked(node);
+  await node.runFor(500);
+  node.restart('SIGKILL', 2000);
+  await node.runFor(20_000);
+  expect(node.evicted, node.story).toEqual(['a', 'b']);
+});
+
 describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
   it('knows that a leak has outgrown its small neighbours', async () => {
     const node = Object.assign(shipped(1500, [db(100, { growsFromMs: 40_000 }), ...SMALL]), {

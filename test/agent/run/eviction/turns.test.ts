@@ -406,6 +406,13 @@ it('a request that is repeated in the tick of its failure freezes nobody', async
   expect(node.done.join(), node.story).toMatch(/^(POST leak,)+POST leak$/);
 });
 
+it('a pod that is accepted only after 30 s is still killed in time', async () => {
+  const node = shipped(300, [db(3), steady('batch', 2000, { kubeletMs: 60_000 })]);
+  node.webhooks.set('batch', [31_500]);
+  await node.runFor(120_000);
+  expect(node.leastLeftMib, node.story).toBeGreaterThan(10);
+});
+
 it('a pod that becomes exempt is not asked again', async () => {
   const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 700 }), steady('batch', 2000)]);
   node.faults = [BUSY];

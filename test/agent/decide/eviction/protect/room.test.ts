@@ -65,11 +65,14 @@ describe('a room', () => {
   });
 
   it('counts the victims that were accepted, or still may be in time', () => {
-    const counted = (recent, failures = new Map()) =>
-      evictedFor(podNamed('db'), { ...state, recent: recent.map((key) => ({ key })), failures }).map(
-        ({ key }) => key,
-      );
+    const counted = (recent, failures = new Map(), running = ['a', 'b']) =>
+      evictedFor(
+        podNamed('db'),
+        { ...state, recent: recent.map((key) => ({ key })), failures },
+        running.map((name) => podNamed(name)),
+      ).map(({ key }) => key);
     expect(counted(['a', 'other'])).toEqual(['a']);
+    expect(counted([], new Map(), ['a'])).toEqual(['b']);
     expect(counted(['a', 'b'], failureOf('a', 'unanswered'))).toEqual(['b']);
     expect(counted(['a'], new Map([['a', { kind: 'still-there', outlived: {} }]]))).toEqual(['a']);
   });
