@@ -1,11 +1,6 @@
 // Judges an eviction again: just before it starts, and while its request is open.
 
-import {
-  type EvictionOrder,
-  isEarly,
-  type PendingEviction,
-  type PressureOrder,
-} from '#agent/model/eviction.ts';
+import { type EvictionOrder, isEarly, type PressureOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Threshold } from '#config/signal.ts';
 import { MEMORY_SIGNALS, NOISE_BYTES } from '../signals/memory-trend.ts';
@@ -77,10 +72,9 @@ export function isStillDue(order: EvictionOrder, context: Context): boolean {
 
 /** What the other evictions that have been accepted will free. They may have made the room while this request was open. */
 function outlookWithout(pod: Pod, threshold: Threshold, context: Context): Outlook {
-  const { state, observation } = context;
-  const isAccepted = (one: PendingEviction): boolean =>
-    one.goneAtMs !== undefined || isTerminating(podKey(one), observation.pods);
-  const pending = state.pending.filter((one) => podKey(one) !== podKey(pod) && isAccepted(one));
+  const { state } = context;
+  const accepted = state.pending.filter((one) => one.isAccepted === true || one.goneAtMs !== undefined);
+  const pending = accepted.filter((one) => podKey(one) !== podKey(pod));
   return outlookOf(threshold.signal, threshold, { ...context, state: { ...state, pending } });
 }
 

@@ -175,13 +175,8 @@ export class RunningEvictions {
     );
   }
 
-  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'askingAtMs' | 'isLate'>)[] {
-    return [...this.#runs.values()].map(({ started, stage, askingAtMs, isLate }) => ({
-      ...started,
-      stage,
-      askingAtMs,
-      isLate,
-    }));
+  get started(): readonly (StartedEviction & Pick<Run, 'stage' | 'askingAtMs' | 'isAnswered' | 'isLate'>)[] {
+    return [...this.#runs.values()].map(({ started, ...progress }) => ({ ...started, ...progress }));
   }
 
   /** The evictions whose containers have exited since the previous call. They only await the kubelet's confirmation. */

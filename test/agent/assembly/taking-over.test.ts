@@ -18,7 +18,12 @@ it("a start takes over the rooms and the freezes of pending.json, and those in a
     bytesPerMs: 1,
     victims: [],
   });
-  const freezes = { accounts: [], refused: ['held'], evictingAtMs: atMs, shortAtMs: atMs };
+  const freezes = {
+    accounts: [{ key: 'db', isOwn: false, frozenMs: 700 }],
+    refused: [],
+    evictingAtMs: atMs,
+    shortAtMs: atMs,
+  };
   mkdirSync(directory, { recursive: true });
   await new PendingFile(directory, bootId).save({ pending: [], rooms: [roomOf('saved')], freezes });
   await new FrozenRecords(directory, bootId).add(
@@ -29,6 +34,6 @@ it("a start takes over the rooms and the freezes of pending.json, and those in a
   await logOf(node, (daemon) => (state = daemon.evictions.state));
   expect(state).toMatchObject({
     rooms: [roomOf('recorded'), roomOf('saved')],
-    freezes: { refused: ['held'] },
+    freezes: { accounts: expect.arrayContaining([expect.objectContaining({ key: 'db', frozenMs: 700 })]) },
   });
 });

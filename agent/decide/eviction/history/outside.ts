@@ -15,7 +15,8 @@ type Amounts = Omit<GrowthSample, 'outside'>;
  */
 export function outsideUsage(now: Amounts, earlier: readonly GrowthSample[]): GrowthSample['outside'] {
   const before = earlier.at(-1);
-  const recent = earlier.filter((one) => one === before || now.atMs - one.atMs <= RELEASE_LAG_MS);
+  // A release shows as a drop from one sample to the next, so it is the time of the next that counts.
+  const recent = earlier.filter((_, index) => now.atMs - (earlier[index + 1] ?? now).atMs <= RELEASE_LAG_MS);
   const releasedBytes = greatest(0n, ...recent.map(({ podsBytes }) => podsBytes - now.podsBytes));
   const vanishedBytes = before === undefined ? 0n : onlyIn(before, now) - onlyIn(now, before);
   const outside = new Map<Signal, OutsideUsage>(before?.outside);

@@ -96,6 +96,7 @@ interface RunningEviction {
   readonly stage: Victim['stage'];
   /** When its request to the API server was last seen open. The kubelet's time begins there. */
   readonly askingAtMs?: number;
+  readonly isAnswered: boolean;
   /** Its request counts as failed, since it has had no answer in time. */
   readonly isLate: boolean;
 }
@@ -117,12 +118,14 @@ export function syncRunningEvictions(
       acceptedAtMs: victim.acceptedAtMs ?? (stage === 'asked' || stage === 'ended' ? undefined : atMs),
     };
   });
-  return running
+  const synced = running
     .filter(({ stage }) => stage !== 'exited')
-    .reduce<EvictionState>((before, one) => syncRunning(before, one, { atMs, listed }, policy), {
-      ...state,
-      victims,
-    });
+    .reduce((before, one) => syncRunning(before, one, { atMs, listed }, policy), state);
+  const accepted = running.flatMap(({ order, isAnswered }) => (isAnswered ? podKey(order.pod) : []));
+  const pending = synced.pending.map((one) =>
+    accepted.includes(podKey(one)) ? { ...one, isAccepted: true } : one,
+  );
+  return { ...synced, victims, pending };
 }
 
 function syncRunning(

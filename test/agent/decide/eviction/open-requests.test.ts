@@ -27,7 +27,7 @@ const shrunk = (withinRequests) =>
   at(100, { pods: { ...STILL, batch: [910, 890, { memory: '900Mi' }] }, policy: { withinRequests } });
 const going = (name) => ({
   pods: { ...GROWING, [name]: TERMINATING },
-  state: { pending: [pendingOf(name)] },
+  state: { pending: [{ ...pendingOf(name), isAccepted: true }] },
 });
 
 it.each([

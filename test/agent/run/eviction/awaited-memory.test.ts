@@ -294,12 +294,25 @@ describe('a request is not repeated once a late acceptance has made the room', (
     expect([node.done.includes('POST db'), node.evicted], node.story).toEqual([true, ['a']]);
   });
 
-  it('for the next small pod', async () => {
+  it.each([0, 1000])('for the next small pod, if the pod list lags by %i ms', async (listLagMs) => {
     const small = [steady('a', 150), steady('b', 149), steady('c', 148)];
     const node = shipped(252, [db(10, { growsFromMs: 20_000, peakMib: 680 }), ...small]);
     node.webhooks.set('a', [4200]);
-    node.faults = [BUSY, BUSY];
+    Object.assign(node, { listLagMs, faults: [BUSY, BUSY] });
     await node.runFor(60_000);
     expect([node.done.includes('POST b'), node.evicted], node.story).toEqual([true, ['a']]);
   });
+});
+
+it('the volume of a pod that the kubelet takes unasked is awaited for 2 s', async () => {
+  const node = shipped(252, [
+    db(10, { peakMib: 680, growsFromMs: 20_000 }),
+    steady('batch', 700, { hasVolume: true }),
+  ]);
+  node.stopFile = '/stop';
+  await node.runFor(40_000);
+  node.pod('batch').racer.endsAtMs = node.clock.nowMs();
+  node.stopFile = undefined;
+  await node.runFor(10_000);
+  expect(node.evicted, node.story).toEqual([]);
 });
