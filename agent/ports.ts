@@ -153,8 +153,8 @@ export interface EvictionTarget {
   readonly onDeleted?: () => void;
   /** Whether the pod list shows the pod as terminating, so that the answer to the request no longer matters. */
   readonly isTerminating?: () => boolean;
-  /** Whether the API evictor should repeat a request at once if the server is busy, as it must while a pod is frozen. */
-  readonly mayRetry?: () => boolean;
+  /** Whether the API evictor should repeat a request that the server has put off, if it can expect the answer so much later. */
+  readonly mayRetry?: (inMs: number) => boolean;
   /** Whether the eviction is no longer wanted, as once the stop file exists. The API evictor then sends no request. */
   readonly isCancelled?: () => boolean;
   /** Called with what went wrong without ending the eviction. */

@@ -1,5 +1,6 @@
 import { withDeadline } from '#agent/deadline.ts';
 import { FALLBACK_AFTER_MS } from '#agent/decide/eviction/pending/retry.ts';
+import { ANSWER_WITHIN_MS } from '#agent/decide/eviction/recheck.ts';
 import { isStaticOrMirror } from '#agent/decide/pods/pod.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
@@ -143,19 +144,22 @@ class ApiEviction {
   /** A frozen pod has stopped growing, so no tick would choose it again, and thawing it would use up the last memory. */
   async #askWithRetries(): Promise<Verdict> {
     const { clock, budgetRefused } = this.#options;
-    const mayRetry = (): boolean =>
-      this.#target.mayRetry?.() === true && this.#target.isTerminating?.() !== true && this.#isWanted();
+    const mayRetry = (inMs: number): boolean =>
+      this.#target.mayRetry?.(inMs) === true && this.#target.isTerminating?.() !== true && this.#isWanted();
     for (;;) {
+      const sentAtMs = clock.nowMs();
       const first = await this.#send('eviction');
       const deletes = first.kind === 'budget' && budgetRefused === 'delete' && this.#isWanted();
       const verdict = (deletes ? await this.#delete() : undefined) ?? first;
       // A budget that really refuses sends no Retry-After. With one, the budget or the pod has only just changed.
       const isTransient =
         verdict.kind === 'busy' || (verdict.kind === 'budget' && verdict.retryAfterMs !== undefined);
-      if (!isTransient || !mayRetry()) return verdict;
+      if (!isTransient) return verdict;
       const { min, max } = RETRY_DELAY_MS;
-      await clock.sleep(Math.min(max, Math.max(min, verdict.retryAfterMs ?? 0)), this.#signal);
-      if (!mayRetry()) return verdict;
+      const delayMs = Math.min(max, Math.max(min, verdict.retryAfterMs ?? 0));
+      if (!mayRetry(delayMs + clock.nowMs() - sentAtMs)) return verdict;
+      await clock.sleep(delayMs, this.#signal);
+      if (!mayRetry(0)) return verdict;
     }
   }
 
@@ -218,7 +222,8 @@ class ApiEviction {
   }
 
   async #send(request: 'eviction' | 'deletion'): Promise<Verdict> {
-    const { client } = this.#options;
+    const { client, clock } = this.#options;
+    const sentAtMs = clock.nowMs();
     const [answer, what] =
       request === 'deletion'
         ? ([
@@ -229,17 +234,21 @@ class ApiEviction {
             await this.#request('POST', '/eviction', this.#eviction()),
             { verb: 'create', resource: 'pods/eviction' },
           ] as const);
-    if (typeof answer === 'string') return await this.#unlessDeleted({ kind: 'unreachable', why: answer });
-    const verdict = readVerdict(answer, { client, ...what });
-    return verdict.kind === 'busy' && answer.status >= 500 ? await this.#unlessDeleted(verdict) : verdict;
+    const verdict: Verdict =
+      typeof answer === 'string'
+        ? { kind: 'unreachable', why: answer }
+        : readVerdict(answer, { client, ...what });
+    const isUnclear = typeof answer === 'string' || (verdict.kind === 'busy' && answer.status >= 500);
+    return isUnclear ? await this.#unlessDeleted(verdict, clock.nowMs() - sentAtMs) : verdict;
   }
 
   /** A request can fail after its deletion was committed, and the pod list may be slow to show that. */
-  async #unlessDeleted(failure: Verdict): Promise<Verdict> {
+  async #unlessDeleted(failure: Verdict, tookMs: number): Promise<Verdict> {
     if (this.#signal.aborted) return failure;
     const status = await this.#getPod(MIN_REQUEST_TIMEOUT_MS);
-    // A server that fails at once is down, and takes no eviction either.
-    this.#mayTakeEffect = status.kind === 'unknown' && status.why === this.#timeoutMessage;
+    // A slow server may commit it yet. One that fails at once is down, and takes no eviction either.
+    this.#mayTakeEffect ||=
+      tookMs >= ANSWER_WITHIN_MS || (status.kind === 'unknown' && status.why === this.#timeoutMessage);
     if (status.kind === 'gone') return status;
     return status.kind === 'there' && status.endsBy !== undefined ? { kind: 'accepted' } : failure;
   }

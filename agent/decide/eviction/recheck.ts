@@ -43,29 +43,37 @@ export function recheckEviction(
   return beingFreed(outlook);
 }
 
-/**
- * Whether the request of an eviction that has started may still be sent, by the present settings, pods and readings. Memory that
- * has come back only by noise changes nothing.
- */
+/** Whether the request of an eviction that has started may still be sent, by the present settings, pods and readings. */
 export function isStillDue(order: EvictionOrder, context: Context): boolean {
-  const { state, observation, policy } = context;
-  const { cause, roomFor, pod } = order;
+  const { cause, pod } = order;
   if (cause.kind !== 'threshold') return true;
   const { signal, type } = cause.threshold;
-  const threshold = policy.thresholds.find((one) => one.signal === signal && one.type === type);
-  const reading = observation.readings.get(signal);
-  if (threshold === undefined || reading === undefined) return false;
-  if (hasCauseGone(order, context) || isOutOfLine(pod, signal, context)) return false;
+  const threshold = context.policy.thresholds.find((one) => one.signal === signal && one.type === type);
+  if (threshold === undefined || hasCauseGone(order, context) || isOutOfLine(pod, signal, context))
+    return false;
+  return isStillShort(order, { ...cause, threshold }, context);
+}
+
+/** Memory that has come back only by noise changes nothing. */
+function isStillShort(
+  { pod, roomFor }: EvictionOrder,
+  cause: PressureOrder['cause'] & { readonly kind: 'threshold' },
+  context: Context,
+): boolean {
+  const { state, observation, policy } = context;
+  const { threshold } = cause;
+  const reading = observation.readings.get(threshold.signal);
+  if (reading === undefined) return false;
   const others = outlookWithout(pod, threshold, context);
   if (!isEarly(cause) && beingFreed(others) !== undefined) return false;
   const { samples } = state.history;
   const growing = roomFor?.pod ?? pod;
   if (isEarly(cause) && !isGrowing(growing, samples) && !isFrozen(growing, state)) return false;
-  const noiseBytes = MEMORY_SIGNALS.includes(signal) ? NOISE_BYTES : 0n;
+  const noiseBytes = MEMORY_SIGNALS.includes(threshold.signal) ? NOISE_BYTES : 0n;
   const expectedGrowthBytes = (cause.expectedGrowthBytes ?? 0n) + noiseBytes;
   const isBelow = isMet(threshold, { ...reading, expectedGrowthBytes }, true);
   if (threshold.basis === undefined || isEarly(cause)) return isBelow;
-  if (isBelow && (policy.isLastResort === true || isStalled(signal, state.history))) return true;
+  if (isBelow && (policy.isLastResort === true || isStalled(threshold.signal, state.history))) return true;
   const headroom = headroomOf(threshold, reading, samples, others.freed);
   return untilDue(headroom, unfrozenBytesPerMs(state)).bytes < noiseBytes;
 }
@@ -79,7 +87,7 @@ function outlookWithout(pod: Pod, threshold: Threshold, context: Context): Outlo
 }
 
 /** A request that is open for this long counts as failed, which leaves time to ask another pod during one freeze. */
-const ANSWER_WITHIN_MS = 3500;
+export const ANSWER_WITHIN_MS = 3500;
 /** The time that a first request gets if the cause is about to be evicted in its place. */
 const LAST_ANSWER_MS = 500;
 

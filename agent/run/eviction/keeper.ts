@@ -81,11 +81,10 @@ export class Keeper {
     return hold?.signal.aborted === false && frozenSinceMs === undefined ? 'unwritten' : undefined;
   }
 
-  /** Whether the containers of a victim have exited that was killed, or that pods were frozen for. */
+  /** Whether the containers of a victim have exited. */
   hasExited(order: EvictionOrder): boolean {
     const deeds = this.#deeds.get(order);
-    if (deeds === undefined || (deeds.killed === undefined && deeds.frozen.size === 0)) return false;
-    return !this.#deps.freezer.isRunning(deeds.target);
+    return deeds !== undefined && !this.#deps.freezer.isRunning(deeds.target);
   }
 
   /** What was frozen and killed for this eviction so far; undefined if it never had a victim here. */

@@ -127,7 +127,10 @@ export class RunningEvictions {
       },
       isTerminating: () => run.stage !== 'asked',
       isCancelled: () => (run.isCancelled ||= !deps.isWanted(order)),
-      mayRetry: () => (order.roomFor === undefined ? deps.holdsPodsFrozen(order) : !run.isLate),
+      mayRetry: (inMs) =>
+        order.roomFor === undefined
+          ? deps.holdsPodsFrozen(order)
+          : !deps.isLate(order, deps.clock.nowMs() + inMs - started.startedAtMs),
       onWarning: (message) => warnings.push(message),
     };
     const outcome = await evictor

@@ -348,7 +348,7 @@ export class EvictionStep {
   async #recordOutcomes(list: PodListAt, policy: EvictionPolicy): Promise<void> {
     const { reporter, signal } = this.#deps;
     this.#running.reviewRequests(list.pods, this.#deps.clock.nowMs());
-    // A pod whose killed containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
+    // A pod whose containers have exited has released its memory. Treat it as gone without waiting for the kubelet to
     // clean up, so that its memory no longer counts as about to be freed.
     for (const { order, startedAtMs } of this.#running.takeEmptied(
       (one) => this.#keeper?.hasExited(one) === true,

@@ -10,7 +10,8 @@ import { bytesLeft, type MemoryTrend, NOISE_BYTES } from '#agent/decide/signals/
 import type { Freeze, Victim } from '#agent/model/enforcement.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest } from '#config/numbers/bytes.ts';
-import { IMMEDIATE_GRACE_SECONDS, isSlowLeak, wouldRunOut } from '../grace.ts';
+import type { Threshold } from '#config/signal.ts';
+import { IMMEDIATE_GRACE_SECONDS, isHardMemory, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
@@ -170,15 +171,10 @@ function killOf(
     return { because: 'running-out', graceMs: 0, atMs };
   const graceMs = atMs - acceptedAtMs;
   const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim, context);
-  if (
-    isFreezeEnding ||
-    keepsRunningOut(
-      victim,
-      freeze?.pods.every(isInEffect) === true ? freeze : undefined,
-      graceMs,
-      context.state.history.trend,
-    )
-  )
+  const inEffect = freeze?.pods.every(isInEffect) === true ? freeze : undefined;
+  const runsOut = ({ signal }: Threshold): boolean =>
+    keepsRunningOut({ ...victim, signal }, inEffect, graceMs, context.state.history.trend);
+  if (isFreezeEnding || context.policy.thresholds.filter(isHardMemory).some(runsOut))
     return { because: 'running-out', graceMs, atMs };
   if (graceMs < (cutsGrace ? IMMEDIATE_GRACE_SECONDS * 1000 : OVERDUE_AFTER_MS)) return undefined;
   return { because: cutsGrace ? 'grace-cut' : 'overdue', graceMs, atMs };

@@ -127,11 +127,10 @@ export function failuresAfter(
   const { outcome, atMs } = end;
   const failures = new Map([...before].filter(([key]) => key !== podKey(pod)));
   if (outcome.kind === 'gone' || outcome.kind === 'dry-run') return failures;
-  const last = before.get(podKey(pod));
   const kind = isEvictorFailure(end) ? 'unreachable' : outcome.kind;
   const wasAccepted =
     outcome.kind === 'still-there' || (outcome.kind === 'unreachable' && outcome.wasAccepted === true);
-  const outlived = last?.outlived ?? (wasAccepted ? { sinceMs: atMs, usage } : undefined);
+  const outlived = before.get(podKey(pod))?.outlived ?? (wasAccepted ? { sinceMs: atMs, usage } : undefined);
   const budget = outcome.kind === 'refused' ? outcome.budget : undefined;
   const failure = {
     kind,
@@ -140,8 +139,7 @@ export function failuresAfter(
     atMs,
     attempts: retry?.attempt ?? 1,
     outlived,
-    mayTakeEffect:
-      outcome.kind === 'unreachable' ? (outcome.mayTakeEffect ?? last?.mayTakeEffect) : undefined,
+    mayTakeEffect: outcome.kind === 'unreachable' ? outcome.mayTakeEffect : undefined,
   };
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);

@@ -316,3 +316,13 @@ it('the volume of a pod that the kubelet takes unasked is awaited for 2 s', asyn
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual([]);
 });
+
+it('the volume of a victim that exits just before its kill is awaited for several slow causes', async () => {
+  const causes = ['db', 'db2', 'db3'].map((name) => db(7, { name }));
+  const node = shipped(577, [...causes, steady('batch', 2000, { hasVolume: true, kubeletMs: 3500 })]);
+  await untilAsked(node);
+  await node.runFor(1800);
+  node.kernel.remove(`${node.pod('batch').cgroup}/app`);
+  await node.runFor(7000);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});

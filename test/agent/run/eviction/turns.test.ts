@@ -1,7 +1,7 @@
 // Whatever holds up the eviction of a pod of lower priority, that pod keeps its turn, and the shortage keeps its cause.
 import { describe, expect, it } from 'vitest';
 import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
-import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
+import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
@@ -431,4 +431,36 @@ it('a pod that becomes exempt is not asked again', async () => {
   node.policy = { ...node.policy, protected: { ...node.policy.protected, namespaces: ['shop'] } };
   await node.runFor(5000);
   expect(node.done, node.story).toEqual(['POST batch']);
+});
+
+it('under budgetRefused: retry, a pod keeps its turn while its budget puts the request off', async () => {
+  const node = shipped(260, [
+    db(5, { peakMib: 680 }),
+    steady('batch', 2000),
+    steady('report', 1500, { priority: 100 }),
+  ]);
+  node.policy = { ...node.policy, retriesBudgets: true };
+  node.webhooks.set('batch', [20, { ...BUDGET, retryAfterMs: 10_000 }]);
+  await untilAsked(node);
+  await node.runFor(5000);
+  node.webhooks.clear();
+  await node.runFor(14_000);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});
+
+it('two requests that were turned away late block no other leak', async () => {
+  const node = shipped(400, [
+    db(20, { peakMib: 790 }),
+    steady('a', 1000),
+    steady('b', 900),
+    steady('leak', 20),
+  ]);
+  for (const name of ['a', 'b']) node.webhooks.set(name, [8000, BUSY]);
+  await untilAsked(node);
+  await node.runFor(7500);
+  Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
+  await node.runFor(6000);
+  node.pod('leak').racer.mibPerSecond = 50;
+  await node.runFor(15_000);
+  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['leak'], true]);
 });

@@ -212,6 +212,12 @@ describe('when a victim is killed', () => {
     ],
     ['if memory would not last', own(accepted(100)), {}, 'running-out after 100'],
     [
+      'also by the other signal',
+      own(accepted(100, { signal: 'allocatableMemory.available' })),
+      {},
+      'running-out after 100',
+    ],
+    [
       'so too while only others are frozen',
       own(accepted(100)),
       { pods: { ...PODS, web: [0, 100] } },
