@@ -59,15 +59,15 @@ export function updatePending(
     return { pending: [], asked: [], backOffUntilMs: new Map(), failed: [] };
   const { atMs } = observation;
   const isListed = listedPods(observation, policy);
-  const unsettled = state.pending.flatMap((one) => {
-    const isRebased = policy.evictsCause === true && one.awaitsUnmount === true;
-    return followed(isListed(podKey(one)) ? one : gone(one, atMs), isRebased, observation, policy);
-  });
+  const unsettled = state.pending.flatMap((one) =>
+    followed(isListed(podKey(one)) ? one : gone(one, atMs), observation, policy),
+  );
   const asked = (state.rooms.length === 0 ? [] : state.asked).flatMap((one) => {
+    // A pod that was refused can run for long, so its prediction starts anew at each tick.
     if (isListed(podKey(one)) && !isGoneOrEmpty(one, observation))
-      return followed(one, true, observation, policy);
+      return withLatestUsage(fromNow(one, observation, policy), observation.usage);
     const ended = { ...one, goneAtMs: one.goneAtMs ?? atMs };
-    return pendingOf(podKey(one), state) ? [] : followed(ended, false, observation, policy);
+    return pendingOf(podKey(one), state) ? [] : followed(ended, observation, policy);
   });
   const failed = unsettled.filter((eviction) => isOverdue(eviction, atMs));
   // Drop the backoff of a pod that has left the list, or a pod without a UID would pass it on to a replacement.
@@ -77,20 +77,17 @@ export function updatePending(
   return { pending, asked, backOffUntilMs: new Map([...held, ...failedUntil]), failed };
 }
 
-/**
- * The eviction after one more tick; none once it has settled. If its pod may hold its memory for long, it `isRebased`: its
- * prediction starts anew at each tick until then, since other pods may exit first.
- */
+/** The eviction after one more tick; none once it has settled. */
 function followed(
-  eviction: PendingEviction,
-  isRebased: boolean,
+  before: PendingEviction,
   observation: Observation,
   policy: EvictionPolicy,
 ): readonly PendingEviction[] {
-  const seen = withRecovery(eviction, observation);
-  if (seen.goneAtMs !== undefined && hasSettled(seen, observation, policy)) return [];
-  const based = isRebased && !isGoneOrEmpty(seen, observation) ? fromNow(seen, observation, policy) : seen;
-  return [withExpected(withLatestUsage(based, observation.usage), observation, policy)];
+  const eviction = withRecovery(
+    withExpected(withLatestUsage(before, observation.usage), observation, policy),
+    observation,
+  );
+  return eviction.goneAtMs !== undefined && hasSettled(eviction, observation, policy) ? [] : [eviction];
 }
 
 /**
@@ -143,7 +140,12 @@ function withRecovery(eviction: PendingEviction, observation: Observation): Pend
   const reading = shortage && observation.readings.get(shortage.signal);
   if (shortage === undefined || reading === undefined || !isGoneOrEmpty(eviction, observation))
     return eviction;
-  const back = availableInForce(reading) - shortage.available;
+  // An unmount takes seconds, in which other pods take and release memory too. The prediction allows for that.
+  const { available, expected, podBytes } = shortage;
+  const ownBytes = eviction.awaitsUnmount && podBytes?.get(eviction.cgroupUid ?? '');
+  const back =
+    availableInForce(reading) -
+    (expected === undefined || ownBytes === undefined ? available : expected - ownBytes);
   return back <= shortage.back ? eviction : { ...eviction, shortage: { ...shortage, back } };
 }
 

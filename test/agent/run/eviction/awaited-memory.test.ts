@@ -326,3 +326,36 @@ it('the volume of a victim that exits just before its kill is awaited for severa
   await node.runFor(7000);
   expect(node.evicted, node.story).toEqual(['batch']);
 });
+
+describe("only a victim's own memory counts as its volume's unmount", () => {
+  it.each([
+    ['it has released a part before its exit', 150, 0],
+    ['a neighbour grows meanwhile', 0, 40],
+  ])('so the cause thaws at once if %s', async (_, firstMib, mibPerSecond) => {
+    const node = shipped(700, [
+      db(200, { peakMib: 1150 }),
+      steady('batch', 650, { hasVolume: true, kubeletMs: 500 }),
+      steady('web', 100, { requestMib: 900, mibPerSecond, growsFromMs: 3400, peakMib: 200 }),
+    ]);
+    await node.runUntil(() => node.evicted.length > 0);
+    await node.runFor(200);
+    node.pod('batch').racer.usedMib -= firstMib;
+    await node.runUntil(() => node.pod('batch').racer.usedMib === 0);
+    expect(node.isFrozen('db'), node.story).toBe(true);
+    await node.runFor(300);
+    expect(node.isFrozen('db'), node.story).toBe(false);
+  });
+
+  it("so a neighbour's release does not cost the cause", async () => {
+    const node = shipped(450, [
+      db(400, { peakMib: 1550 }),
+      steady('batch', 400, { hasVolume: true, kubeletMs: 4000 }),
+      steady('job', 400, { requestMib: 500 }),
+    ]);
+    await node.runUntil(() => node.done.includes('kill batch/app'));
+    await node.runFor(100);
+    node.pod('job').racer.usedMib = 0;
+    await node.runFor(10_000);
+    expect(node.evicted, node.story).toEqual(['batch']);
+  });
+});

@@ -464,3 +464,17 @@ it('two requests that were turned away late block no other leak', async () => {
   await node.runFor(15_000);
   expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['leak'], true]);
 });
+
+it('the cause of an earlier peak is not asked as a third pod', async () => {
+  const node = shipped(400, [
+    steady('cache', 1000, { priority: 500, mibPerSecond: 100, growsFromMs: 2000, peakMib: 1600 }),
+    steady('first', 700, { priority: -1 }),
+    steady('a', 600),
+    steady('b', 600),
+    db(20, { growsFromMs: 60_000, peakMib: 950 }),
+  ]);
+  await node.runFor(60_000);
+  node.answerMs = 9000;
+  await node.runFor(50_000);
+  expect(node.evicted, node.story).toEqual(['first', 'a', 'b']);
+});
