@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
-import { readingsOf } from '#test/fakes/eviction/eviction.ts';
+import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
 describe('small pods keep their turn beside a slow kubelet', () => {
@@ -477,4 +477,17 @@ it('the cause of an earlier peak is not asked as a third pod', async () => {
   node.answerMs = 9000;
   await node.runFor(50_000);
   expect(node.evicted, node.story).toEqual(['first', 'a', 'b']);
+});
+
+it('at a stated threshold, budgetRefused: retry gives way to the next low pod before the cause goes', async () => {
+  const racers = [
+    db(20, { growsFromMs: 20_000, peakMib: 1000 }),
+    steady('batch', 2000),
+    steady('report', 1500),
+  ];
+  const node = shipped(400, racers, [hard('memory.available', '200Mi')]);
+  node.policy = { ...node.policy, retriesBudgets: true };
+  node.protectedPods.add('batch');
+  await node.runFor(50_000);
+  expect([node.evicted, node.timeOf('POST report') > 35_000], node.story).toEqual([['report'], true]);
 });
