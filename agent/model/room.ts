@@ -29,6 +29,6 @@ export interface RoomVictim {
   readonly priority?: number;
   /** Its memory that reclaim could not take, when it was asked. */
   readonly heldBytes: bigint;
-  /** That was less than the cause had gained, so it went as one of several small pods. */
+  /** It went as one of several small pods, since it or an earlier pod of its priority held less than the cause had gained. */
   readonly isSmall: boolean;
 }

@@ -151,8 +151,10 @@ export class EvictionStep {
     leftFrozen: readonly Room[] = [],
   ): void {
     const causes = leftFrozen.map(({ cause }) => cause);
+    // A request that was still open has ended with its agent.
+    const counted = recent.filter(({ key }) => !freezes.refused.includes(key));
     this.#state = {
-      ...{ ...this.#state, asked, recent, rooms: newestRooms([...leftFrozen, ...rooms]) },
+      ...{ ...this.#state, asked, recent: counted, rooms: newestRooms([...leftFrozen, ...rooms]) },
       freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
     };
     this.#savedFreezes = frozenIn(this.#state);

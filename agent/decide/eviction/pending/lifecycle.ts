@@ -185,7 +185,6 @@ export function adoptPending(
   pending: readonly PendingEviction[],
   atMs: number,
 ): EvictionState {
-  if (pending.length === 0) return state;
   const adopted = pending
     .filter((eviction) => pendingOf(podKey(eviction), state) === undefined)
     .map((eviction) => clampedToNow(eviction, atMs));

@@ -1,5 +1,6 @@
 import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type NodeCondition, type Signal, type Threshold } from '#config/signal.ts';
 import { withReadings } from '../history/history.ts';
@@ -19,10 +20,7 @@ export interface ThresholdEvaluation
 }
 
 /** The part of an observation that thresholds are evaluated against. */
-export interface TimedReadings {
-  readonly readings: Readings;
-  readonly atMs: number;
-}
+export type TimedReadings = Pick<Observation, 'readings' | 'atMs'>;
 
 /** Evaluates every threshold and node condition, as the kubelet's synchronize does. */
 export function evaluateThresholds(

@@ -1,5 +1,6 @@
 // An agent that takes over in a shortage judges it as its predecessor would have.
 import { describe, expect, it } from 'vitest';
+import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
 const SMALL = ['a', 'b', 'c'].map((name) => steady(name, 150));
@@ -13,6 +14,20 @@ it('a successor goes on with a group that only the record of a freeze knows of',
   node.restart('SIGKILL', 2000);
   await node.runFor(20_000);
   expect(node.evicted, node.story).toEqual(['a', 'b']);
+});
+
+it('a successor does not take a pod whose request hung for one that is making room', async () => {
+  const low = [steady('a', 600), steady('b', 2000, { requestMib: 1500 })];
+  const node = shipped(400, [db(30, { growsFromMs: 20_000, peakMib: 1400 }), ...low]);
+  node.webhooks.set('a', [10_000, BUSY]);
+  await node.runUntil(() => node.evicted.length > 0);
+  await node.runFor(3000);
+  node.restart('SIGTERM', 300);
+  await node.runFor(45_000);
+  node.webhooks.clear();
+  Object.assign(node.pod('db').racer, { peakMib: 5000, mibPerSecond: 100 });
+  await node.runFor(35_000);
+  expect(node.evicted, node.story).toEqual(['b', 'db']);
 });
 
 describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {

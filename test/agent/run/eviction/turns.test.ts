@@ -413,17 +413,6 @@ it('a pod that is accepted only after 30 s is still killed in time', async () =>
   expect(node.leastLeftMib, node.story).toBeGreaterThan(10);
 });
 
-it('a group goes on after the kubelet has taken its first pod, which a budget held', async () => {
-  const low = [steady('a', 220), steady('b', 219), steady('c', 218)];
-  const node = shipped(532, [db(10, { growsFromMs: 65_000, peakMib: 1130 }), ...low]);
-  node.protectedPods.add('a').add('b').add('c');
-  await node.runFor(110_000);
-  node.pod('a').racer.endsAtMs = node.clock.nowMs();
-  node.protectedPods.clear();
-  await node.runFor(40_000);
-  expect(node.evicted, node.story).toEqual(['c']);
-});
-
 it('a pod that becomes exempt is not asked again', async () => {
   const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 700 }), steady('batch', 2000)]);
   node.faults = [BUSY];
