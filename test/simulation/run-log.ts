@@ -25,7 +25,7 @@ export class RunLog {
 export function eventLine({ event, wallMs, mode }: TimedEvent): string {
   // The usage of all pods is in the order of their list, and in no record.
   return JSON.stringify({ wallMs, mode, event }, (key, value: unknown) =>
-    key === 'podUsage' ? undefined : exact(key, value),
+    key === 'podBytes' ? undefined : exact(key, value),
   );
 }
 
