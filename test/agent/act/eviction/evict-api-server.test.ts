@@ -6,6 +6,7 @@ import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-clie
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { Evictions } from '#test/fakes/api-server/eviction.ts';
 import { REMEDY } from '#test/fakes/api-server/scripted-eviction.ts';
+import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { FastClock } from '#test/fakes/clocks/fast-clock.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 
@@ -157,7 +158,8 @@ describe('over the wire, the API evictor', () => {
 
   it('reports a server that is down as unreachable', async () => {
     await server.stop();
-    expect(await evicted()).toMatchObject({
+    // This clock stands still, so that a busy machine cannot make the server seem slow.
+    expect(await evicted({ clock: new FakeClock() })).toEqual({
       kind: 'unreachable',
       why: `${client.name} refused the connection; check the address, and that it is running`,
     });
