@@ -78,9 +78,7 @@ export class CriNode extends UnitNode {
   /** Ends a pod as its owner does, and has the runtime forget it. */
   async end({ sandboxId, process }: CriPod): Promise<void> {
     process.leave();
-    if (!(await this.sandboxes()).includes(sandboxId)) return;
-    await this.runtime.call('StopPodSandbox', { pod_sandbox_id: sandboxId });
-    await this.runtime.call('RemovePodSandbox', { pod_sandbox_id: sandboxId });
+    if ((await this.sandboxes()).includes(sandboxId)) await this.runtime.removePod(sandboxId);
   }
 
   /** The IDs of all sandboxes that the runtime knows, dead or alive. */

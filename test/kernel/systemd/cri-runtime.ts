@@ -1,11 +1,13 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import { fromJSON, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
 import { CRI_MESSAGES, CRI_READING, CRI_SERVICE, criDescriptor } from '#agent/peers/cri/wire.ts';
+import { sleep } from '../guest/machine.ts';
 
 export const CRI_SOCKET = '/run/containerd/containerd.sock';
 
 /** An emulated machine takes seconds for a sandbox. */
 const LONGEST_MS = 60_000;
+const REMOVAL_ATTEMPTS = 5;
 
 /** What whoever makes pods sends besides what nodeqos does (k8s.io/cri-api, runtime/v1/api.proto). */
 const MESSAGES: typeof CRI_MESSAGES = {
@@ -138,6 +140,20 @@ export class CriRuntime {
         },
       );
     });
+  }
+
+  /** containerd fails to stop a sandbox whose shim is just exiting, as after a kill through its cgroup. A kubelet asks again too. */
+  async removePod(sandboxId: string): Promise<void> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        await this.call('StopPodSandbox', { pod_sandbox_id: sandboxId });
+        await this.call('RemovePodSandbox', { pod_sandbox_id: sandboxId });
+        return;
+      } catch (error) {
+        if (attempt === REMOVAL_ATTEMPTS) throw error;
+        await sleep(1000);
+      }
+    }
   }
 
   close(): void {

@@ -230,7 +230,6 @@ export class ImageContainer {
 
   /** The whole pod goes. */
   async remove(): Promise<void> {
-    await this.#runtime.call('StopPodSandbox', { pod_sandbox_id: this.#sandboxId });
-    await this.#runtime.call('RemovePodSandbox', { pod_sandbox_id: this.#sandboxId });
+    await this.#runtime.removePod(this.#sandboxId);
   }
 }
