@@ -97,8 +97,7 @@ async function grantGrace(
     if (haveExited) return 'over';
     graceMs -= clock.nowMs() - startMs;
   }
-  if (isOver()) return 'over';
-  if ((await terminateContainers(podCgroup, processes, clock, graceCut)) === 0) return 'over';
+  if (isOver() || terminateContainers(podCgroup, processes) === 0) return 'over';
   // The sandbox gets no SIGTERM and stays to the end: once the containers have exited there is nothing to wait for.
   const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
   const waited = await untilEither(signal, graceCut, (inGrace) =>

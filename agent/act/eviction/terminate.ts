@@ -1,28 +1,14 @@
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import type { CgroupHandle, ControlFiles, ControlWriteResult } from '#cgroup/tree/control-port.ts';
-import { parseCgroupEvents } from '#cgroup/tree/parse.ts';
 import { isEmpty, isMonitored, type PodCgroup, processesIn } from './pod-cgroup.ts';
 import type { Processes } from './processes.ts';
 import { waitUntil } from './wait.ts';
 
-/**
- * Sends SIGTERM to the main process of each container. The pod is frozen meanwhile, so the processes cannot change between
- * inspection and signal. Returns how many were signalled: 0 if none is visible or permitted.
- */
-export async function terminateContainers(
-  { whole, containers }: PodCgroup,
-  processes: Processes,
-  clock: Clock,
-  graceCut: AbortSignal,
-): Promise<number> {
+/** Sends SIGTERM to the main process of each container. Returns how many were signalled: 0 if none is visible or permitted. */
+export function terminateContainers({ whole, containers }: PodCgroup, processes: Processes): number {
   // A pod without child cgroups holds its processes directly.
   const asked = containers.length === 0 ? [whole] : containers;
-  return await whileFrozen(
-    whole,
-    clock,
-    () => asked.filter((container) => terminateMainProcess(container, processes)).length,
-    graceCut,
-  );
+  return asked.filter((container) => terminateMainProcess(container, processes)).length;
 }
 
 function terminateMainProcess(container: CgroupHandle, processes: Processes): boolean {
@@ -73,7 +59,7 @@ function isBefore(a: Candidate, b: Candidate): boolean {
   return a.startTicks === b.startTicks ? a.pid < b.pid : a.startTicks < b.startTicks;
 }
 
-/** Without cgroup.kill, a process that did not freeze may fork meanwhile; the next round catches the child. */
+/** Without cgroup.kill, a process may fork meanwhile. The next round catches the child, unless it has died with its PID namespace. */
 const ROUNDS = 5;
 const ROUND_MS = 200;
 /** CRI-O's conmon may run in the pod. If it is killed before it has recorded a container's exit, the pod stays Running. */
@@ -117,7 +103,7 @@ async function killEach(
 ): Promise<string | undefined> {
   let failure: string | undefined;
   for (let round = 0; round < ROUNDS && !isEmpty(whole); round += 1) {
-    failure = await whileFrozen(whole, clock, () => signalEach(whole, processes));
+    failure = signalEach(whole, processes);
     await waitUntil(clock, () => isEmpty(whole), ROUND_MS, new AbortController().signal);
   }
   return failure;
@@ -139,40 +125,6 @@ function signalEach(whole: CgroupHandle, processes: Processes): string | undefin
     }
   }
   return sent > 0 ? undefined : failure;
-}
-
-/** A process blocked in the kernel (memory.high, a dead disk) does not freeze; it is then signalled unfrozen. */
-const FREEZE_TIMEOUT_MS = 500;
-
-/**
- * Runs `act`, which must be synchronous, with the cgroup frozen as far as possible, so that no process can fork or exit. A
- * cgroup that was already frozen stays frozen. Agent shutdown does not interrupt this; `hurry` ends the wait for processes
- * that are slow to freeze.
- */
-async function whileFrozen<T>(
-  cgroup: CgroupHandle,
-  clock: Clock,
-  act: () => T,
-  hurry: AbortSignal = new AbortController().signal,
-): Promise<T> {
-  const before = cgroup.read('cgroup.freeze');
-  if (before.kind !== 'read' || before.text.trim() !== '0') {
-    return act();
-  }
-  try {
-    if ((await cgroup.write('cgroup.freeze', '1')).kind === 'written') {
-      await waitUntil(clock, () => isFrozen(cgroup), FREEZE_TIMEOUT_MS, hurry);
-    }
-    return act();
-  } finally {
-    await cgroup.write('cgroup.freeze', '0');
-  }
-}
-
-function isFrozen(cgroup: CgroupHandle): boolean {
-  const events = cgroup.read('cgroup.events');
-  // An unreadable or removed cgroup will never report frozen, so stop waiting.
-  return events.kind !== 'read' || parseCgroupEvents(events.text).frozen === true;
 }
 
 /** A thaw can fail while the kernel is out of memory, as it may be just after the agent was killed. */

@@ -138,7 +138,7 @@ function pretendCgroups(): ControlFiles {
   const cgroup = (container?: CgroupHandle): CgroupHandle => {
     let isPopulated = container !== undefined;
     const files = () => ({
-      'cgroup.events': `populated ${Number(isPopulated)}\nfrozen 1\n`,
+      'cgroup.events': `populated ${Number(isPopulated)}\n`,
       'cgroup.freeze': '0\n',
       'cgroup.procs': '2\n',
       'memory.current': '0\n',

@@ -138,7 +138,7 @@ export async function thawLeftovers(
   return { warnings, unknown, hasFailed: stillFrozen.size > 0 };
 }
 
-/** The cgroups that may be frozen. The cgroup evictor freezes a pod for a moment too, once its eviction is pending. */
+/** The cgroups that may be frozen. Up to 0.6.0, the cgroup evictor froze a pod with no other record than its pending eviction. */
 function placesIn(
   records: readonly LeftRecord[],
   stateDirectory: string,

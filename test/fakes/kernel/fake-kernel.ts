@@ -31,8 +31,6 @@ interface Cgroup {
 export interface KernelLimits {
   readonly isCgroup2?: boolean;
   readonly hasKill?: boolean;
-  readonly hasFreeze?: boolean;
-  readonly canFreeze?: boolean;
   /** Signals are refused with this code. */
   readonly signals?: string;
   /** Writes are refused with this sentence. */
@@ -195,12 +193,10 @@ export class FakeKernel implements Clock {
       case 'memory.current':
         return { kind: 'read', text: `${this.usedBytes.get(path) ?? 0}\n` };
       case 'cgroup.freeze':
-        return this.#limits.hasFreeze === false
-          ? { kind: 'missing' }
-          : { kind: 'read', text: `${cgroup.freeze}\n` };
+        return { kind: 'read', text: `${cgroup.freeze}\n` };
       default: {
         const populated = this.#below(path).length > 0 ? 1 : 0;
-        const frozen = this.#isHeldBack(path) && this.#limits.canFreeze !== false ? 1 : 0;
+        const frozen = this.#isHeldBack(path) ? 1 : 0;
         return { kind: 'read', text: `populated ${populated}\nfrozen ${frozen}\n` };
       }
     }

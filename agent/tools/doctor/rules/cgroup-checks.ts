@@ -213,7 +213,7 @@ export const NEWER_FILES = [
   {
     file: 'cgroup.freeze',
     since: [5, 2],
-    consequence: 'without it no pod is frozen, and processes are signalled while they run and fork',
+    consequence: 'without it a pod that leaks fast keeps growing while its eviction is requested',
   },
   {
     file: 'memory.reclaim',

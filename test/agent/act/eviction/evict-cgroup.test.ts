@@ -76,14 +76,12 @@ async function evict(
 }
 
 describe('a pod is evicted through its cgroup', () => {
-  it('asks the first process of each container while all are frozen, and kills what is left after the grace', async () => {
+  it('asks the first process of each container, and kills what is left after the grace', async () => {
     expect(await evict(scene({}, 'ignores'), { graceS: 1 })).toEqual({
       outcome: { kind: 'gone' },
       log: [
-        `0 freeze ${POD}`,
         '0 SIGTERM 20',
         '0 SIGTERM 30',
-        `0 thaw ${POD}`,
         `1000 kill ${POD}/${APP}`,
         `1000 kill ${POD}/${PROXY}`,
         `1000 kill ${POD}`,
@@ -99,7 +97,7 @@ describe('a pod is evicted through its cgroup', () => {
     });
     const { outcome, log } = await evict({ kernel, place }, { graceS: 30 });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(log.slice(4)).toEqual([
+    expect(log.slice(2)).toEqual([
       expect.stringMatching(new RegExp(`^2[0-9]{2} kill ${POD}/${PROXY}$`)),
       expect.stringMatching(new RegExp(`^2[0-9]{2} kill ${POD}$`)),
     ]);
@@ -126,7 +124,7 @@ describe('a pod is evicted through its cgroup', () => {
   it('kills at once if no process could get SIGTERM', async () => {
     const { outcome, log } = await evict(scene({ signals: 'EPERM' }), { graceS: 30 });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(log[2]).toBe(`0 kill ${POD}/${APP}`);
+    expect(log[0]).toBe(`0 kill ${POD}/${APP}`);
   });
 
   it('finds the containers under the systemd driver, and not their monitors', async () => {
@@ -176,7 +174,7 @@ describe('a pod is evicted through its cgroup', () => {
     const inode = kernel.cgroup(POD, { pid: 40, endsInMs: 30 });
     const { outcome, log } = await evict({ kernel, place: { cgroup: POD, inode } });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(log).toEqual([`0 freeze ${POD}`, '0 SIGTERM 40', `0 thaw ${POD}`]);
+    expect(log).toEqual(['0 SIGTERM 40']);
   });
 
   it('asks the first process of a container that has a tree of its own inside', async () => {
@@ -186,7 +184,7 @@ describe('a pod is evicted through its cgroup', () => {
     kernel.cgroup(`${POD}/${APP}/system.slice`, { pid: 22, parentPid: 23, startTicks: 5n });
     kernel.cgroup(`${POD}/${APP}/init.scope`, { pid: 23, startTicks: 4n });
     const { log } = await evict({ kernel, place: { cgroup: POD, inode } });
-    expect(log[1]).toBe('0 SIGTERM 23');
+    expect(log[0]).toBe('0 SIGTERM 23');
   });
 });
 
@@ -259,7 +257,7 @@ describe('a pod that exits while it is evicted', () => {
     });
     const { outcome, log, held } = await evict({ kernel, place });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(log.slice(4)).toEqual([]);
+    expect(log.slice(2)).toEqual([]);
     expect(held).toBe(0);
     expect(kernel.processes.facts(50)).toBeDefined();
   });
@@ -282,22 +280,6 @@ describe('what cannot be done', () => {
     expect(held).toBe(0);
   });
 
-  it('continues where the pod does not freeze, after half a second', async () => {
-    const { outcome, log } = await evict(scene({ canFreeze: false }));
-    expect(outcome).toEqual({ kind: 'gone' });
-    expect(log.slice(0, 4)).toEqual([
-      `0 freeze ${POD}`,
-      '500 SIGTERM 20',
-      '500 SIGTERM 30',
-      `500 thaw ${POD}`,
-    ]);
-  });
-
-  it('continues where nothing can be frozen', async () => {
-    const { log } = await evict(scene({ hasFreeze: false }));
-    expect(log.slice(0, 2)).toEqual(['0 SIGTERM 20', '0 SIGTERM 30']);
-  });
-
   it('leaves a pod frozen that was already frozen', async () => {
     const { kernel, place } = scene();
     kernel.freeze(POD);
@@ -308,27 +290,20 @@ describe('what cannot be done', () => {
 });
 
 describe('on a kernel without cgroup.kill', () => {
-  it('kills every process of the pod while it is frozen', async () => {
+  it('kills every process of the pod', async () => {
     expect(await evict(scene({ hasKill: false }), { graceS: 0 })).toEqual({
       outcome: { kind: 'gone' },
-      log: [
-        `0 freeze ${POD}`,
-        '0 SIGKILL 10',
-        '0 SIGKILL 20',
-        '0 SIGKILL 21',
-        '0 SIGKILL 30',
-        `0 thaw ${POD}`,
-      ],
+      log: ['0 SIGKILL 10', '0 SIGKILL 20', '0 SIGKILL 21', '0 SIGKILL 30'],
       held: 0,
     });
   });
 
-  it('meets in another round what was not frozen and had children', async () => {
+  it('kills in another round what was forked meanwhile', async () => {
     const { kernel, place } = scene({ hasKill: false });
     kernel.at(5, () => kernel.cgroup(`${POD}/late`, { pid: 60 }));
     const { outcome, log } = await evict({ kernel, place }, { graceS: 0 });
     expect(outcome).toEqual({ kind: 'gone' });
-    expect(log.at(-2)).toMatch(/^[0-9]+ SIGKILL 60$/);
+    expect(log.at(-1)).toMatch(/^[0-9]+ SIGKILL 60$/);
   });
 
   it('says which process could not be killed', async () => {
@@ -349,7 +324,7 @@ describe('the end of the agent', () => {
       kind: 'still-there',
       why: 'the agent stopped before the grace period was over; nothing was killed',
     });
-    expect(log).toEqual([`0 freeze ${POD}`, '0 SIGTERM 20', '0 SIGTERM 30', `0 thaw ${POD}`]);
+    expect(log).toEqual(['0 SIGTERM 20', '0 SIGTERM 30']);
     expect(kernel.isFrozen(POD)).toBe(false);
     expect(held).toBe(0);
   });

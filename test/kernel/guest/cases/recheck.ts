@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { withGate } from '../fanotify-gate.ts';
 import { counter, MOUNT, sleep, until } from '../machine.ts';
 import type { KernelCase, Notes } from '../result.ts';
@@ -78,6 +78,17 @@ async function processWithPid(pid: number, cgroup: string): Promise<Workload> {
   throw new Error(`no process could be given the PID ${pid}`);
 }
 
+function hasPidfd(holder: number, pid: number): boolean {
+  return readdirSync(`/proc/${holder}/fdinfo`).some((fd) => {
+    try {
+      return readFileSync(`/proc/${holder}/fdinfo/${fd}`, 'utf8').includes(`\nPid:\t${pid}\n`);
+    } catch {
+      // Another thread has closed it.
+      return false;
+    }
+  });
+}
+
 /**
  * The agent has looked who runs in a container and is about to make sure of it: there it is held, while that process ends and
  * another one, of another pod, gets its PID.
@@ -92,11 +103,9 @@ async function pidIsReused(node: TestNode, notes: Notes): Promise<void> {
   let other: Workload | undefined;
   await withGate(`${MOUNT}/${batch.container}/cgroup.procs`, async (gate) => {
     process.order(await shortage.missingMib());
-    let frozenLooks = 0;
     while (other === undefined) {
       const opener = await gate.held('an agent that looks who runs in a container');
-      if (counter(batch.cgroup, 'cgroup.events', 'frozen') === 1) frozenLooks += 1;
-      if (frozenLooks === 2) {
+      if (hasPidfd(opener.pid, pid)) {
         process.child.kill('SIGKILL');
         await process.ended();
         other = await processWithPid(pid, till.container);

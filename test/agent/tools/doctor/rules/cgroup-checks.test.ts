@@ -293,7 +293,7 @@ describe('cgroup v2', () => {
       'no cgroup.freeze',
       'cgroup-freeze',
       { cgroup: { files: { 'cgroup.freeze': false } } },
-      'missing: not there | without it no pod is frozen, and processes are signalled while they run and fork | use kernel 5.2 or newer',
+      'missing: not there | without it a pod that leaks fast keeps growing while its eviction is requested | use kernel 5.2 or newer',
     ],
     [
       'cgroup.freeze by the version',
