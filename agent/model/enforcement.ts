@@ -1,5 +1,5 @@
 import type { Signal } from '#config/signal.ts';
-import type { EvictionOrder, Kill, PendingEviction, RecentEviction } from './eviction.ts';
+import type { EvictionFailure, EvictionOrder, Kill, PendingEviction, RecentEviction } from './eviction.ts';
 import type { Pod } from './pod.ts';
 import type { Room } from './room.ts';
 
@@ -58,6 +58,8 @@ export interface StoredEvictions {
   readonly asked?: readonly PendingEviction[];
   /** What counts towards the limits. */
   readonly recent?: readonly RecentEviction[];
+  /** By `podKey`. Only those that may still take effect are stored. */
+  readonly failures?: ReadonlyMap<string, EvictionFailure>;
   readonly rooms?: readonly Room[];
   readonly freezes?: FreezeLedger;
 }

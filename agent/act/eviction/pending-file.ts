@@ -9,9 +9,11 @@ import {
   parsePending,
   parseRecent,
   parseRoom,
+  parseUnanswered,
   printPending,
   printRecent,
   printRoom,
+  printUnanswered,
 } from './pending-record.ts';
 
 /** What a previous run left. `error`: the file was unusable, so its evictions may be unknown. */
@@ -27,13 +29,15 @@ const CONTENT = z.object({
   asked: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parsePending(one) ?? []))),
   recent: lenient(z.array(z.unknown()).transform((all) => all.flatMap((one) => parseRecent(one) ?? []))),
   rooms: lenient(z.array(z.unknown())),
+  unanswered: z.unknown().optional(),
   freezes: z.unknown().optional(),
 });
 
 export function printStored(
-  { pending, asked = [], recent = [], rooms = [], freezes }: StoredEvictions,
+  { pending, asked = [], recent = [], rooms = [], freezes, failures }: StoredEvictions,
   bootId: string | null,
 ): string {
+  const unanswered = failures === undefined ? [] : printUnanswered(failures);
   const content = {
     schemaVersion: SCHEMA_VERSION,
     bootId,
@@ -41,6 +45,7 @@ export function printStored(
     ...(asked.length === 0 ? {} : { asked: asked.map(printPending) }),
     ...(recent.length === 0 ? {} : { recent: recent.map(printRecent) }),
     ...(rooms.length === 0 ? {} : { rooms: rooms.map(printRoom) }),
+    ...(unanswered.length === 0 ? {} : { unanswered }),
     ...(freezes === undefined || freezes.accounts.length + freezes.refused.length === 0 ? {} : { freezes }),
   };
   return `${JSON.stringify(content)}\n`;
@@ -59,6 +64,7 @@ export function parseStored(text: string, bootId: string | null): StoredEviction
     asked,
     recent,
     rooms: rooms?.flatMap((one) => parseRoom(one) ?? []),
+    failures: parseUnanswered(content.unanswered),
     freezes: parseLedger(freezes, rooms),
   };
 }

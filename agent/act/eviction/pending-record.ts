@@ -1,7 +1,12 @@
 // The entries of pending.json. One schema writes and reads each, so a field that is not listed here is not stored.
 import * as z from 'zod';
 import type { FreezeLedger } from '#agent/model/enforcement.ts';
-import { type PendingEviction, type RecentEviction, STORAGE_LIMITS } from '#agent/model/eviction.ts';
+import {
+  type EvictionFailure,
+  type PendingEviction,
+  type RecentEviction,
+  STORAGE_LIMITS,
+} from '#agent/model/eviction.ts';
 import { MEMORY_DETAILS } from '#agent/model/node.ts';
 import { USAGE_NUMBERS } from '#agent/model/pod.ts';
 import type { Room } from '#agent/model/room.ts';
@@ -77,6 +82,8 @@ const PENDING = z.object({
 /** Without the replicas: the file is written on the way to a signal and has to stay small. */
 const RECENT = z.object({ key: z.string(), atMs: z.number(), owner: lenient(z.string()), isSuccessor: flag });
 
+const UNANSWERED = z.array(z.object({ key: z.string(), pod: z.string(), why: z.string(), atMs: z.number() }));
+
 const ROOM = z.object({
   cause: z.string(),
   since: z.object({ atMs: z.number(), bytes: integer }),
@@ -119,6 +126,20 @@ export function printRecent(recent: RecentEviction): object | undefined {
 
 export function parseRecent(value: unknown): RecentEviction | undefined {
   return RECENT.safeParse(value).data;
+}
+
+/** The requests that may still take effect. */
+export function printUnanswered(failures: ReadonlyMap<string, EvictionFailure>): z.input<typeof UNANSWERED> {
+  return [...failures].flatMap(([key, { pod, why, atMs, mayTakeEffect }]) =>
+    mayTakeEffect ? { key, pod, why, atMs } : [],
+  );
+}
+
+/** Their connections have ended with their agent, so they count like requests that timed out. */
+export function parseUnanswered(value: unknown): ReadonlyMap<string, EvictionFailure> | undefined {
+  const timedOut = { kind: 'unreachable', attempts: 1, mayTakeEffect: true } as const;
+  const requests = UNANSWERED.safeParse(value).data;
+  return requests && new Map(requests.map(({ key, ...request }) => [key, { ...request, ...timedOut }]));
 }
 
 export function printRoom(room: Room): object | undefined {

@@ -146,19 +146,17 @@ export class EvictionStep {
   }
 
   /** Takes what an earlier run of the agent stored, and the rooms in the records of the pods that it left frozen. */
-  adopt(
-    { pending, asked = [], recent = [], rooms = [], freezes = EMPTY_LEDGER }: StoredEvictions,
-    leftFrozen: readonly Room[] = [],
-  ): void {
+  adopt(stored: StoredEvictions, leftFrozen: readonly Room[] = []): void {
+    const { asked = [], recent = [], rooms = [], freezes = EMPTY_LEDGER, failures = new Map() } = stored;
     const causes = leftFrozen.map(({ cause }) => cause);
     // A request that was still open has ended with its agent.
-    const counted = recent.filter(({ key }) => !freezes.refused.includes(key));
+    const counted = recent.filter(({ key }) => !failures.has(key));
     this.#state = {
-      ...{ ...this.#state, asked, recent: counted, rooms: newestRooms([...leftFrozen, ...rooms]) },
+      ...{ ...this.#state, asked, failures, recent: counted, rooms: newestRooms([...leftFrozen, ...rooms]) },
       freezes: inheritedLedger(freezes, causes, this.#deps.clock.nowMs()),
     };
     this.#savedFreezes = frozenIn(this.#state);
-    this.#inherited = new InheritedEvictions(pending);
+    this.#inherited = new InheritedEvictions(stored.pending);
   }
 
   /** Runs one tick. Any eviction that it starts continues in the background, and its records may not be on disk yet. */

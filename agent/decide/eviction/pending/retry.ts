@@ -1,6 +1,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { starvedResource } from '#agent/decide/signals/usage.ts';
 import {
+  type EvictionFailure,
   type EvictionOrder,
   type EvictionOutcome,
   isEarly,
@@ -8,8 +9,9 @@ import {
 } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { hardMemorySignal } from '../grace.ts';
-import { type EvictionFailure, type EvictionState, type Outage, podKey } from '../state/state.ts';
-import { listedKeys, type PendingUpdate } from './pending.ts';
+import type { EvictionPolicy } from '../state/policy.ts';
+import { type EvictionState, type Outage, podKey } from '../state/state.ts';
+import { listedPods, type PendingUpdate } from './pending.ts';
 
 /** How long the API server or the runtime may stay unreachable at a hard memory threshold before a local evictor takes over. */
 export const FALLBACK_AFTER_MS = 15_000;
@@ -150,12 +152,14 @@ export function failuresAfter(
 export function currentFailures(
   { failures, outage }: EvictionState,
   { failed, pending }: PendingUpdate,
-  { atMs, pods }: Observation,
+  observation: Observation,
+  policy: EvictionPolicy,
 ): Pick<EvictionState, 'failures' | 'outage'> {
-  const listed = failures.size === 0 ? undefined : listedKeys(pods);
+  const { atMs } = observation;
+  const isListed = listedPods(observation, policy);
   const isOver = (one: EvictionFailure): boolean =>
     one.kind === 'unreachable' && one.outlived === undefined && atMs - one.atMs >= STALE_AFTER_MS;
-  const current = new Map([...failures].filter(([key, one]) => listed?.has(key) === true && !isOver(one)));
+  const current = new Map([...failures].filter(([key, one]) => isListed(key) && !isOver(one)));
   for (const eviction of failed)
     current.set(podKey(eviction), overdueFailure(eviction, atMs, current.get(podKey(eviction))));
   const isStale =

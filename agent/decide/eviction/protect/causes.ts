@@ -18,6 +18,7 @@ import {
 } from '../history/gain.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { untilLimitBytes } from '../history/until-limit.ts';
+import { listedKeys } from '../pending/pending.ts';
 import { roomOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isExempt } from '../verdict/pod-checks.ts';
@@ -122,7 +123,8 @@ function growthIn(
   );
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
-    const known = withKnownGain(measured(samples, pod), room);
+    const seen = measured(samples, pod);
+    const known = room && keepsGain(room, seen, pods) ? withKnownGain(seen, room) : seen;
     // Once a shortage has a cause, other pods count only with what they have gained since that began to grow.
     const isLatest = room !== undefined && growingSinceMs(room) === beganAtMs;
     // An earlier cause is still compared by its whole gain, unless that would evict it in place of the latest.
@@ -174,9 +176,15 @@ interface MeasuredPod {
   readonly gainOver: (window: GainWindow) => Gain;
 }
 
+/** Once its room is made, a cause has to be seen growing. A successor knows no other pod's gain, and would blame it for theirs. */
+function keepsGain({ victims, cause }: Room, { gainOver }: MeasuredPod, pods: readonly Pod[]): boolean {
+  const isWaiting = listedKeys(pods).has(victims.at(-1)?.key ?? cause);
+  return isWaiting || SHORT_WINDOWS.some((window) => gainOver(window).gainedBytes > NOISE_BYTES);
+}
+
 /** A pod for which room is being made keeps its gain, in the window of minutes, however long it is frozen or unwatched. */
-function withKnownGain(pod: MeasuredPod, room: Room | undefined): MeasuredPod {
-  if (room === undefined || pod.now === undefined) return pod;
+function withKnownGain(pod: MeasuredPod, room: Room): MeasuredPod {
+  if (pod.now === undefined) return pod;
   const known = { gainedBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
   const gainOver = (window: GainWindow): Gain => {
     const gain = pod.gainOver(window);

@@ -79,6 +79,21 @@ describe('pending evictions on disk', () => {
   };
   const ACCOUNT = { key: 'db', isOwn: false, frozenMs: 2300, frozenSinceMs: 950 };
 
+  it('keep of the failed requests only those that may still take effect', async () => {
+    const request = { pod: 'shop/a', why: 'no answer', atMs: 900, attempts: 1 };
+    const failures = new Map([
+      ['a', { ...request, kind: 'unanswered', mayTakeEffect: true }],
+      ['b', { ...request, kind: 'refused' }],
+    ]);
+    await new PendingFile(folder, 'boot-1').save({ pending: [], failures });
+    expect(readFileSync(`${folder}/pending.json`, 'utf8')).toBe(
+      '{"schemaVersion":1,"bootId":"boot-1","pending":[],"unanswered":[{"key":"a","pod":"shop/a","why":"no answer","atMs":900}]}\n',
+    );
+    expect(new PendingFile(folder, 'boot-1').read().failures).toEqual(
+      new Map([['a', { ...request, kind: 'unreachable', mayTakeEffect: true }]]),
+    );
+  });
+
   it('keep the room that is being made for a cause, and how long it was frozen', async () => {
     const stored = {
       pending: [BARE],

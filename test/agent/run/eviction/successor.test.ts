@@ -56,6 +56,37 @@ describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
     expect(node.evicted, node.story).toEqual([]);
   });
 
+  it('asks no third pod while two requests of its predecessor may still take effect', async () => {
+    const low = ['a', 'b', 'c', 'd'].map((name) => steady(name, 1000));
+    const node = Object.assign(shipped(260, [db(5, { growsFromMs: 40_000 }), ...low]), { answerMs: 30_000 });
+    await node.runUntil(() => node.done.includes('POST b'));
+    await node.runFor(4000);
+    node.restart(signal, 300);
+    await node.runFor(12_000);
+    const asked = node.done.filter((what) => what.startsWith('POST'));
+    expect(asked, node.story).toEqual(['POST a', 'POST b', 'POST a', 'POST b']);
+  });
+
+  it.each([200, 120])(
+    'does not take a pod whose peak is over for the cause of a new leak, %iMi before the end',
+    async (leftMib) => {
+      const leak = steady('leak', 20, { mibPerSecond: 20, growsFromMs: 60_000 });
+      const node = shipped(600, [
+        db(100, { growsFromMs: 40_000, peakMib: 1300 }),
+        steady('batch', 700),
+        leak,
+      ]);
+      await node.runFor(60_000);
+      await node.runUntil(() => node.leftMib <= leftMib + 40);
+      node.restart(signal, 2000);
+      await node.runFor(20_000);
+      expect(
+        node.evicted.filter((name) => name !== 'leak'),
+        node.story,
+      ).toEqual(['batch']);
+    },
+  );
+
   it('awaits a volume whose pod is no longer listed', async () => {
     const batch = steady('batch', 2000, { hasVolume: true });
     const node = Object.assign(shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1500 }), batch]), {
