@@ -118,20 +118,14 @@ function growthIn(
   const { samples } = state.history;
   const rooms = pods.flatMap((pod) => roomOf(pod, state) ?? []);
   const beganAtMs = Math.max(...rooms.map(growingSinceMs));
-  const isRefused = rooms.some(
-    (one) => growingSinceMs(one) === beganAtMs && state.freezes.refused.includes(one.cause),
-  );
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
     const seen = measured(samples, pod);
     const known = room && keepsGain(room, seen, pods) ? withKnownGain(seen, room) : seen;
     // Once a shortage has a cause, other pods count only with what they have gained since that began to grow.
     const isLatest = room !== undefined && growingSinceMs(room) === beganAtMs;
-    // An earlier cause is still compared by its whole gain, unless that would evict it in place of the latest.
-    const gainOver = gainsSince(
-      room === undefined || (isRefused && !isLatest) ? beganAtMs : room.since.atMs,
-      known,
-    );
+    // An earlier cause is still compared by its whole gain.
+    const gainOver = gainsSince(room?.since.atMs ?? beganAtMs, known);
     const gain = isLatest ? known.gainOver(window) : gainsSince(beganAtMs, known)(window);
     const countableBytes = known.excessBytes > 0n ? known.excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };

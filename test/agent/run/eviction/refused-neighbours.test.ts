@@ -1,5 +1,7 @@
 // A budget on a pod of low priority must not change what the other pods do for the important one.
 import { expect, it } from 'vitest';
+import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
+import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { db, shipped, steady } from '#test/fakes/eviction/important-peak.ts';
 
 it('a group goes on after the kubelet has taken its first pod, which a budget held', async () => {
@@ -31,4 +33,64 @@ it('a refused leak does not cost a pod for which room was made earlier', async (
   node.protectedPods.add('leak');
   await node.runFor(55_000);
   expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, ['batch']]);
+});
+
+it.each([
+  ['a budget', [20, BUDGET]],
+  ['a hanging webhook', [30_000, BUSY]],
+])(
+  '%s on a low leak costs neither an earlier cause that grows a little more, nor a bystander',
+  async (_, answer) => {
+    const leak = steady('leak', 20, { mibPerSecond: 80, growsFromMs: 40_000 });
+    const node = shipped(600, [
+      db(100, { growsFromMs: 12_000, peakMib: 1200 }),
+      steady('batch', 800),
+      leak,
+      steady('idle', 300),
+    ]);
+    node.webhooks.set('leak', answer);
+    await node.runFor(40_000);
+    Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1400 });
+    await node.runFor(14_000);
+    expect(node.evicted, node.story).toEqual(['batch']);
+  },
+);
+
+it.each([
+  ['fails', noAnswer('the connection was reset')],
+  ['is refused', BUDGET],
+])('the last pod of a group is asked again if its request %s once', async (_, fault) => {
+  const node = shipped(532, [
+    db(50, { growsFromMs: 20_000, peakMib: 1300 }),
+    steady('a', 310),
+    steady('b', 300),
+  ]);
+  await node.runUntil(() => node.evicted.length === 1);
+  node.faults = [fault];
+  await node.runFor(18_000);
+  expect(node.evicted, node.story).toEqual(['a', 'b']);
+});
+
+it('a group that was enough only with a refused pod does not go on without it', async () => {
+  const low = [
+    steady('a', 200),
+    steady('large', 2000, { requestMib: 1900 }),
+    steady('c', 30),
+    steady('d', 30),
+  ];
+  const node = shipped(532, [db(50, { growsFromMs: 20_000, peakMib: 1500 }), ...low]);
+  node.protectedPods.add('large');
+  await node.runFor(45_000);
+  expect(node.evicted, node.story).toEqual(['a']);
+});
+
+it('the pods that are not asked while two requests hang still go before the cause', async () => {
+  const low = [...'abcde'].map((name) => steady(name, 100));
+  const node = shipped(332, [db(10, { growsFromMs: 50_000, peakMib: 850 }), ...low]);
+  for (const name of 'ab') node.webhooks.set(name, [30_000, BUSY]);
+  await node.runFor(88_000);
+  expect(
+    node.done.filter((what) => what.startsWith('POST')),
+    node.story,
+  ).toEqual(['POST a', 'POST b']);
 });
