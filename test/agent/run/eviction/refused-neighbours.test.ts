@@ -61,9 +61,9 @@ it.each([
   ['is refused', BUDGET],
 ])('the last pod of a group is asked again if its request %s once', async (_, fault) => {
   const node = shipped(532, [
-    db(50, { growsFromMs: 20_000, peakMib: 1300 }),
-    steady('a', 310),
-    steady('b', 300),
+    db(50, { growsFromMs: 20_000, peakMib: 1250 }),
+    steady('a', 215),
+    steady('b', 205),
   ]);
   await node.runUntil(() => node.evicted.length === 1);
   node.faults = [fault];
