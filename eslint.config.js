@@ -93,14 +93,20 @@ export default tseslint.config(
       'max-lines-per-function': 'off',
       'no-console': 'off',
       '@typescript-eslint/explicit-module-boundary-types': 'off',
+      // Tests need no type annotations, and a parameter without one is `any`.
+      '@typescript-eslint/no-unsafe-argument': 'off',
+      '@typescript-eslint/no-unsafe-assignment': 'off',
+      '@typescript-eslint/no-unsafe-call': 'off',
+      '@typescript-eslint/no-unsafe-member-access': 'off',
+      '@typescript-eslint/no-unsafe-return': 'off',
       // The two slowest rules. They refine the type checker, which covers the source alone.
       '@typescript-eslint/no-generated-empty-object-type': 'off',
       '@typescript-eslint/no-unsafe-class-instance-assignment': 'off',
     },
   },
   {
-    // The reference model states each rule in one piece, and the fake plays a whole node in one loop.
-    files: ['test/simulation/{reference,reference-restraints}.ts', 'test/fakes/eviction/growing-pods.ts'],
+    // This fake plays a whole node in one loop.
+    files: ['test/fakes/eviction/growing-pods.ts'],
     rules: { complexity: ['error', 36] },
   },
   { files: ['**/*.js'], ...tseslint.configs.disableTypeChecked },

@@ -130,7 +130,9 @@ describe('a mistyped path', () => {
     await logOf(
       node,
       probe,
-      () => renameSync(`${node.root}/etc/kubelet/conf.d`, `${node.root}/etc/kubelet/cnof.d`),
+      () => {
+        renameSync(`${node.root}/etc/kubelet/conf.d`, `${node.root}/etc/kubelet/cnof.d`);
+      },
       probe,
     );
     const onHold = { ok: false, why: expect.stringMatching(/^on hold: .*no directory \S*cnof.d/) };

@@ -46,7 +46,9 @@ it('every pod is measured and ranked', async () => {
 
 it('explain counts throttling once, although the scope counts that of both levels', async () => {
   const place = new TempFolder();
-  onTestFinished(() => place.remove());
+  onTestFinished(() => {
+    place.remove();
+  });
   execFileSync('tar', ['-xzf', CAPTURE, '-C', place.folder]);
   for (const path of readdirSync(place.folder, { recursive: true, encoding: 'utf8' }))
     if (/\.scope\/(container\/)?memory\.events$/.test(path))

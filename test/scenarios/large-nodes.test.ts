@@ -186,7 +186,7 @@ describe("a pod's usage", () => {
 
 it("a GPU driver's pool of idle pages is available", async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '100Mi')] });
-  const before = signalOf(await node.ask('status')).honestBytes;
+  const before = Number(signalOf(await node.ask('status')).honestBytes);
   node.edit('proc/meminfo', (text) => `${text}GPUActive: 1024 kB\nGPUReclaim: 1048576 kB\n`);
   expect(signalOf(await node.ask('status'))).toMatchObject({ honestBytes: before + GI, gpuReclaimBytes: GI });
 });

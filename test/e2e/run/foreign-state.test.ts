@@ -30,15 +30,19 @@ it.skipIf(!canDrop)(
     });
     const remedy = `it belongs to user 999, as after the systemd service; stop that service, and run chown -R root: ${node.state} on the node`;
     const says = (route: string) => answerOf({ socketPath: socket }, route);
-    await vi.waitFor(async () => expect((await says('/readyz')).text).toContain(remedy), 40_000);
-    expect((await says('/readyz'))?.status).toBe(503);
+    await vi.waitFor(async () => {
+      expect((await says('/readyz')).text).toContain(remedy);
+    }, 40_000);
+    expect((await says('/readyz')).status).toBe(503);
     const doctor = spawnSync('setpriv', [...AS_IN_THE_POD, 'doctor', '--root', node.root, '-o', 'json'], {
       encoding: 'utf8',
     });
     expect(doctor.stdout).toContain(remedy);
 
     chownSync(node.state, 0, 0);
-    await vi.waitFor(async () => expect((await says('/readyz')).text).not.toContain('user 999'), 40_000);
+    await vi.waitFor(async () => {
+      expect((await says('/readyz')).text).not.toContain('user 999');
+    }, 40_000);
   },
   120_000,
 );

@@ -34,7 +34,7 @@ export function container(
   requests: PlainRecord = {},
   limits: PlainRecord = {},
   more: PlainRecord = {},
-): PlainValue {
+): PlainRecord {
   return { name, resources: { requests, limits }, ...more };
 }
 

@@ -47,7 +47,8 @@ interface Placed extends CgroupIdentity {
 export class RacingNode {
   readonly kernel: FakeKernel;
   readonly clock = new FakeClock();
-  readonly reader = this.#reader();
+  /** Tests replace its functions with ones that call the originals. */
+  readonly reader: { [Name in Extract<keyof NodeReader, string>]: NodeReader[Name] } = this.#reader();
   /** Audit records of kind `eviction`. */
   readonly records: object[] = [];
   readonly lines: string[] = [];

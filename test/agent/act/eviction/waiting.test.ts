@@ -110,7 +110,7 @@ describe('a pod that an agent left frozen', () => {
     const kernel = new FakeKernel(limits);
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');
-    const clock = { sleep: async () => void delete limits.writes };
+    const clock = { sleep: () => Promise.resolve(delete limits.writes) };
     expect(await thawLeftBehind(kernel.control, { cgroup: 'pod', inode }, clock)).toBeUndefined();
     expect(kernel.isFrozen('pod')).toBe(false);
   });

@@ -7,7 +7,9 @@ import { observeHostFilesystems } from '#agent/observe/node/disk.ts';
 /** A host with these directories. Those of `elsewhere` are on another device, which has no capacity. */
 function disksOf(directories: string[], elsewhere: string[] = []) {
   const host = mkdtempSync(`${tmpdir()}/nodeqos-`);
-  onTestFinished(() => rmSync(host, { recursive: true }));
+  onTestFinished(() => {
+    rmSync(host, { recursive: true });
+  });
   for (const path of [...directories, ...elsewhere.map(dirname)]) mkdirSync(host + path, { recursive: true });
   for (const path of elsewhere) symlinkSync('/proc', host + path);
   return observeHostFilesystems(host);

@@ -367,7 +367,9 @@ it('many Burstable pods without limits cause no warning of their class, nor one 
     server.container(sandbox, { name: 'app' });
   }
   const warned = vi.spyOn(process, 'emitWarning');
-  onTestFinished(() => warned.mockRestore());
+  onTestFinished(() => {
+    warned.mockRestore();
+  });
   const listed = await source().list(new AbortController().signal);
   expect([listed.pods.length, listed.pods.flatMap(podWarnings), warned.mock.calls]).toEqual([12, [], []]);
 });

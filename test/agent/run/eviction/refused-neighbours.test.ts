@@ -85,7 +85,7 @@ it('a group that was enough only with a refused pod does not go on without it', 
 });
 
 it('the pods that are not asked while two requests hang still go before the cause', async () => {
-  const low = [...'abcde'].map((name) => steady(name, 100));
+  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 100));
   const node = shipped(332, [db(10, { growsFromMs: 50_000, peakMib: 850 }), ...low]);
   for (const name of 'ab') node.webhooks.set(name, [30_000, BUSY]);
   await node.runFor(88_000);

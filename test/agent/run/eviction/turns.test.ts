@@ -184,7 +184,7 @@ it('a refused low leak does not cost a pod that has gained less since the leak b
 
 it('a slow API server costs two of the low pods that grow along with the cause', async () => {
   const grows = { growsFromMs: 100_000, peakMib: 900 };
-  const workers = [...'abcde'].map((name) => steady(name, 600, { ...grows, mibPerSecond: 30 }));
+  const workers = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 600, { ...grows, mibPerSecond: 30 }));
   const node = Object.assign(shipped(2020, [db(40, grows), ...workers]), { answerMs: 16_000 });
   await node.runFor(145_000);
   expect(node.evicted, node.story).toEqual(['a', 'b']);
@@ -254,7 +254,7 @@ describe('a refused low leak does not cost a pod that has gained more before it'
 });
 
 it('requests that have timed out may have been committed, so only two pods are asked', async () => {
-  const low = [...'abcde'].map((name) => steady(name, 1000));
+  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
   const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 685 }), ...low]);
   for (const { name } of low)
     node.webhooks.set(name, [7000, refusal(500, { message: 'etcdserver: request timed out' })]);
@@ -264,7 +264,7 @@ it('requests that have timed out may have been committed, so only two pods are a
 
 describe('while the pod list lags, one pod is enough', () => {
   const lagging = () => {
-    const low = [...'abcde'].map((name) => steady(name, 1000));
+    const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
     return Object.assign(shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 800 }), ...low]), {
       listLagMs: 2000,
     });
@@ -361,7 +361,7 @@ it('an old refusal does not prevent a freeze for a pod that is deleted later', a
 });
 
 it('lost answers cost only two pods if the API server is also too slow to show them', async () => {
-  const low = [...'abcde'].map((name) => steady(name, 1000));
+  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
   const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 800 }), ...low]);
   Object.assign(node, { listLagMs: 2000, losesAnswers: true, readMs: 600, kubeletMs: 4000 });
   await node.runFor(70_000);
