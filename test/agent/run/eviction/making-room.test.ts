@@ -155,8 +155,8 @@ describe('a cause', () => {
 });
 
 describe('waiting for a victim', () => {
-  it('does not hold up the eviction of another leak', async () => {
-    const node = beside([BATCH, { name: 'leak', usedMib: 20, mibPerSecond: 0, priority: 1000 }], 10, 250);
+  it('does not hold up the eviction of a leak that it cannot make room for', async () => {
+    const node = beside([BATCH, { name: 'leak', usedMib: 20, mibPerSecond: 0 }], 10, 250);
     Object.assign(node, { mayKill: false, kubeletMs: 25_000 });
     await node.runUntil(() => node.evicted.length > 0);
     node.pod('db').racer.mibPerSecond = 0;

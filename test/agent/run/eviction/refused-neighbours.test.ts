@@ -1,8 +1,8 @@
-// A budget on a pod of low priority must not change what the other pods do for the important one.
+// A refused or late eviction of a pod of low priority must not change what the other pods do for the important one.
 import { expect, it } from 'vitest';
-import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
+import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
-import { db, shipped, steady } from '#test/fakes/eviction/important-peak.ts';
+import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
 it('a group goes on after the kubelet has taken its first pod, which a budget held', async () => {
   const low = [steady('a', 220), steady('b', 219), steady('c', 218)];
@@ -93,4 +93,33 @@ it('the pods that are not asked while two requests hang still go before the caus
     node.done.filter((what) => what.startsWith('POST')),
     node.story,
   ).toEqual(['POST a', 'POST b']);
+});
+
+it('the cause is not the third pod that a slow API server costs', async () => {
+  const low = [steady('a', 76), steady('b', 75), steady('c', 74)];
+  const node = Object.assign(shipped(236, [db(10, { growsFromMs: 40_000, peakMib: 730 }), ...low]), {
+    answerMs: 13_000,
+  });
+  await node.runFor(90_000);
+  expect(node.evicted, node.story).toEqual(['a', 'b']);
+});
+
+const NAMESPACE_ENDS = refusal(403, {
+  reason: 'Forbidden',
+  details: { causes: [{ reason: 'NamespaceTerminating' }] },
+});
+
+it.each([
+  ['its namespace is being deleted', { webhooks: new Map([['batch', [20, NAMESPACE_ENDS]]]) }],
+  ['its deletion shows late', { listLagMs: 4000, readMs: 4000, kubeletMs: 5000 }],
+  ['only the kubelet may end it', { mayKill: false, kubeletMs: 3600 }],
+])('a low leak that is late since %s does not cost a pod that peaks beside it', async (_, delay) => {
+  const batch = steady('batch', 2000, { mibPerSecond: 11, growsFromMs: 20_000 });
+  const node = Object.assign(shipped(392, [db(10, { growsFromMs: 20_000, peakMib: 700 }), batch]), delay);
+  await untilAsked(node);
+  await node.runFor(6000);
+  expect(
+    node.done.filter((what) => what.startsWith('POST')),
+    node.story,
+  ).toEqual(['POST batch']);
 });

@@ -89,10 +89,13 @@ describe('a victim that is terminating', () => {
     expect(node.evicted).toEqual(['batch']);
   });
 
-  it('is given up by a second cause a second after a kill that does not end it', async () => {
-    const node = protect(600, [db(50), db(50, { name: 'db-2' }), { ...BATCH, isStuck: true }]);
-    await node.runUntil(() => node.evicted.length > 1);
-    expect(node.evicted).toEqual(['batch', 'db-2']);
+  it.each([
+    ['is given up by a second cause of its priority', 0, ['batch', 'second']],
+    ['keeps its turn before a more important second cause', 1000, ['batch']],
+  ])('%s after a kill that does not end it', async (_, priority, evicted) => {
+    const node = protect(600, [db(55), db(45, { name: 'second', priority }), { ...BATCH, isStuck: true }]);
+    await node.runFor(14_000);
+    expect(node.evicted, node.story).toEqual(evicted);
   });
 });
 
