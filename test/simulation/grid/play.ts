@@ -193,7 +193,7 @@ class Play {
   #ofNoMemory(): string | undefined {
     const { setup, mishap } = this.#scene;
     const isStopped = this.#mishapAtMs < Infinity && (mishap === 'stop file' || mishap === 'dry-run');
-    if (isStopped || this.#wasDown(1000)) return undefined;
+    if (isStopped || this.#wasDown(1000) || this.#isLeakUnknown()) return undefined;
     const going = this.#fates.filter(({ racer }) => racer.endsAtMs !== undefined && racer.usedMib > 0);
     const mayKill = setup !== 'api' && setup !== 'lookahead';
     if (going.some(({ racer }) => !mayKill || racer.isStuck)) return undefined;
@@ -210,6 +210,15 @@ class Play {
     if (going.length > 0 && (isOutOfTime || wasDelayed) && (this.#scene.hasVolume || wasDelayed))
       return undefined;
     return this.#isHeldUp() ? undefined : 'memory runs out';
+  }
+
+  /** The stored cause has stopped, and a successor has not seen the other gain 100Mi in the newer half of its history. */
+  #isLeakUnknown(): boolean {
+    const seenSeconds = (this.node.clock.nowMs() - this.#mishapAtMs - DOWN_MS) / 1000;
+    const [leak, ...others] = this.#causes.filter(({ racer }) => isGrowing(racer));
+    const hasStopped = this.#causes.some(({ racer }) => racer.usedMib === racer.peakMib);
+    if (leak === undefined || others.length > 0 || !hasStopped || !this.#wasDown(PLAYED_MS)) return false;
+    return (leak.racer.mibPerSecond * seenSeconds) / 2 < 100;
   }
 
   /** Whether it is the API server's answers that keep every pod which the rule would name. */

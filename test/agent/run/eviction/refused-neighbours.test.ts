@@ -123,3 +123,23 @@ it.each([
     node.story,
   ).toEqual(['POST batch']);
 });
+
+it.each(['is deleted', 'has retries left'])(
+  'two refused pods still count together while one %s',
+  async (how) => {
+    const node = shipped(400, [
+      db(10, { growsFromMs: 60_000, peakMib: 775 }),
+      steady('a', 280),
+      steady('b', 290, { priority: 100 }),
+    ]);
+    node.protectedPods.add('a').add('b');
+    if (how === 'has retries left')
+      Object.assign(node, { budgetRefused: 'retry', policy: { ...node.policy, retriesBudgets: true } });
+    await node.runUntil(() => node.done.includes('POST b'));
+    node.pod('db').racer.peakMib = 795;
+    await node.runFor(5000);
+    if (how === 'is deleted') node.pod('a').racer.endsAtMs = node.clock.nowMs() + 2000;
+    await node.runFor(10_000);
+    expect(node.evicted, node.story).toEqual([]);
+  },
+);

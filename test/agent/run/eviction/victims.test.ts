@@ -93,8 +93,12 @@ describe('a victim that is terminating', () => {
     ['is given up by a second cause of its priority', 0, ['batch', 'second']],
     ['keeps its turn before a more important second cause', 1000, ['batch']],
   ])('%s after a kill that does not end it', async (_, priority, evicted) => {
-    const node = protect(600, [db(55), db(45, { name: 'second', priority }), { ...BATCH, isStuck: true }]);
-    await node.runFor(14_000);
+    const causes = [
+      db(55, { growsFromMs: 20_000 }),
+      db(45, { name: 'second', priority, growsFromMs: 20_000 }),
+    ];
+    const node = protect(600, [...causes, { ...BATCH, isStuck: true }]);
+    await node.runFor(32_000);
     expect(node.evicted, node.story).toEqual(evicted);
   });
 });

@@ -55,6 +55,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     isStalled: false,
     mayStepBack: true,
     evictedFor: () => [],
+    hasLostTurn: ({ name }) => name === 'budgeted' || name === 'failed',
     wasRefused: ({ name }) => name === 'budgeted' || name === 'failed',
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
