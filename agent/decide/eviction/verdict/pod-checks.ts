@@ -102,13 +102,14 @@ export function lastAttemptFailed(
 
 /** Skips a pod that is terminating or was just evicted. Even if it has exited, a stale pod list may still contain it. */
 export function leaving(pod: Pod, context: Context): SkipReason | undefined {
-  const { failures, backOffUntilMs, recent } = context.state;
+  const { failures, backOffUntilMs, recent, victims } = context.state;
   const key = podKey(pod);
   const eviction = pendingOf(key, context.state);
   if (eviction !== undefined && eviction.goneAtMs === undefined) return { kind: 'evicted' };
   const containers = containersState(pod, context);
-  // An evicted pod whose containers were restarted can be evicted again.
-  const runsAgain = !pod.terminating && containers === 'running';
+  // An evicted pod whose containers were restarted can be evicted again, unless it is deleted. The pod list shows that late.
+  const isDeleted = victims.some((one) => podKey(one.order.pod) === key && one.acceptedAtMs !== undefined);
+  const runsAgain = !pod.terminating && !isDeleted && containers === 'running';
   if (eviction !== undefined && !runsAgain) return { kind: 'backoff' };
   const failure = failures.get(key);
   const mayBeGone = failure === undefined ? !runsAgain : failure.kind !== 'refused';

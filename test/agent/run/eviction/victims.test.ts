@@ -262,3 +262,15 @@ it('a cause that has stopped growing is not frozen while room is made for it', a
   await node.runUntil(() => node.records.length > 0);
   expect(deedsOf(node)).toBe('POST batch, kill batch/app');
 });
+
+it('an unmeasured victim that has exited is not asked again while the pod list lags', async () => {
+  const node = Object.assign(new RacingNode(200, [steady('batch', 2000, { hasVolume: true })]), {
+    listLagMs: 2000,
+  });
+  node.reader.usage = () => new Map([[node.pod('batch').uid, { taskCount: 1n }]]);
+  node.policy = { ...node.policy, unmeasured: 'first' };
+  await node.runUntil(() => node.evicted.length > 0);
+  node.kernel.remove(`${node.pod('batch').cgroup}/app`);
+  await node.runFor(1400);
+  expect(node.evicted, node.story).toEqual(['batch']);
+});
