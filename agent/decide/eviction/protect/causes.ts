@@ -121,12 +121,13 @@ function growthIn(
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);
     const seen = measured(samples, pod);
-    const known = room && keepsGain(room, seen, pods) ? withKnownGain(seen, room) : seen;
+    const known = room ? withKnownGain(seen, room) : seen;
+    const blamed = room && isStillCause(room, pod, pods, samples) ? known : seen;
     // Once a shortage has a cause, other pods count only with what they have gained since that began to grow.
     const isLatest = room !== undefined && growingSinceMs(room) === beganAtMs;
+    const gain = isLatest ? blamed.gainOver(window) : gainsSince(beganAtMs, blamed)(window);
     // An earlier cause is still compared by its whole gain.
     const gainOver = gainsSince(room?.since.atMs ?? beganAtMs, known);
-    const gain = isLatest ? known.gainOver(window) : gainsSince(beganAtMs, known)(window);
     const countableBytes = known.excessBytes > 0n ? known.excessBytes + minBytes : 0n;
     return { ...gain, pod, countedBytes: least(gain.gainedBytes, countableBytes), countableBytes, gainOver };
   });
@@ -148,9 +149,7 @@ function growthIn(
     causes: gains
       .filter(({ countedBytes }) => countedBytes >= substantialBytes)
       .map(({ gainOver, countableBytes, ...gain }) => {
-        const whole = GAIN_WINDOWS.map(gainOver).reduce((most, one) =>
-          one.gainedBytes > most.gainedBytes ? one : most,
-        );
+        const whole = largestOf(GAIN_WINDOWS, gainOver);
         const bytesPerMs = fastestBytesPerMs(SHORT_WINDOWS.map(gainOver));
         return { ...gain, whole, largestBytes: least(whole.gainedBytes, countableBytes), bytesPerMs };
       }),
@@ -170,10 +169,16 @@ interface MeasuredPod {
   readonly gainOver: (window: GainWindow) => Gain;
 }
 
-/** Once its room is made, a cause has to be seen growing. A successor knows no other pod's gain, and would blame it for theirs. */
-function keepsGain({ victims, cause }: Room, { gainOver }: MeasuredPod, pods: readonly Pod[]): boolean {
-  const isWaiting = listedKeys(pods).has(victims.at(-1)?.key ?? cause);
-  return isWaiting || SHORT_WINDOWS.some((window) => gainOver(window).gainedBytes > NOISE_BYTES);
+/** Once its room is made, a cause has to be seen growing, half as much as any pod. A successor would blame it for their gains. */
+function isStillCause(room: Room, pod: Pod, pods: readonly Pod[], samples: readonly GrowthSample[]): boolean {
+  if (listedKeys(pods).has(room.victims.at(-1)?.key ?? room.cause)) return true;
+  const seenBytes = (one: Pod): bigint =>
+    largestOf(SHORT_WINDOWS, measured(samples, one).gainOver).gainedBytes;
+  return seenBytes(pod) > greatest(NOISE_BYTES, ...pods.map((one) => seenBytes(one) / 2n));
+}
+
+function largestOf(windows: readonly GainWindow[], gainOver: MeasuredPod['gainOver']): Gain {
+  return windows.map(gainOver).reduce((most, one) => (one.gainedBytes > most.gainedBytes ? one : most));
 }
 
 /** A pod for which room is being made keeps its gain, in the window of minutes, however long it is frozen or unwatched. */

@@ -143,3 +143,14 @@ it.each(['is deleted', 'has retries left'])(
     expect(node.evicted, node.story).toEqual([]);
   },
 );
+
+it.each([
+  ['survives if that one would have made more room', 700, []],
+  ['goes if they have made up for it', 400, ['db']],
+])('after small pods have gone in place of a refused one, the cause %s', async (_, batchMib, lost) => {
+  const low = [steady('batch', batchMib), ...['a', 'b', 'c'].map((name) => steady(name, 150))];
+  const node = shipped(500, [db(30, { growsFromMs: 60_000, peakMib: 1400 }), ...low]);
+  node.protectedPods.add('batch');
+  await node.runFor(110_000);
+  expect(node.evicted, node.story).toEqual(['a', 'b', 'c', ...lost]);
+});

@@ -87,6 +87,18 @@ describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
     },
   );
 
+  it('does not blame that pod either if it still moves a little', async () => {
+    const leak = steady('leak', 20, { mibPerSecond: 20, growsFromMs: 60_000 });
+    const node = shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1300 }), steady('batch', 700), leak]);
+    await node.runFor(60_000);
+    await node.runUntil(() => node.leftMib <= 260);
+    node.restart(signal, 2000);
+    await node.runFor(3000);
+    Object.assign(node.pod('db').racer, { peakMib: 1315 });
+    await node.runFor(20_000);
+    expect(node.evicted, node.story).not.toContain('db');
+  });
+
   it('awaits a volume whose pod is no longer listed', async () => {
     const batch = steady('batch', 2000, { hasVolume: true });
     const node = Object.assign(shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1500 }), batch]), {
