@@ -40,16 +40,15 @@ export function parseCounter(text: string): bigint | undefined {
   return trimmed.startsWith('-') && DIGITS.test(trimmed.slice(1)) ? 0n : undefined;
 }
 
-/** cgroup.events: whether any process is in the subtree, and whether it is frozen. */
+/** cgroup.events: whether any process is in the subtree. */
 export interface CgroupEvents {
   readonly populated?: boolean;
-  readonly frozen?: boolean;
 }
 
 /** Reads cgroup.events. */
 export function parseCgroupEvents(text: string): CgroupEvents {
   const values = parseFlatKeyed(text);
-  return defined({ populated: flag(values.get('populated')), frozen: flag(values.get('frozen')) });
+  return defined({ populated: flag(values.get('populated')) });
 }
 
 function flag(value: bigint | undefined): boolean | undefined {

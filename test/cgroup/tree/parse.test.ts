@@ -62,8 +62,8 @@ describe('parseCounter', () => {
 
 describe('event files', () => {
   it.each([
-    ['populated 1\nfrozen 0\n', { populated: true, frozen: false }],
-    ['populated 0\nfrozen 1\n', { populated: false, frozen: true }],
+    ['populated 1\nfrozen 0\n', { populated: true }],
+    ['populated 0\nfrozen 1\n', { populated: false }],
     ['populated 1\n', { populated: true }],
     ['', {}],
   ])('cgroup.events %j', (text, events) => {

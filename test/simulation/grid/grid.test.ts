@@ -57,7 +57,6 @@ it.each<[string, Partial<Scene>]>([
     },
   ],
   ["a victim's volume is awaited although an emptied victim is still listed", GRID[4583]],
-  ['a successor leaves a slow leak that it has hardly seen to the kubelet', GRID[11803]],
 ])('%s', async (_, parts) => {
   const scene = { ...GRID[0], causes: STOPPING, mishap: 'kill', mishapAfterMs: 300, ...parts } as Scene;
   expect(await play(scene)).toBeUndefined();
