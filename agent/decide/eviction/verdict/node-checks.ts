@@ -8,7 +8,7 @@ import { comesInTime } from '../pending/in-time.ts';
 import { within } from '../pending/limits.ts';
 import { pendingAmount, shortfall } from '../pending/pending.ts';
 import { isInOutage } from '../pending/retry.ts';
-import { wasAskedForRoom } from '../protect/room.ts';
+import { roomVictim } from '../protect/room.ts';
 import { isTerminating } from '../state/state.ts';
 import { isMet } from '../thresholds/thresholds.ts';
 import type { Context, Outlook, Shortage } from './context.ts';
@@ -23,7 +23,7 @@ export function unanswered({ state, observation, policy }: Context): SkipReason 
   const isBackingOff =
     outage !== undefined &&
     isInOutage(state, observation.atMs) &&
-    !wasAskedForRoom(outage.key, state) &&
+    !roomVictim(outage.key, state) &&
     !(policy.evictsCause === true && isTerminating(outage.key, observation.pods));
   const pod = observation.unanswered ?? (isBackingOff ? outage.pod : undefined);
   return pod === undefined ? undefined : { kind: 'unanswered', pod };

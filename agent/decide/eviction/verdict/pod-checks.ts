@@ -15,7 +15,7 @@ import { isEmptied, isMemoryBack } from '../pending/emptied.ts';
 import { graceLeftMs } from '../pending/in-time.ts';
 import { isSuccessor, ownerOf, within } from '../pending/limits.ts';
 import { isInOutage, isRefusalOld } from '../pending/retry.ts';
-import { wasAskedForRoom } from '../protect/room.ts';
+import { roomVictim } from '../protect/room.ts';
 import { candidateOf, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { pendingOf, podKey, usageOf } from '../state/state.ts';
@@ -92,7 +92,7 @@ export function lastAttemptFailed(
   const held = { kind: 'refused', pod: failure.pod, why } as const;
   if (kind === 'unanswered') return held;
   if (kind === 'unreachable')
-    return wasAskedForRoom(podKey(pod), state) && isInOutage(state, observation.atMs) ? held : undefined;
+    return roomVictim(podKey(pod), state) && isInOutage(state, observation.atMs) ? held : undefined;
   if (policy.retriesBudgets === true && retryAtMs !== undefined)
     return observation.atMs < retryAtMs ? { kind: 'retrying', pod: failure.pod, why } : undefined;
   const isDue =

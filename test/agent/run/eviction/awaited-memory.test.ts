@@ -73,6 +73,7 @@ describe('the pod that nodeqos stepped back for stays when the refused pod dies'
     await stallFor(8000);
     expect(node.done).toContain('POST batch');
     node.pod('batch').racer.usedMib = 100;
+    Object.assign(node.pod('db').racer, { peakMib: 635 });
     await stallFor(moreMs);
     await node.runFor(5000);
     expect(node.evicted, node.story).toEqual(evicted);

@@ -154,3 +154,35 @@ it.each([
   await node.runFor(110_000);
   expect(node.evicted, node.story).toEqual(['a', 'b', 'c', ...lost]);
 });
+
+it.each([
+  ['a budget', [20, BUDGET]],
+  ['a hanging webhook', [30_000, BUSY]],
+])('%s on a low leak makes nobody go for a pod that has gained less', async (_, answer) => {
+  const node = shipped(900, [
+    db(50, { growsFromMs: 90_000, peakMib: 660 }),
+    steady('leak', 100, { mibPerSecond: 15, growsFromMs: 60_000 }),
+    ...['a', 'b', 'c'].map((name) => steady(name, 170, { priority: 500 })),
+  ]);
+  node.webhooks.set('leak', answer);
+  await node.runFor(125_000);
+  expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
+});
+
+it.each([
+  [2000, 300],
+  [900, 200],
+  [900, 20],
+])(
+  'a refused pod of %iMi that refills at %i MiB/s after an OOM kill does not cost the cause',
+  async (peakMib, mibPerSecond) => {
+    const node = shipped(600, [db(100, { growsFromMs: 60_000, peakMib: 1250 }), steady('batch', peakMib)]);
+    node.protectedPods.add('batch');
+    await node.runUntil(() => node.leftMib <= 0);
+    node.pod('batch').racer.usedMib = 30;
+    await node.runFor(1000);
+    Object.assign(node.pod('batch').racer, { mibPerSecond, peakMib });
+    await node.runFor(45_000);
+    expect(node.evicted, node.story).toEqual([]);
+  },
+);

@@ -3,7 +3,7 @@ import {
   currentRooms,
   evictedFor,
   newestRooms,
-  wasAskedForRoom,
+  roomVictim,
   withRoom,
 } from '#agent/decide/eviction/protect/room.ts';
 import { wasSparedEarlier, withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
@@ -51,7 +51,7 @@ describe('a room', () => {
         victims: [{ key: 'b' }, { key: 'a' }],
       },
     ]);
-    expect(['a', 'web'].map((key) => wasAskedForRoom(key, state))).toEqual([true, false]);
+    expect(['a', 'web'].map((key) => roomVictim(key, state)?.key)).toEqual(['a', undefined]);
   });
 
   it('lasts for two minutes after its last eviction, or while a victim is pending', () => {
