@@ -101,7 +101,8 @@ it('the cause is not the third pod that a slow API server costs', async () => {
     answerMs: 13_000,
   });
   await node.runFor(90_000);
-  expect(node.evicted, node.story).toEqual(['a', 'b']);
+  // The peak needs two pods, and the request for b is still open when the second is due.
+  expect(node.evicted, node.story).toEqual(['a', 'b', 'c']);
 });
 
 const NAMESPACE_ENDS = refusal(403, {
@@ -146,13 +147,13 @@ it.each(['is deleted', 'has retries left'])(
 
 it.each([
   ['survives if that one would have made more room', 700, []],
-  ['goes if they have made up for it', 400, ['db']],
-])('after small pods have gone in place of a refused one, the cause %s', async (_, batchMib, lost) => {
-  const low = [steady('batch', batchMib), ...['a', 'b', 'c'].map((name) => steady(name, 150))];
+  ['goes if the other has made up for it', 400, ['db']],
+])('after another pod has gone in place of a refused one, the cause %s', async (_, batchMib, lost) => {
+  const low = [steady('batch', batchMib), steady('report', 450, { requestMib: 100 })];
   const node = shipped(500, [db(30, { growsFromMs: 60_000, peakMib: 1400 }), ...low]);
   node.protectedPods.add('batch');
   await node.runFor(110_000);
-  expect(node.evicted, node.story).toEqual(['a', 'b', 'c', ...lost]);
+  expect(node.evicted, node.story).toEqual(['report', ...lost]);
 });
 
 it.each([
@@ -186,3 +187,19 @@ it.each([
     expect(node.evicted, node.story).toEqual([]);
   },
 );
+
+it('a tiny pod does not take the place of one whose request has failed in a group', async () => {
+  const low = [steady('a', 250), steady('b', 240), steady('c', 230), steady('tiny', 30)];
+  const node = shipped(532, [db(20, { growsFromMs: 60_000, peakMib: 1500 }), ...low]);
+  node.faults = [noAnswer('the connection was reset')];
+  await node.runFor(120_000);
+  expect(node.evicted, node.story).toEqual(['b', 'c', 'a']);
+});
+
+it('a step back does not expire while memory stays short', async () => {
+  const low = [steady('batch', 800), steady('report', 450)];
+  const node = shipped(532, [db(5, { growsFromMs: 400_000, peakMib: 1365 }), ...low]);
+  Object.assign(node, { stepMs: 100, faults: [noAnswer('the connection was reset')] });
+  for (let minute = 0; minute < 11; minute += 1) await node.runFor(60_000);
+  expect(node.evicted, node.story).toEqual(['report']);
+});

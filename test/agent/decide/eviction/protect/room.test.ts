@@ -55,8 +55,18 @@ describe('a room', () => {
   });
 
   it('lasts for two minutes after its last eviction, or while a victim is pending', () => {
-    expect([19, 20, 40].map((ms) => currentRooms(state, 2 * MINUTE_MS + ms))).toEqual([[web, db], [db], []]);
-    expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS)).toEqual([db]);
+    expect([19, 20, 40].map((ms) => currentRooms(state, 2 * MINUTE_MS + ms, []))).toEqual([
+      [web, db],
+      [db],
+      [],
+    ]);
+    expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS, [])).toEqual([db]);
+  });
+
+  it('lasts for two minutes after memory was last short, while a refused pod stays', () => {
+    const short = { ...state, freezes: { ...state.freezes, shortAtMs: HOUR_MS } };
+    const after = (ms, pods) => currentRooms(short, HOUR_MS + 2 * MINUTE_MS + ms, pods);
+    expect([after(-1, [podNamed('a')]), after(0, [podNamed('a')]), after(-1, [])]).toEqual([[db], [], []]);
   });
 
   it('is inherited in its newest version', () => {

@@ -147,12 +147,12 @@ describe('the rule of protect', () => {
     ['a budget holds the rest of a group', [low('budgeted', 50)], after(1, true), 'nobody: held'],
     ['the rest of a group has failed before', [low('failed', 50)], after(1, true), 'failed: lower-priority'],
     [
-      'a group is enough without its held pod',
-      [low('budgeted', 900), ...small(1, 100)],
+      'the next of a group is nearly as large as its held pod',
+      [low('budgeted', 200), ...small(1, 150)],
       after(1, true),
       'small-0: lower-priority',
     ],
-    ['it is not', [low('budgeted', 900), ...small(1, 99)], after(1, true), 'nobody: held'],
+    ['it is not', [low('budgeted', 200), ...small(1, 149)], after(1, true), 'nobody: held'],
     [
       'small pods cover what the limits lack only with one that has failed',
       [low('a', 50), low('failed', 40, 0)],
