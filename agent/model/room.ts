@@ -8,7 +8,7 @@ export interface Room {
   readonly since: { readonly atMs: number; readonly bytes: bigint };
   /** When its latest growth began, if that was later. */
   readonly resumedAtMs?: number;
-  /** When the last eviction for this cause began. */
+  /** When the last eviction for this cause began, or was due during a step back. */
   readonly lastEvictionAtMs: number;
   /** The fastest pace at which the cause was seen to grow. */
   readonly bytesPerMs: number;

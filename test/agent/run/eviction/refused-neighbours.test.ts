@@ -203,3 +203,13 @@ it('a step back does not expire while memory stays short', async () => {
   for (let minute = 0; minute < 11; minute += 1) await node.runFor(60_000);
   expect(node.evicted, node.story).toEqual(['report']);
 });
+
+it('a step back goes on if the refused pod dips below its request', async () => {
+  const batch = steady('batch', 2010, { requestMib: 2000 });
+  const node = shipped(500, [db(10, { growsFromMs: 90_000, peakMib: 895 }), batch]);
+  node.protectedPods.add('batch');
+  await node.runFor(132_000);
+  node.pod('batch').racer.usedMib = 1995;
+  await node.runFor(10_000);
+  expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
+});

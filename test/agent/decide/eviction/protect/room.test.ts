@@ -63,10 +63,10 @@ describe('a room', () => {
     expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS, [])).toEqual([db]);
   });
 
-  it('lasts for two minutes after memory was last short, while a refused pod stays', () => {
-    const short = { ...state, freezes: { ...state.freezes, shortAtMs: HOUR_MS } };
-    const after = (ms, pods) => currentRooms(short, HOUR_MS + 2 * MINUTE_MS + ms, pods);
-    expect([after(-1, [podNamed('a')]), after(0, [podNamed('a')]), after(-1, [])]).toEqual([[db], [], []]);
+  it('is prolonged only while an eviction is due and a refused pod stays', () => {
+    const [due, pods] = [{ ...state, overruns: ['memory.available'] }, [podNamed('a')]];
+    expect(currentRooms(due, HOUR_MS, pods)).toEqual([{ ...db, lastEvictionAtMs: HOUR_MS }]);
+    expect([currentRooms(state, HOUR_MS, pods), currentRooms(due, HOUR_MS, [])]).toEqual([[], []]);
   });
 
   it('is inherited in its newest version', () => {

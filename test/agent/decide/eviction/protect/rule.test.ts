@@ -56,7 +56,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     mayStepBack: true,
     evictedFor: () => [],
     hasLostTurn: ({ name }) => name === 'budgeted' || name === 'failed',
-    wasRefused: ({ name }) => name === 'budgeted' || name === 'failed',
+    refused: evictable.filter(({ pod }) => pod.name === 'budgeted' || pod.name === 'failed'),
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
