@@ -213,3 +213,22 @@ it('a step back goes on if the refused pod dips below its request', async () => 
   await node.runFor(10_000);
   expect([node.done.includes('POST batch'), node.evicted], node.story).toEqual([true, []]);
 });
+
+it.each([
+  ['holds them all', false, []],
+  ['recovers', true, ['a']],
+])(
+  'a cause does not outgrow a group that was enough when it was refused, if the budget %s',
+  async (_, recovers, lost) => {
+    const names = ['a', 'b', 'c'];
+    const low = names.map((name) => steady(name, 150));
+    const node = shipped(532, [db(50, { growsFromMs: 60_000, peakMib: 1000 }), ...low]);
+    for (const name of names) node.protectedPods.add(name);
+    await node.runFor(60_000);
+    await untilAsked(node);
+    await node.runFor(100);
+    if (recovers) node.protectedPods.clear();
+    await node.runFor(20_000);
+    expect(node.evicted, node.story).toEqual(lost);
+  },
+);

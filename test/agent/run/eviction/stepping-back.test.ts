@@ -375,3 +375,32 @@ describe('no request is sent', () => {
     expect([node.evicted, node.leastLeftMib > 100]).toEqual([['batch'], true]);
   });
 });
+
+// The agent has to decide before it can tell these cases apart. The guide lists what that costs.
+describe('the price of a refusal', () => {
+  it('a peak that outgrows the refused pod goes exactly as a leak does', async () => {
+    const stories = [];
+    for (const peakMib of [undefined, 650]) {
+      const node = protect(260, [db(10, { growsFromMs: 40_000, peakMib }), steady('batch', 140)]);
+      node.protectedPods.add('batch');
+      await node.runUntil(() => node.evicted.length > 0);
+      expect([node.done.includes('POST batch'), node.evicted]).toEqual([true, ['db']]);
+      stories.push(node.story);
+    }
+    expect(stories[0]).toBe(stories[1]);
+  });
+
+  it.each([
+    ['hang', HANGING, ['db']],
+    ['are accepted late', [8000], ['batch', 'db', 'report']],
+  ])('at a stated threshold, the cause is asked after two requests that %s', async (_, answer, lost) => {
+    const node = protect(
+      600,
+      [db(200, { growsFromMs: 20_000 }), BATCH, REPORT],
+      [hard('memory.available', '200Mi')],
+    );
+    node.webhooks.set('batch', answer).set('report', answer);
+    await node.runFor(40_000);
+    expect([node.evicted.toSorted(), node.leastLeftMib > 0], node.story).toEqual([lost, true]);
+  });
+});

@@ -60,7 +60,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
-    askedBytes: () => 0n,
+    whenAsked: () => undefined,
     wasSpared: ({ name }) => name === 'old',
     ...scene,
   });
