@@ -2,6 +2,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import type { Victim } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { withRefusal } from '../enforcement/ledger.ts';
 import { withSpared } from '../protect/spared.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -200,9 +201,6 @@ function clampedToNow(eviction: PendingEviction, atMs: number): PendingEviction 
   };
 }
 
-function others(
-  evictions: readonly PendingEviction[],
-  pod: EvictionOrder['pod'],
-): readonly PendingEviction[] {
+function others(evictions: readonly PendingEviction[], pod: Pod): readonly PendingEviction[] {
   return evictions.filter((eviction) => podKey(eviction) !== podKey(pod));
 }

@@ -116,7 +116,11 @@ function growthIn(
   { state, observation: { pods, usage } }: Context,
 ): Growth {
   const { samples } = state.history;
-  const rooms = pods.flatMap((pod) => roomOf(pod, state) ?? []);
+  const rooms = pods.flatMap((pod) => {
+    const [room, { now }] = [roomOf(pod, state), measured(samples, pod)];
+    const hasGivenBack = room && now && now.bytes - room.since.bytes < minBytes / 2n;
+    return room && !hasGivenBack ? room : [];
+  });
   const beganAtMs = Math.max(...rooms.map(growingSinceMs));
   const gains = pods.map((pod) => {
     const room = roomOf(pod, state);

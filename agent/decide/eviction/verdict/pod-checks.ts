@@ -198,7 +198,8 @@ function hasTasks(pod: Pod, context: Context): boolean {
 }
 
 /** The pod's present usage. For a pod that is being evicted, `usageIn` returns its peak instead. */
-function usageNowIn({ observation: { usage, usageNow = usage } }: Context, pod: Pod): PodUsage | undefined {
+export function usageNowIn({ observation }: Context, pod: Pod): PodUsage | undefined {
+  const { usage, usageNow = usage } = observation;
   return usageNow && usageOf(pod, usageNow);
 }
 

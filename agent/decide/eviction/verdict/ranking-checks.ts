@@ -12,7 +12,7 @@ import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
 import { pendingOf, podKey, usageOf } from '../state/state.ts';
 import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
-import { isExempt, isRunning, leaving, usageIn } from './pod-checks.ts';
+import { isExempt, isRunning, leaving, usageIn, usageNowIn } from './pod-checks.ts';
 import type { SkipReason } from './reasons.ts';
 
 /**
@@ -40,12 +40,8 @@ export function leavingInTime(candidate: Candidate, context: RankingContext): Sk
  * Whether a pod that is being evicted has shrunk to within its request. `exceeds` does not show that, because such a pod is
  * ranked by its peak usage.
  */
-function hasGivenBack(
-  { pod, exceeds, request = 0n }: Candidate,
-  { observation, policy }: RankingContext,
-): boolean {
-  const usage = observation.usageNow && usageOf(pod, observation.usageNow);
-  const bytes = usage && countedMemoryBytes(usage, policy.accounting);
+function hasGivenBack({ pod, exceeds, request = 0n }: Candidate, context: RankingContext): boolean {
+  const bytes = countedMemoryBytes(usageNowIn(context, pod) ?? {}, context.policy.accounting);
   return exceeds && bytes !== undefined && bytes <= request;
 }
 

@@ -232,3 +232,15 @@ it.each([
     expect(node.evicted, node.story).toEqual(lost);
   },
 );
+
+it('a refused burst that is over does not hide what a leak has gained before it', async () => {
+  const low = ['a', 'b', 'c'].map((name) => steady(name, 100));
+  const job = steady('job', 5, { mibPerSecond: 100, growsFromMs: 315_000 });
+  const node = Object.assign(shipped(1500, [db(10, { growsFromMs: 200_000 }), job, ...low]), { stepMs: 100 });
+  node.protectedPods.add('job');
+  for (let minute = 0; minute < 5; minute += 1) await node.runFor(60_000);
+  await node.runUntil(() => node.done.includes('thaw job'));
+  Object.assign(node.pod('job').racer, { mibPerSecond: 0, usedMib: 5 });
+  await node.runFor(80_000);
+  expect(node.evicted, node.story).toEqual(['db']);
+});
