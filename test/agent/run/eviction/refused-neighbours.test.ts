@@ -166,7 +166,8 @@ it.each([
     ...['a', 'b', 'c'].map((name) => steady(name, 170, { priority: 500 })),
   ]);
   node.webhooks.set('leak', answer);
-  await node.runFor(125_000);
+  node.stepMs = 50;
+  for (let second = 0; second < 150; second += 1) await node.runFor(1000);
   expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
 });
 

@@ -113,3 +113,26 @@ describe('a pod that gained 100Mi a minute ago', () => {
     ]);
   });
 });
+
+it.each([
+  [8, 0, ['gone'], []],
+  [9, 0, ['gone'], ['a']],
+  [20, 39, ['gone'], ['a']],
+  [20, 40, ['gone'], []],
+  [0, 0, ['b', 'gone'], []],
+  [0, 0, ['gone', 'gone-too', 'b'], ['a']],
+])(
+  'a cause that is seen to gain %iMi beside %iMi, after the victims %j, leaves the causes %j',
+  (a, b, keys, expected) => {
+    const rooms = [{ ...roomOf('a', 400), victims: keys.map((key) => ({ key })) }];
+    expect(causes({ pods: { a: [700, 700 + a], b: [5, 5 + b] }, state: { rooms } })).toEqual(expected);
+  },
+);
+
+it("a later cause hides another pod's older gain only while it holds 50Mi of its own", () => {
+  const state = { rooms: [roomOf('a', 400), roomOf('b', 100, 10_000)] };
+  expect([149, 150].map((mib) => causes({ pods: { a: [700, 700], b: [mib, mib] }, state }))).toEqual([
+    ['a'],
+    [],
+  ]);
+});

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import {
   currentRooms,
   evictedFor,
+  hasVictim,
   newestRooms,
   roomVictim,
   withRoom,
@@ -131,4 +132,17 @@ describe('a pod that was passed over', () => {
   it('is forgotten if only dry-run passed it over', () => {
     expect(withoutImagined(sparing(spared, 'job-2', 1, true)).sparings).toEqual(spared.sparings);
   });
+});
+
+it('a large victim joins a group only at its priority, and an eviction without a cause has no room', () => {
+  const asking = (state, key, priority, isSmall) =>
+    withRoom(
+      state,
+      orderFor(key, 'db', { room: { since: { atMs: 0 }, victims: [{ key, priority, isSmall }] } }),
+      0,
+    );
+  const state = asking(asking(asking({ rooms: [] }, 'a', 0, true), 'b', 0, false), 'c', 1, false);
+  expect(state.rooms[0].victims.map(({ isSmall }) => isSmall)).toEqual([true, true, false]);
+  expect(['a', 'd'].map((key) => hasVictim(state.rooms[0], key))).toEqual([true, false]);
+  expect(withRoom(state, orderFor('d'), 0)).toBe(state);
 });

@@ -243,3 +243,38 @@ describe('the rule of protect', () => {
     expect(assessed([], scene).isDue).toBe(isDue);
   });
 });
+
+describe('beside a held pod', () => {
+  const went = (key, mib, isSmall) => ({
+    evictedFor: () => [{ key, isSmall, priority: -1, heldBytes: mi(mib) }],
+  });
+
+  it.each([
+    ['refused', 110, {}, 'batch'],
+    ['refused', 111, {}, undefined],
+    ['held for another reason', 111, { refused: [] }, undefined],
+  ])('that is %s and has gained %iMi, another pod goes only for a gain as large', (_, mib, scene, victim) => {
+    const [cause, leak] = [peer('db', 400), low('budgeted', 200)];
+    const causes = [
+      { pod: cause.pod, countedBytes: mi(110), largestBytes: mi(300) },
+      { pod: leak.pod, countedBytes: mi(mib) },
+    ];
+    expect(
+      assessed([leak, low('batch', 900)], { ...scene, cause, growth: { causes } }).victim?.pod.name,
+    ).toBe(victim);
+  });
+
+  it('the room that was made is taken off the gain only if it is less than that pod holds', () => {
+    const reason = (mib) => assessed([low('budgeted', 200)], went('gone', mib, false)).reason;
+    expect([reason(199), reason(200)]).toEqual(['held', 'growth']);
+  });
+
+  it('much smaller pods do not take its place together either', () => {
+    expect(assessed([low('budgeted', 200), ...small(2, 100)], after(1, true)).reason).toBe('held');
+  });
+
+  it('one that has lost its turn does not count as making room', () => {
+    const { victim } = assessed([low('failed', 900), low('batch', 800)], went('uid-failed', 900, false));
+    expect(victim?.pod.name).toBe('batch');
+  });
+});
