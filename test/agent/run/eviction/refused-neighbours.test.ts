@@ -197,7 +197,7 @@ it('a tiny pod does not take the place of one whose request has failed in a grou
   expect(node.evicted, node.story).toEqual(['b', 'c', 'a']);
 });
 
-it('a step back does not expire while memory stays short', async () => {
+it('a step back does not expire while an eviction stays due', async () => {
   const low = [steady('batch', 800), steady('report', 450)];
   const node = shipped(532, [db(5, { growsFromMs: 400_000, peakMib: 1365 }), ...low]);
   Object.assign(node, { stepMs: 100, faults: [noAnswer('the connection was reset')] });
