@@ -7,11 +7,14 @@ import { canMount } from '../support/mounts.ts';
 
 if (!canMount) console.warn('skipped in part: mount namespaces need root, unshare and mount');
 
-/** The usage history gets a filesystem of its own: it is first stored after 10 s, so only a slow run would see it fail. */
+/**
+ * Without the filler there is ample room for the agent's files, which reach about 64Ki. The usage history gets a filesystem of its
+ * own: it is first stored after 10 s, so only a slow run would see it fail.
+ */
 const FULL_STATE = `
-  mkdir -p "$STATE"; mount -t tmpfs -o size=64k none "$STATE"
+  mkdir -p "$STATE"; mount -t tmpfs -o size=1m none "$STATE"
   mkdir -m 700 "$STATE/history"; mount -t tmpfs -o mode=700 none "$STATE/history"
-  head -c 65536 /dev/zero > "$STATE/filler" || :`;
+  head -c 1048576 /dev/zero > "$STATE/filler" || :`;
 
 /** Without `protection`, which is added once values have been missing for a minute. */
 function partsOf(troubles: readonly string[]): readonly string[] {

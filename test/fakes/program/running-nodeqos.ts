@@ -119,13 +119,18 @@ export class RunningNodeqos {
     what: string,
   ): Promise<State> {
     let text = 'no answer';
+    let troubles: readonly string[] = [];
     await this.until(
       async () => {
         const answer = await ask().catch(() => undefined);
         text = answer?.text ?? 'no answer';
-        return answer?.status === 200 && isMet(JSON.parse(text) as State);
+        if (answer?.status !== 200) return false;
+        const state = JSON.parse(text) as State & { readonly troubles?: readonly string[] };
+        troubles = state.troubles ?? [];
+        return isMet(state);
       },
-      () => `${what}\n${text}`,
+      // The summary of a run quotes only the start of a message, and a trouble is the likeliest explanation.
+      () => [what, ...troubles, text].join('\n'),
     );
     return JSON.parse(text) as State;
   }
