@@ -130,16 +130,21 @@ export function parseRecent(value: unknown): RecentEviction | undefined {
 
 /** The requests that may still take effect. */
 export function printUnanswered(failures: ReadonlyMap<string, EvictionFailure>): z.input<typeof UNANSWERED> {
-  return [...failures].flatMap(([key, { pod, why, atMs, mayTakeEffect }]) =>
-    mayTakeEffect ? { key, pod, why, atMs } : [],
+  return [...failures].flatMap(([key, { pod, why, unansweredAtMs: atMs }]) =>
+    atMs === undefined ? [] : { key, pod, why, atMs },
   );
 }
 
 /** Their connections have ended with their agent, so they count like requests that timed out. */
 export function parseUnanswered(value: unknown): ReadonlyMap<string, EvictionFailure> | undefined {
-  const timedOut = { kind: 'unreachable', attempts: 1, mayTakeEffect: true } as const;
+  const timedOut = { kind: 'unreachable', attempts: 1 } as const;
   const requests = UNANSWERED.safeParse(value).data;
-  return requests && new Map(requests.map(({ key, ...request }) => [key, { ...request, ...timedOut }]));
+  return (
+    requests &&
+    new Map(
+      requests.map(({ key, ...request }) => [key, { ...request, ...timedOut, unansweredAtMs: request.atMs }]),
+    )
+  );
 }
 
 export function printRoom(room: Room): object | undefined {

@@ -16,7 +16,7 @@ export interface StartedEviction {
   /** The remaining grace period. */
   readonly gracePeriodSeconds: number;
   readonly startedAtMs: number;
-  /** When the eviction first began. It is before `startedAtMs` if an earlier run of the agent began it. */
+  /** When the eviction was decided, perhaps by an earlier run. `startedAtMs` is later, after any wait for the disk. */
   readonly evictedAtMs: number;
   readonly isFallback?: boolean;
   /** It was cancelled before the API server had accepted it, and says nothing about the pod. */

@@ -430,25 +430,19 @@ export class EvictionStep {
     const { clock, reporter } = this.#deps;
     const { evictor: configured, fallbacks = [], policy } = tick.rules;
     const place = tick.reader.placeOf(decided.pod);
-    const startedAtMs = clock.nowMs();
-    const {
-      order: planned,
-      fallback,
-      timeoutMs,
-    } = planAttempt(this.#state, decided, {
-      atMs: startedAtMs,
-      fallbackCount: fallbacks.length,
-    });
+    const atMs = clock.nowMs();
+    const attempt = planAttempt(this.#state, decided, { atMs, fallbackCount: fallbacks.length });
+    const { order: planned, fallback, timeoutMs } = attempt;
     const isFallback = fallback !== undefined;
     const evictor = (isFallback ? fallbacks[fallback] : undefined) ?? configured;
     // Only the API has a pod deleted, and with it its volumes.
     const order: EvictionOrder =
       evictor.name === 'api' && hasMemoryVolume(planned.pod) ? { ...planned, awaitsUnmount: true } : planned;
-    this.#state = withRoom(evictionStarted(this.#state, order, startedAtMs, place), order, startedAtMs);
+    this.#state = withRoom(evictionStarted(this.#state, order, atMs, place), order, atMs);
     this.#addVictim({ order, evictor, place }, tick.rules, order.pod.terminating);
     await this.#enforce(tick);
     const { victims } = this.#state;
-    const isPressed = victims.some((one) => one.freeze !== undefined || one.order !== order);
+    const isPressed = victims.some((one) => one.freeze !== undefined || one.order !== order || one.cutsGrace);
     if (tick.rules.mayKill === true)
       reporter.hurry(isPressed ? MIN_DISK_BUDGET_MS : diskBudgetMs(this.#trend, policy.thresholds));
     // Write the audit record before saving the pending eviction. A restarted agent can resume a saved eviction, but cannot write
@@ -464,8 +458,9 @@ export class EvictionStep {
     const { gracePeriodSeconds } = order;
     this.#running.start(
       {
-        ...{ order, evictor, place, gracePeriodSeconds, startedAtMs, isFallback, timeoutMs },
-        evictedAtMs: startedAtMs,
+        ...{ order, evictor, place, gracePeriodSeconds, isFallback, timeoutMs },
+        startedAtMs: clock.nowMs(),
+        evictedAtMs: atMs,
         reactionMs: order.retry === undefined ? reactionMs(order, thresholds, clock.nowMs()) : undefined,
       },
       this.#trend,

@@ -169,7 +169,7 @@ function withoutAnswer(state: EvictionState, order: EvictionOrder, atMs: number)
     why,
     atMs,
     attempts: 1,
-    mayTakeEffect: true,
+    unansweredAtMs: atMs,
   } as const;
   return {
     ...state,

@@ -82,7 +82,7 @@ describe('pending evictions on disk', () => {
   it('keep of the failed requests only those that may still take effect', async () => {
     const request = { pod: 'shop/a', why: 'no answer', atMs: 900, attempts: 1 };
     const failures = new Map([
-      ['a', { ...request, kind: 'unanswered', mayTakeEffect: true }],
+      ['a', { ...request, kind: 'unanswered', unansweredAtMs: 900 }],
       ['b', { ...request, kind: 'refused' }],
     ]);
     await new PendingFile(folder, 'boot-1').save({ pending: [], failures });
@@ -90,7 +90,7 @@ describe('pending evictions on disk', () => {
       '{"schemaVersion":1,"bootId":"boot-1","pending":[],"unanswered":[{"key":"a","pod":"shop/a","why":"no answer","atMs":900}]}\n',
     );
     expect(new PendingFile(folder, 'boot-1').read().failures).toEqual(
-      new Map([['a', { ...request, kind: 'unreachable', mayTakeEffect: true }]]),
+      new Map([['a', { ...request, kind: 'unreachable', unansweredAtMs: 900 }]]),
     );
   });
 
