@@ -9,6 +9,7 @@ import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts'
 import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
 import { interruptibly } from '#agent/io.ts';
 import type { MachineChange } from '#agent/model/agent-event.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
 import { hasNewKubeletFlags } from '#agent/observe/node/running-kubelet.ts';
 import type { Evictor } from '#agent/ports.ts';
@@ -66,10 +67,14 @@ export async function readChangedFiles(daemon: Daemon): Promise<void> {
   const { env, inputs, agent } = daemon;
   const { io, clock } = env;
   const { node, pods, taints, settings } = inputs;
-  const readings = await interruptibly(io, () => {
+  const read = (): Observation['readings'] | undefined => {
     if (!pods.isRemote) pods.list.read(clock.nowMs());
     if (settings.taints.evict) taints.read(clock.nowMs());
     return node.stats.kind === 'cgroup' ? undefined : agent.config.reader.signals(clock.nowMs()).readings;
+  };
+  // During a slow read no timer ends a freeze, and a signal ends the agent without cleaning up.
+  const readings = await interruptibly(io, read, () => {
+    daemon.evictions.thaw();
   });
   // A summary can show a disk that the agent cannot see, and its first one may come late.
   if (readings !== undefined) await daemon.useCapacities(withReadings(daemon.capacities, readings));
