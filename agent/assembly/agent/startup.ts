@@ -121,6 +121,7 @@ async function readSettingsOrThaw(
     if (error instanceof SlowInput) return await read();
     throw error;
   });
+  env.io.signals?.catch();
   return { settings, leftFrozen: findLeftFrozen(env, settingsInForce(settings.node.nodeqos, env.params)) };
 }
 

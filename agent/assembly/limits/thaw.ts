@@ -10,6 +10,7 @@ import type { RunParams } from '#agent/inputs/params.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { Room } from '#agent/model/room.ts';
+import { DEFAULT_STATE_DIRECTORY } from '#agent/observe/agent/state-directory.ts';
 import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
@@ -70,14 +71,17 @@ export async function thawLeftFrozen(
   reportWarnings(io, warnings);
 }
 
-/** For a start that cannot read all its settings. It reads only what it needs of them, and gives up where that could block. */
+/** For a start that cannot read all its settings. Where reading them could block, it thaws only under `--enforce`. */
 export async function thawWithoutSettings(
   { location, files, mode }: Pick<RunParams, 'location' | 'files' | 'mode'>,
   io: Io,
 ): Promise<void> {
   try {
     const root = await loadRoot(location);
-    const salvaged = await withQuickInputsOnly(() => salvagedForUndo(files, root));
+    const salvaged = await withQuickInputsOnly(() => salvagedForUndo(files, root)).catch((error: unknown) => {
+      if (mode !== 'enforce' || !(error instanceof SlowInput)) throw error;
+      return { mode, stateDir: DEFAULT_STATE_DIRECTORY };
+    });
     await thawLeftFrozen({ root, io }, { ...salvaged, mode: mode ?? salvaged.mode });
   } catch (error) {
     if (!(error instanceof Failure || error instanceof SlowInput)) throw error;

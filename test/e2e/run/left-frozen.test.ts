@@ -68,11 +68,63 @@ it('so does a signal that comes at the very beginning of the start', async () =>
   expect(isFrozen()).toBe(false);
 });
 
-it('the pod is thawed before a read that no signal handler could interrupt', async () => {
-  const { node, start, isFrozen } = await nodeWithFrozenPod();
-  execFileSync('mkfifo', [node.path('pipe')]);
-  const agent = start('--kubelet-config', node.path('pipe'));
-  await agent.until(() => !isFrozen(), 'the pod is thawed');
-  agent.child.kill('SIGTERM');
-  expect(await agent.ended).toMatchObject({ signal: 'SIGTERM' });
+it.each(['--kubelet-config', '--config'])(
+  'the pod is thawed before a read of %s that no signal handler could interrupt',
+  async (option) => {
+    const { node, start, isFrozen } = await nodeWithFrozenPod();
+    execFileSync('mkfifo', [node.path('pipe')]);
+    const agent = start(option, node.path('pipe'));
+    await agent.until(() => !isFrozen(), 'the pod is thawed');
+    agent.child.kill('SIGTERM');
+    expect(await agent.ended).toMatchObject({ signal: 'SIGTERM' });
+  },
+);
+
+/** The node's configuration with more settings, in a file that is too large to be parsed quickly. */
+function largeConfig(node, more) {
+  const settings = { ...JSON.parse(node.read('etc/nodeqos/nodeqos.yaml')), ...more };
+  return [
+    '--config',
+    node.write('large.yaml', `${'# a comment\n'.repeat(25_000)}${JSON.stringify(settings)}`),
+  ];
+}
+
+it.each([
+  ['an option stands before the command', ['SIGTERM'], () => ['--listen', 'none', 'run', '--enforce']],
+  [
+    'only a large configuration says to enforce',
+    ['SIGTERM'],
+    (node) => ['run', '--listen', 'none', ...largeConfig(node, { mode: 'enforce' })],
+  ],
+  ['the terminal of a single tick hangs up', ['SIGHUP', 'SIGTERM'], () => ['run', '--once', '--enforce']],
+])('the pod is thawed at a signal if %s', async (_, signals, argsFor) => {
+  const { node, server, isFrozen } = await nodeWithFrozenPod();
+  const agent = new RunningNodeqos([...argsFor(node), '--root', node.root]);
+  await once(server, 'connection');
+  for (const signal of signals) agent.child.kill(signal);
+  await agent.ended;
+  expect(isFrozen()).toBe(false);
+});
+
+it.each([
+  ['options that begin before the command', 64, () => ['--listen', 'none', 'run', '--enforce', '--bogus']],
+  ['a large configuration', 78, (node) => ['run', '--enforce', ...largeConfig(node, { bogus: 1 })]],
+])('the pod is thawed despite a mistake in %s', async (_, code, argsFor) => {
+  const { node, isFrozen } = await nodeWithFrozenPod();
+  const ended = await new RunningNodeqos([...argsFor(node), '--root', node.root]).ended;
+  expect([ended.code, isFrozen()]).toEqual([code, false]);
+});
+
+it('a large configuration that says dry-run thaws nothing', async () => {
+  const { node, server, isFrozen } = await nodeWithFrozenPod();
+  const agent = new RunningNodeqos([
+    'run',
+    '--once',
+    '--root',
+    node.root,
+    ...largeConfig(node, { mode: 'dry-run' }),
+  ]);
+  await once(server, 'connection');
+  await agent.kill('SIGTERM');
+  expect(isFrozen()).toBe(true);
 });
