@@ -126,7 +126,7 @@ export function failuresAfter(
   order: EvictionOrder,
   end: AttemptEnd,
 ): EvictionState['failures'] {
-  const { pod, retry, gracePeriodSeconds, usage } = order;
+  const { pod, retry = { attempt: 1, unansweredAtMs: undefined }, gracePeriodSeconds, usage } = order;
   const { outcome, atMs } = end;
   const failures = new Map([...before].filter(([key]) => key !== podKey(pod)));
   if (outcome.kind === 'gone' || outcome.kind === 'dry-run') return failures;
@@ -140,9 +140,9 @@ export function failuresAfter(
     pod: podName(pod),
     why: outcome.why,
     atMs,
-    attempts: retry?.attempt ?? 1,
+    attempts: retry.attempt,
     outlived,
-    unansweredAtMs: outcome.kind === 'unreachable' && outcome.mayTakeEffect ? atMs : retry?.unansweredAtMs,
+    unansweredAtMs: outcome.kind === 'unreachable' && outcome.mayTakeEffect ? atMs : retry.unansweredAtMs,
   };
   const delayMs = Math.max(1000, budget?.retryAfterMs ?? BUDGET_RETRY_DELAY_MS);
   const hasTime = failure.attempts * delayMs <= Math.max(gracePeriodSeconds * 1000, MIN_BUDGET_RETRY_MS);

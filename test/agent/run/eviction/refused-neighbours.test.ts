@@ -245,3 +245,20 @@ it('a refused burst that is over does not hide what a leak has gained before it'
   await node.runFor(80_000);
   expect(node.evicted, node.story).toEqual(['db']);
 });
+
+it.each([
+  ['tiny pods do not take its place', 950, 30, ['db']],
+  ['pods of its size still make room', 400, 390, ['b']],
+])('if a refused member of a group falls within its request, %s', async (_, mib, otherMib, lost) => {
+  const low = [
+    steady('a', mib, { requestMib: mib - 50 }),
+    ...['b', 'c'].map((name) => steady(name, otherMib, { requestMib: otherMib - 30 })),
+  ];
+  const node = shipped(1100, [db(50, { growsFromMs: 60_000, peakMib: 1590 }), ...low]);
+  node.protectedPods.add('a');
+  await untilAsked(node);
+  await node.runFor(200);
+  node.pod('a').racer.usedMib = mib - 60;
+  await node.runFor(12_000);
+  expect(node.evicted, node.story).toEqual(lost);
+});
