@@ -118,8 +118,11 @@ async function readSettingsOrThaw(
   };
   const settings = await withQuickInputsOnly(read).catch(async (error: unknown) => {
     await thawAndRelease(() => thawWithoutSettings(env.params, env.io), env.io);
-    if (error instanceof SlowInput) return await read();
-    throw error;
+    if (!(error instanceof SlowInput)) throw error;
+    return await read().catch(async (mistake: unknown) => {
+      await thawWithoutSettings(env.params, env.io, Infinity);
+      throw mistake;
+    });
   });
   env.io.signals?.catch();
   return { settings, leftFrozen: findLeftFrozen(env, settingsInForce(settings.node.nodeqos, env.params)) };

@@ -75,13 +75,16 @@ export async function thawLeftFrozen(
 export async function thawWithoutSettings(
   { location, files, mode }: Pick<RunParams, 'location' | 'files' | 'mode'>,
   io: Io,
+  parseBudget?: number,
 ): Promise<void> {
   try {
     const root = await loadRoot(location);
-    const salvaged = await withQuickInputsOnly(() => salvagedForUndo(files, root)).catch((error: unknown) => {
-      if (mode !== 'enforce' || !(error instanceof SlowInput)) throw error;
-      return { mode, stateDir: DEFAULT_STATE_DIRECTORY };
-    });
+    const salvaged = await withQuickInputsOnly(() => salvagedForUndo(files, root), parseBudget).catch(
+      (error: unknown) => {
+        if (mode !== 'enforce' || !(error instanceof SlowInput)) throw error;
+        return { mode, stateDir: DEFAULT_STATE_DIRECTORY };
+      },
+    );
     await thawLeftFrozen({ root, io }, { ...salvaged, mode: mode ?? salvaged.mode });
   } catch (error) {
     if (!(error instanceof Failure || error instanceof SlowInput)) throw error;

@@ -108,7 +108,7 @@ it.each([
 
 it.each([
   ['options that begin before the command', 64, () => ['--listen', 'none', 'run', '--enforce', '--bogus']],
-  ['a large configuration', 78, (node) => ['run', '--enforce', ...largeConfig(node, { bogus: 1 })]],
+  ['a large configuration', 78, (node) => ['run', ...largeConfig(node, { mode: 'enforce', bogus: 1 })]],
 ])('the pod is thawed despite a mistake in %s', async (_, code, argsFor) => {
   const { node, isFrozen } = await nodeWithFrozenPod();
   const ended = await new RunningNodeqos([...argsFor(node), '--root', node.root]).ended;
