@@ -123,7 +123,7 @@ export function oomKillEvent(
   };
 }
 
-const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth'];
+const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth', 'stepped-back'];
 
 /** The Event about the Node that says why a shortage is left to the kubelet; none in dry-run. A refusal has an Event of its own. */
 export function causeEvents(

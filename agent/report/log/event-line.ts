@@ -363,7 +363,7 @@ const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['kubelet', "the kubelet's configuration agrees with its Node"],
   ['plan', 'the warnings about the planned limits have cleared'],
   ['protection', 'the planned protection is no longer missing'],
-  ['refusals', 'evictions are no longer being refused'],
+  ['refusals', 'no refused eviction is outstanding any more'],
   ['stop-file', 'the stop file is gone'],
   ['unlisted', 'every pod on the node is in the list'],
 ]);

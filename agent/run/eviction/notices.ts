@@ -1,5 +1,6 @@
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
+import { isRefused } from '#agent/decide/eviction/protect/room.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -38,6 +39,7 @@ export class EvictionNotices {
   /** Reports what dry-run would have evicted, and why evictions were withheld. */
   async decided(
     decision: EvictionDecision,
+    state: EvictionState,
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
     isLookingAhead = false,
   ): Promise<void> {
@@ -49,7 +51,7 @@ export class EvictionNotices {
         decision.thresholds.some(({ isDeferred }) => isDeferred) ||
         decision.withheld.some(({ waitsFor }) => waitsFor === 'sample'));
     if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
-    await this.#reportWithheld(decision);
+    await this.#reportWithheld(decision, state);
   }
 
   /** Reports evicted pods that have not terminated in time and that no evictor is waiting for, as after a restart. */
@@ -121,12 +123,17 @@ export class EvictionNotices {
    * Logs why no pod is evicted, whenever the reason changes. Routine waits, such as for the next sample, start and end all the
    * time, so each is logged only once per shortage.
    */
-  async #reportWithheld({ withheld, thresholds, thresholdsMet, evictions }: EvictionDecision): Promise<void> {
+  async #reportWithheld(
+    { withheld, thresholds, thresholdsMet, evictions }: EvictionDecision,
+    state: EvictionState,
+  ): Promise<void> {
     const deferred = thresholds.flatMap(({ threshold, isDeferred }) =>
       isDeferred === true ? threshold : [],
     );
     const short = new Set([...thresholdsMet, ...deferred, ...withheld].map(({ signal }) => signal));
+    // A repeated request is no news, even if several refused pods take turns.
     const movedOn = evictions
+      .filter((order) => !isRefused(podKey(order.pod), state))
       .filter((order) => this.#victims.get(signalOf(order)) !== podKey(order.pod))
       .map(signalOf);
     for (const order of evictions) this.#victims.set(signalOf(order), podKey(order.pod));

@@ -13,6 +13,7 @@ import { greatest } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
 import { IMMEDIATE_GRACE_SECONDS, isHardMemory, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
+import { isRefused } from '../protect/room.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
 import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
@@ -44,8 +45,6 @@ const ALONGSIDE_MS = 8000;
 export interface Circumstances {
   /** The settings allow freezing and killing, and there is no stop file. */
   readonly isAllowed: boolean;
-  /** Memory is below a hard threshold. */
-  readonly isShort: boolean;
   /** Why a pod that was to be frozen for this victim is not: that has `failed`, or its record is `unwritten` so far. */
   whyNotFrozen(pod: Pod, victim: Victim): 'failed' | 'unwritten' | undefined;
 }
@@ -53,7 +52,7 @@ export interface Circumstances {
 /** The state after one more tick, with each victim's `freeze` and `kill`. */
 export function enforce(before: Context, circumstances: Circumstances): EvictionState {
   const { state, observation } = before;
-  const freezes = carriedOver(state, circumstances.isShort, observation.atMs);
+  const freezes = carriedOver(state, observation.atMs);
   const context = { ...before, state: { ...state, freezes } };
   const victims = state.victims
     .map((victim): Victim => {
@@ -74,12 +73,9 @@ function freezeFor(victim: Victim, context: Context, circumstances: Circumstance
       ? 0
       : freezeLeftMs(state.freezes, accountFor(pod, victim), atMs);
   const cause = order.roomFor?.pod ?? order.pod;
-  if (
-    leftMs(cause) <= LAST_TICKS_MS ||
-    state.freezes.refused.includes(podKey(order.pod)) ||
-    !isAwaited(victim, context)
-  )
-    return undefined;
+  // A pod that has been refused will probably be refused again, and the freeze would be in vain.
+  if (order.retry !== undefined) return undefined;
+  if (leftMs(cause) <= LAST_TICKS_MS || !isAwaited(victim, context)) return undefined;
   const pods = [...(mayBeGrowing(cause, context) ? [cause] : []), ...growingAlongside(victim, cause, context)]
     // A victim that is terminating is killed instead. The runtime could not clean up its frozen sandbox.
     .filter((pod) => (stage === 'asked' || !accountFor(pod, victim).isOwn) && leftMs(pod) > LAST_TICKS_MS);
@@ -127,14 +123,11 @@ function growingAlongside(victim: Victim, cause: Pod, context: Context): readonl
 
 /** The pods that may be evicted and exceed their requests, except for other victims. Not every tick reads usage, so a frozen pod stays in. */
 function inLine(victim: Victim, context: Context): readonly Pod[] {
-  const { victims, freezes } = context.state;
-  const taken = [
-    ...victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod))),
-    ...freezes.refused,
-  ];
+  const taken = context.state.victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod)));
   return context.observation.pods.filter(
     (pod) =>
       !taken.includes(podKey(pod)) &&
+      !isRefused(podKey(pod), context.state) &&
       (isFrozen(pod, context.state) || exceedsRequest(pod, context)) &&
       !isBlocked(pod, context),
   );

@@ -69,6 +69,11 @@ export function podHistory(samples: readonly GrowthSample[], { cgroupUid = '' }:
   return history;
 }
 
+/** How long the agent has been sampling the pods. It knows of no growth before that. */
+export function watchedMs(samples: readonly GrowthSample[]): number {
+  return (samples.at(-1)?.atMs ?? 0) - (samples[0]?.atMs ?? 0);
+}
+
 /** The usage outside the pods, oldest first. */
 export function outsideHistory(samples: readonly GrowthSample[], signal: Signal): readonly Sample[] {
   return samples.flatMap(({ atMs, outside }) => {

@@ -2,7 +2,7 @@
 
 import type { Withheld } from '#agent/model/eviction.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
-import { formatDuration } from '#config/numbers/duration.ts';
+import { formatDuration, HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
 
 /** Why one pod, or every pod, is not evicted. Each `pod` field is `namespace/name`. */
@@ -36,21 +36,22 @@ type NodeSkipReason =
 type UnhandledShortage =
   /**
    * No pod over its request has grown substantially. `withinRequest` names a pod that has grown but is still within its request,
-   * and `furthestOver` the pod that exceeds its request the most.
+   * and `furthestOver` the pod that exceeds its request the most. `watchedMs` is how far back the agent's samples go.
    */
   | {
       readonly kind: 'no-cause';
       readonly withinRequest?: string;
       readonly furthestOver?: string;
+      readonly watchedMs: number;
       readonly leftTo: LeftTo;
     }
   /** `pod` is growing, but may stop before an eviction is due (`may-fit`), or will reach its limit first (`bounded-growth`). */
   | { readonly kind: 'may-fit' | 'bounded-growth'; readonly pod: string }
-  /** Only `held` could make room for `pod`, and the request to evict it was refused or has failed. */
+  /** The request to evict `refused` did not succeed. It was made for `pod`, or for another cause if nodeqos has `stepped-back`. */
   | {
-      readonly kind: 'room-refused';
+      readonly kind: 'room-refused' | 'stepped-back';
       readonly pod: string;
-      readonly held: string;
+      readonly refused: string;
       readonly why: string;
       readonly leftTo: LeftTo;
     }
@@ -106,6 +107,9 @@ interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
 
 type SkipReasonOf<K extends SkipReason['kind']> = SkipReason & { readonly kind: K };
 
+/** The reasons to skip a pod that is on its way out. */
+export const LEAVING_REASONS: readonly SkipReason['kind'][] = ['evicted', 'terminating', 'backoff'];
+
 const JUST_EVICTED = 'evicted a moment ago';
 const NO_STAND_IN = 'it is not evicted in place of a higher-ranked pod whose eviction is blocked';
 
@@ -114,8 +118,9 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: `the request to evict ${pod} has not been accepted yet`,
     waitsFor: 'peer',
   }),
+  // The kernel may have killed a pod that is gone while its request was open, so only the eviction's outcome calls it evicted.
   'being-freed': ({ pods, areGone }) => ({
-    why: `${pods.join(', ')}: ${areGone ? 'evicted' : 'evicted and still terminating'}, and enough will be freed`,
+    why: `${pods.join(', ')}: ${areGone ? 'gone' : 'evicted and still terminating'}, and enough will be freed`,
     waitsFor: 'release',
   }),
   'stale-pod-list': ({ hasList, maxAgeMs, error }) => {
@@ -142,22 +147,18 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   'host-short': () => ({
     why: "this node is a container that is within its own limit; other processes have used up the host's memory",
   }),
-  'no-cause': ({ withinRequest, furthestOver, leftTo }) => {
-    const growth =
-      withinRequest === undefined
-        ? 'no pod over its request has grown substantially'
-        : `${withinRequest} is growing within its request`;
-    const remedy = furthestOver && `; raise the memory request of ${furthestOver}, which exceeds it the most`;
-    return { why: `${growth}, so ${CONSEQUENCES[leftTo]}${remedy ?? ''}` };
-  },
+  'no-cause': (skipReason) => ({ why: noCauseText(skipReason) }),
   'bounded-growth': ({ pod }) => ({
     why: `${pod} is growing, but there is room for it to reach its limit; raise the memory request of ${pod}`,
   }),
   'may-fit': ({ pod }) => ({
     why: `${pod} is using up the memory, but may stop in time, so no pod is evicted yet`,
   }),
-  'room-refused': ({ pod, held, why, leftTo }) => ({
-    why: `no pod can make room for ${pod} now, so ${CONSEQUENCES[leftTo]}. The request to evict ${held} did not succeed: ${withoutFullStop(why)}`,
+  'room-refused': (skipReason) => ({
+    why: `no pod can make room for ${skipReason.pod} now, so ${afterRefusalText(skipReason)}`,
+  }),
+  'stepped-back': (skipReason) => ({
+    why: `${skipReason.pod} is using up the memory, but nodeqos has stepped back for another pod and handles no other leak meanwhile, so ${afterRefusalText(skipReason)}`,
   }),
   'room-awaited': ({ pod, victim }) => ({
     why: `${victim} is making room for ${pod}, and its grace period has not ended yet`,
@@ -167,7 +168,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: 'memory usage is growing outside the pods, so evicting a pod would not help; check the system services',
   }),
   'cause-stays': ({ pod, behind }) =>
-    behind.kind === 'evicted' || behind.kind === 'terminating' || behind.kind === 'backoff'
+    LEAVING_REASONS.includes(behind.kind)
       ? { why: `${pod} caused the shortage and is already terminating`, waitsFor: 'release' }
       : {
           why: `${pod} is using up the memory, but cannot be evicted: ${causeOf(behind)}`,
@@ -274,9 +275,34 @@ export function skipLabel(skipReason: SkipReason): string {
   return wordingOf(skipReason).label ?? skipReason.kind;
 }
 
+/** An agent that has watched for less than the last of these may have missed a slow leak. The steps keep its message steady. */
+const BRIEF_WATCHES = [
+  { belowMs: MINUTE_MS, text: 'a minute' },
+  { belowMs: 10 * MINUTE_MS, text: '10 minutes' },
+  { belowMs: HOUR_MS, text: 'an hour' },
+] as const;
+
+function noCauseText({ withinRequest, furthestOver, watchedMs, leftTo }: SkipReasonOf<'no-cause'>): string {
+  const growth =
+    withinRequest === undefined
+      ? 'no pod over its request has grown substantially'
+      : `${withinRequest} is growing within its request`;
+  const finding = `${growth}, so ${CONSEQUENCES[leftTo]}`;
+  const brief = BRIEF_WATCHES.find(({ belowMs }) => watchedMs < belowMs);
+  // The pod that is furthest over its request may be the leak that was missed.
+  if (brief !== undefined)
+    return `${finding}; nodeqos has watched the pods for less than ${brief.text}, and may have missed a slow leak`;
+  return furthestOver === undefined
+    ? finding
+    : `${finding}; raise the memory request of ${furthestOver}, which exceeds it the most`;
+}
+
+function afterRefusalText({ refused, why, leftTo }: SkipReasonOf<'room-refused' | 'stepped-back'>): string {
+  return `${CONSEQUENCES[leftTo]}. The request to evict ${refused} did not succeed: ${withoutFullStop(why)}`;
+}
+
 function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
-  if (behind.kind !== 'evicted' && behind.kind !== 'backoff' && behind.kind !== 'terminating')
-    return wordingOf(behind);
+  if (!LEAVING_REASONS.includes(behind.kind)) return wordingOf(behind);
   const state = behind.kind === 'terminating' ? 'is terminating' : 'was evicted';
   return {
     why: `${pod} ${state} and still uses more than its request; pods within their requests are not evicted`,
