@@ -183,11 +183,13 @@ function enders(pods: readonly PodFate[]): string {
   return counts.join(', ') || '-';
 }
 
+const STALLING: readonly StoryName[] = ['stall', 'killed-agent', 'step-back'];
+
 function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
   const { aim, also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
   if (aim === 'loop') return loopCell(runs);
-  if (first?.story === 'stall' || first?.story === 'killed-agent')
+  if (first !== undefined && STALLING.includes(first.story))
     return `stalled for ${spread(
       runs.map(({ stallMs }) => stallMs / 1000),
       Math.max,

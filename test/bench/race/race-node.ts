@@ -31,8 +31,10 @@ const NOTICEABLE_MIB = 50;
 const AFTERMATH_MS = 10_000;
 /** nodeqos takes evictions within two minutes for one shortage. */
 const BETWEEN_ROUNDS_MS = 120_000;
-/** How long a peak is held once it is reached: until the kubelet has looked at it. */
+/** How long a peak is held once it is reached and has cost a pod: until the kubelet has looked again. */
 const PEAK_MS = 12_000;
+/** A peak that has cost no pod after this long has fitted. Until then, the node may only be stalling. */
+const FITTED_AFTER_MS = 240_000;
 const LOOP_POLL_MS = 1000;
 
 type Run = Entry & { readonly startMs: number };
@@ -99,7 +101,7 @@ export class RaceNode {
   async #play(story: Story, cast: Cast, run: Run): Promise<Outcome> {
     const node = this.#node;
     const { actors } = cast;
-    const trace = await this.#trace(story, actors);
+    const trace = await this.#trace(story, cast);
     const aftermath = sleep(AFTERMATH_MS);
     const unusedMib = story.cacheLeavesMib === undefined ? null : Number(await node.step('unused'));
 
@@ -155,7 +157,7 @@ export class RaceNode {
     return { contestant, after, noted, evictions: node.evictionsSince(startMs) };
   }
 
-  async #trace(story: Story, actors: readonly RacePod[]): Promise<string> {
+  async #trace(story: Story, { actors, others }: Cast): Promise<string> {
     const { timeoutMs, apiPauseMs, makeRoom, killsAgent } = story;
     const node = this.#node;
     const args = [timeoutMs, ...actors.map(containerId)];
@@ -163,6 +165,7 @@ export class RaceNode {
     if (makeRoom !== undefined && first !== undefined) {
       if (killsAgent) await node.step('kill_agent_at_freeze');
       await node.step('trace_until', first.metadata.name, 'done', 1, ...args);
+      await this.#untilOneHasEnded([...actors, ...others]);
       await sleep(PEAK_MS);
       return await node.step('finish');
     }
@@ -172,6 +175,15 @@ export class RaceNode {
       await sleep(apiPauseMs);
     });
     return await node.step('whole_trace');
+  }
+
+  /** Asks only the API server, since a command would add to the node's stall. */
+  async #untilOneHasEnded(cast: readonly RacePod[]): Promise<void> {
+    for (const endMs = performance.now() + FITTED_AFTER_MS; performance.now() < endMs; ) {
+      const pods = await this.#node.pods();
+      if (cast.some((pod) => isEnded(pod, pods))) return;
+      await sleep(LOOP_POLL_MS);
+    }
   }
 
   /** One pod at a time: on a busy host, containerd times out if several exit at once. */
@@ -211,10 +223,11 @@ export class RaceNode {
       }),
     };
     const actors = await this.#start(story.pods.map((plan) => ({ ...plan, ...sizes })));
+    await sleep(story.restMs ?? 0);
     const others = [...neighbours, ...(await this.#start(newcomersOf(story)))];
     if (!isPods) await fill(leftMib);
     if ([...story.pods, ...neighboursOf(story)].some(({ hasBudget }) => hasBudget))
-      await node.until('the budget counts its pod', () => this.#isBudgetKnown());
+      await node.until('each budget counts its pod', () => this.#areBudgetsKnown());
     await sleep(Math.max(0, this.#quietSinceMs + QUIET_MS - performance.now()));
     await this.#requireRunning(others);
     return { actors, others };
@@ -236,11 +249,11 @@ export class RaceNode {
       );
   }
 
-  async #isBudgetKnown(): Promise<boolean> {
-    const [budget] = await this.#node.api.list<{ readonly status: { readonly currentHealthy: number } }>(
+  async #areBudgetsKnown(): Promise<boolean> {
+    const budgets = await this.#node.api.list<{ readonly status: { readonly currentHealthy: number } }>(
       BUDGETS,
     );
-    return budget?.status.currentHealthy === 1;
+    return budgets.every(({ status }) => status.currentHealthy === 1);
   }
 
   async #jobReason(): Promise<string> {

@@ -18,6 +18,8 @@ export interface Story {
   readonly aim: 'end' | 'survive' | 'spare' | 'loop';
   /** The neighbours that may go for them to survive, of which at least one has to. The story ends at their goal. */
   readonly makeRoom?: readonly string[];
+  /** How long its pods rest before they start. The agent measures a gain over at most the second half of a pod's life. */
+  readonly restMs?: number;
   /** The agent gets SIGKILL as soon as a pod is frozen. */
   readonly killsAgent?: true;
   readonly pods: readonly Workload[];
@@ -121,7 +123,7 @@ function peak(mibPerSecond: number, limitMib?: number): Story {
     neighbours: [...ALL_BUT_LARGE, SCAVENGER],
     makeRoom: [SCAVENGER.name],
     leadMib: 40,
-    timeoutMs: 300_000,
+    timeoutMs: 600_000,
   };
 }
 
@@ -132,11 +134,22 @@ function lowPods(count: number, heldMib: number): readonly Workload[] {
 const SIX_SMALL = lowPods(6, 100);
 const THREE_LEVELS = [...lowPods(3, 110), { ...LARGE, name: 'middle', requestMib: 300, heldMib: 350 }];
 const HELD_BY_BUDGET = [{ ...SCAVENGER, hasBudget: true }] as const;
+const FOUR_SMALL = lowPods(4, 95);
 const NOT_LOW = ALL_BUT_LARGE.filter(({ priority }) => priority !== 'low');
 
-/** A peak that takes all that is left, 260 MiB if it is slow and 320 if it is fast. Only pods of low priority may go for it. */
-function peakBeside(others: readonly Workload[], mibPerSecond: 5 | 40): Story {
-  const [leftMib, goalMib] = mibPerSecond === 5 ? [260, 260] : [300, 320];
+interface Peak {
+  readonly mibPerSecond: number;
+  readonly goalMib: number;
+  /** MemAvailable at the start. */
+  readonly leftMib: number;
+}
+
+/** These take all that is left. */
+const SLOW: Peak = { mibPerSecond: 5, goalMib: 260, leftMib: 260 };
+const FAST: Peak = { mibPerSecond: 40, goalMib: 320, leftMib: 300 };
+
+/** A peak for which only the pods of low priority may go. */
+function peakBeside(others: readonly Workload[], { mibPerSecond, goalMib, leftMib }: Peak): Story {
   const story = peak(mibPerSecond);
   return {
     ...story,
@@ -148,8 +161,8 @@ function peakBeside(others: readonly Workload[], mibPerSecond: 5 | 40): Story {
 }
 
 /** The same for a pod whose main container alone has a limit. Any three of its neighbours hold less than it gains. */
-function limitedPeak(mibPerSecond: 5 | 40): Story {
-  const story = peakBeside(lowPods(12, 30), mibPerSecond);
+function limitedPeak(size: Peak): Story {
+  const story = peakBeside(lowPods(12, 30), size);
   return { ...story, pods: story.pods.map((pod) => ({ ...pod, limitMib: 600, hasOtherContainers: true })) };
 }
 
@@ -226,15 +239,31 @@ export const STORIES = {
   'slow-peak-limited': peak(4, 700),
   'fast-peak': peak(40),
   'fast-peak-limited': peak(40, 700),
-  'slow-small-pods': peakBeside(SIX_SMALL, 5),
-  'fast-small-pods': peakBeside(SIX_SMALL, 40),
-  'slow-sidecar': limitedPeak(5),
-  'fast-sidecar': limitedPeak(40),
-  'slow-levels': peakBeside(THREE_LEVELS, 5),
-  'fast-levels': peakBeside(THREE_LEVELS, 40),
-  'slow-peak-budget': peakBeside(HELD_BY_BUDGET, 5),
-  'fast-peak-budget': peakBeside(HELD_BY_BUDGET, 40),
-  'killed-agent': { ...peakBeside([SCAVENGER], 40), killsAgent: true },
+  'slow-small-pods': peakBeside(SIX_SMALL, SLOW),
+  'fast-small-pods': peakBeside(SIX_SMALL, FAST),
+  'slow-sidecar': limitedPeak(SLOW),
+  'fast-sidecar': limitedPeak(FAST),
+  'slow-levels': peakBeside(THREE_LEVELS, SLOW),
+  'fast-levels': peakBeside(THREE_LEVELS, FAST),
+  'slow-peak-budget': peakBeside(HELD_BY_BUDGET, SLOW),
+  'fast-peak-budget': peakBeside(HELD_BY_BUDGET, FAST),
+  outgrown: {
+    ...peakBeside([{ ...SCAVENGER, heldMib: 250, hasBudget: true }], {
+      mibPerSecond: 5,
+      goalMib: 295,
+      leftMib: 330,
+    }),
+    restMs: 60_000,
+  },
+  'four-small-pods': {
+    ...peakBeside(FOUR_SMALL, { mibPerSecond: 10, goalMib: 390, leftMib: 430 }),
+    restMs: 40_000,
+  },
+  'step-back': peakBeside(
+    FOUR_SMALL.map((pod) => ({ ...pod, hasBudget: true })),
+    { mibPerSecond: 40, goalMib: 295, leftMib: 300 },
+  ),
+  'killed-agent': { ...peakBeside([SCAVENGER], FAST), killsAgent: true },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),
   // Its file is sized at the start. It is reread for longer than the kubelet's interval.
