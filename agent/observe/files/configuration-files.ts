@@ -3,7 +3,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { type FileTree, rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { Finding, TextFile } from '#config/finding.ts';
 import { defined } from '#config/text/defined.ts';
-import { failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
+import { CONFIGURATION_PATHS, failedRead, HOST_PATHS, type InputTree, readInputFile } from './input-file.ts';
 
 /** The configuration files given on the command line, as host paths. */
 interface ConfigurationFileOptions {
@@ -40,7 +40,8 @@ const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
  * Failure 66 (missing or a directory) or 77 (not permitted).
  */
 export function readNodeQosFiles(options: ConfigurationFileOptions): ConfigurationTexts {
-  if (options.config !== undefined) return withNodeQosDropIns(readInputFile(options.config));
+  if (options.config !== undefined)
+    return withNodeQosDropIns(readInputFile(options.config, CONFIGURATION_PATHS));
   return options.root === undefined
     ? { dropIns: [] }
     : {
@@ -62,7 +63,7 @@ export function readKubeletFiles(options: ConfigurationFileOptions, places: Kube
   const { root, kubeletConfig, kubeletConfigDir } = options;
   const own = (): TextFile | undefined =>
     places.file === undefined ? undefined : root && readIfThere(root, rootRelative(places.file));
-  const main = kubeletConfig === undefined ? own() : readInputFile(kubeletConfig);
+  const main = kubeletConfig === undefined ? own() : readInputFile(kubeletConfig, CONFIGURATION_PATHS);
   const texts = { ...defined({ main }), dropIns: [] };
   if (kubeletConfigDir !== undefined) {
     const named = kubeletDropIns(HOST_PATHS, kubeletConfigDir);

@@ -32,6 +32,16 @@ export const HOST_PATHS: InputTree = {
   nameOf: (path) => (path === STANDARD_INPUT ? 'standard input' : path),
 };
 
+/** The same for a configuration, which a reload reads again. A pipe would then be empty or block, so its first reading is kept. */
+export const CONFIGURATION_PATHS: InputTree = { ...HOST_PATHS, readFile: readKeepingPipes };
+
+const keptPipes = new Map<string, FileRead>();
+
+/** Whether a configuration came from a pipe at this path, and so cannot change. */
+export function isKeptPipe(path: string): boolean {
+  return keptPipes.has(path);
+}
+
 /**
  * Reads a file named by the user. Throws Failure: 66 if it is missing or a directory (`instead` is the remedy for that), 77
  * if not permitted, 65 if too large, 74 for any other error.
@@ -76,6 +86,26 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
 
 /** It can be read only once, while several options may name it and `top` and `run` read their inputs again. */
 let standardInput: string | undefined;
+
+function readKeepingPipes(path: string): FileRead {
+  const kept = keptPipes.get(path);
+  if (kept !== undefined) return kept;
+  // Asked first, since the writer may remove a named pipe as soon as it has written.
+  const isOnce = isPipe(path);
+  const read = readHostFile(path);
+  if (isOnce) keptPipes.set(path, read);
+  return read;
+}
+
+/** A terminal counts as one. */
+function isPipe(path: string): boolean {
+  try {
+    const stats = statSync(path);
+    return stats.isFIFO() || stats.isCharacterDevice();
+  } catch {
+    return false;
+  }
+}
 
 function readHostFile(path: string): FileRead {
   try {
