@@ -53,9 +53,6 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
     // People read from the top; scripts and log viewers take the last line for the error.
     if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
-      // An agent that fails to start again and again must not keep a pod frozen.
-      if (startsAgent(argv) && error.status === EXIT.usage)
-        await (await import('./assembly/limits/thaw.ts')).thawDespiteUsage(argv, io);
       printDiagnostic(io, `nodeqos: ${error.message}`);
       return error.status;
     }
@@ -64,12 +61,6 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
   } finally {
     warnings.flush();
   }
-}
-
-/** Whether the command is `run`, as far as that shows without parsing. Options may stand before it. */
-export function startsAgent(argv: readonly string[]): boolean {
-  const [first = ''] = argv;
-  return (first.startsWith('-') ? argv.find((word) => COMMANDS.has(word)) : first) === 'run';
 }
 
 async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings): Promise<ExitStatus> {

@@ -1,5 +1,5 @@
 import { checkPageAddress, parseListen } from '#config/nodeqos/listen-address.ts';
-import { runAgent } from '../assembly/agent/run-agent.ts';
+import { ownsProcess, tuneV8ForDaemon } from '../assembly/agent/v8-flags.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type RunParams } from '../inputs/params.ts';
 import { defineCommand } from './console/command.ts';
@@ -63,7 +63,13 @@ export const runCommand = defineCommand({
       describe: 'Loopback ADDR:PORT, unix:PATH or none: where to serve the web page',
     },
   },
-  run: async (args, io) => await runAgent(runParams(args), io),
+  run: async (args, io) => {
+    const params = runParams(args);
+    // Before the agent's code is loaded, which would grow the heap and start the compilers.
+    if (ownsProcess({ params, io })) tuneV8ForDaemon();
+    const { runAgent } = await import('../assembly/agent/run-agent.ts');
+    return await runAgent(params, io);
+  },
 });
 
 interface RunArguments extends NodeArguments {

@@ -116,14 +116,14 @@ export function loadSettingsLeniently(
   return { ...salvaged, mistake: errors.map(formatFinding)[0] ?? 'the configuration is invalid' };
 }
 
+/** Where a killed run has left its records, and whether to undo them. */
+export type UndoSettings = Pick<NodeQosSettings, 'mode' | 'stateDir'>;
+
 /**
- * Where a killed run has left its records, and whether to undo them, however broken the configuration is. Only a run in
- * enforce mode leaves any, so that is the mode where the files do not tell.
+ * Those settings, however broken the configuration is. Only a run in enforce mode leaves records, so that is the mode where the
+ * files do not tell.
  */
-export function salvagedForUndo(
-  files: ConfigurationFiles,
-  root: InputRoot,
-): Pick<NodeQosSettings, 'mode' | 'stateDir'> {
+export function salvagedForUndo(files: ConfigurationFiles, root: InputRoot): UndoSettings {
   try {
     const { settings, isGuess = false } = loadSettingsLeniently(files, root);
     return { mode: isGuess ? 'enforce' : settings.mode, stateDir: settings.stateDir };

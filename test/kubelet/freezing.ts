@@ -151,7 +151,6 @@ export async function killedAtRandom(node: LeakingNode, seed: number, pods: numb
     const begin = random.chance(0.25) ? [FALL] : ['hang_api', FALL, 'until_frozen', ...answer];
     const end = [`nap ${seconds}`, 'signal_agent KILL', 'frozen', ...afterwards, 'unsqueeze', 'free_api'];
     const frozen = await node.steps('find_agent', ...begin, ...end);
-    // Its successor keeps the pod frozen until it is ready to evict.
     await node.untilAgentTicks(runs);
     assert.equal(await node.steps('frozen'), '');
     console.log(

@@ -22,6 +22,9 @@ const LATE_TOO = ['prom-client', 'systeminformation'];
 /** A node reads and compiles all of a chunk, however little of it is used. */
 const LARGEST_CHUNK_BYTES = 2_000_000;
 
+/** What `run` imports once it has parsed its command line. */
+const AGENT = 'agent/assembly/agent/run-agent.ts';
+
 describe('the bundle', () => {
   let folder = '';
   let meta: Meta = { outputs: {} };
@@ -63,7 +66,7 @@ describe('the bundle', () => {
 
   it('loads at the start of no command a library that only some settings need', () => {
     const entries = Object.values(meta.outputs).map(({ entryPoint = '' }) => entryPoint);
-    const inputs = loadedWith(...entries.filter((source) => source.startsWith('agent/cli/')));
+    const inputs = loadedWith(AGENT, ...entries.filter((source) => source.startsWith('agent/cli/')));
     expect(inputs.length).toBeGreaterThan(300);
     for (const library of [...LATE, ...LATE_TOO])
       expect(inputs.filter((path) => path.includes(`node_modules/${library}/`))).toEqual([]);
@@ -71,10 +74,10 @@ describe('the bundle', () => {
 
   it.each([
     ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
-    ['agent/cli/run.ts', /^node_modules\/cli-table3\/|^agent\/whatif\//],
-    ['agent/cli/run.ts', /\/page\//],
-    ['agent/cli/run.ts', /^agent\/(?:peers\/\w+|act\/systemd|report\/(?:cluster|trace)|observe\/summary)\//],
-    ['agent/cli/run.ts', /\/(?:manifest-check|archive-tree)\.ts$|\/winston\/transports\/(?:file|http)/],
+    [AGENT, /^node_modules\/cli-table3\/|^agent\/whatif\//],
+    [AGENT, /\/page\//],
+    [AGENT, /^agent\/(?:peers\/\w+|act\/systemd|report\/(?:cluster|trace)|observe\/summary)\//],
+    [AGENT, /\/(?:manifest-check|archive-tree)\.ts$|\/winston\/transports\/(?:file|http)/],
     ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],
   ])('loads for %s nothing of %s', (command, unused) => {
     expect(loadedWith(command).filter((path) => unused.test(path))).toEqual([]);

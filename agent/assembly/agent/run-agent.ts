@@ -2,6 +2,8 @@ import { EXIT, type ExitStatus } from '#agent/exit.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import { isNative } from '#agent/native/native.ts';
+import { catchHangups } from '#agent/observe/wake/reload.ts';
+import type { WakeSource } from '#agent/ports.ts';
 import { health } from '#agent/report/http/health.ts';
 import { runLoop } from '#agent/run/loop.ts';
 import { statusOfFailures } from '../limits/write-session.ts';
@@ -14,24 +16,17 @@ import { lockProgram } from './lock-program.ts';
 import { loadOptionalParts } from './optional-parts.ts';
 import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
 import { createDaemon, reportStart } from './startup.ts';
-import { discardStartupCode, tuneV8ForDaemon } from './v8-flags.ts';
+import { discardStartupCode, ownsProcess } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
 import { warmUp } from './warm-up.ts';
 
 /** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
 export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   io.neverWait?.();
-  const takeHangup = ownsProcess({ params, io }) ? deferHangup() : undefined;
-  if (ownsProcess({ params, io })) tuneV8ForDaemon();
+  // With --once too: there is nothing to reload, but a hangup would end it without a thaw.
+  const hangups = io.signals === undefined ? undefined : catchHangups();
   const daemon = await createDaemon(params, io);
-  const runTicks = (): Promise<void> => (params.once ? runOnce(daemon) : runUntilStopped(daemon, takeHangup));
-  // A start that fails must not keep a pod frozen.
-  return await runDaemon(daemon, runTicks).finally(daemon.leftFrozen.thaw);
-}
-
-/** Whether the process is the agent's for longer than a tick. */
-function ownsProcess({ params, io }: Pick<Daemon['env'], 'params' | 'io'>): boolean {
-  return !params.once && io.signals !== undefined;
+  return await runDaemon(daemon, () => (params.once ? runOnce(daemon) : runUntilStopped(daemon, hangups)));
 }
 
 /** Starts the daemon, lets `runTicks` drive it, and shuts it down. */
@@ -91,22 +86,19 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
 async function runOnce(daemon: Daemon): Promise<void> {
   const { access, agent } = daemon;
   await access.ensure(agent.config.mode);
-  await daemon.leftFrozen.thaw();
   await mitigationUpdate(daemon)();
   await agent.tick();
   await agent.writeAll();
   await agent.idle();
 }
 
-async function runUntilStopped(daemon: Daemon, takeHangup: (() => boolean) | undefined): Promise<void> {
-  const { env, agent, manager, stopping, reload, access } = daemon;
+async function runUntilStopped(daemon: Daemon, hangups: WakeSource | undefined): Promise<void> {
+  const { env, agent, manager, stopping, access } = daemon;
   const beforeTick = betweenTicks(daemon);
-  await startWakeSources(daemon);
-  if (takeHangup?.() === true) reload.request();
+  await startWakeSources(daemon, hangups);
   lockProgramInPod(daemon);
   keepHeapTrimmed(daemon);
   await warmUp(agent.config, env, access.control);
-  await daemon.leftFrozen.thaw();
   await runLoop({
     agent,
     manager,
@@ -133,19 +125,6 @@ function keepHeapTrimmed({ env: { native }, stopping }: Daemon): void {
   stopping.signal.addEventListener('abort', () => {
     clearInterval(timer);
   });
-}
-
-/** Keeps a SIGHUP during startup from killing the agent. The returned function ends that, and returns whether one arrived. */
-function deferHangup(): () => boolean {
-  let hasArrived = false;
-  const remember = (): void => {
-    hasArrived = true;
-  };
-  process.on('SIGHUP', remember);
-  return () => {
-    process.off('SIGHUP', remember);
-    return hasArrived;
-  };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import type { AgentEnvironment } from './inputs.ts';
 
 /** NODE_OPTIONS rejects most of these, so the service and the DaemonSet cannot set them. */
 const FLAGS = [
@@ -21,6 +22,11 @@ const FLAGS = [
   // For `discardStartupCode` and the HTTP thread.
   '--expose-gc',
 ];
+
+/** Whether the process is the agent's for longer than a tick. */
+export function ownsProcess({ params, io }: Pick<AgentEnvironment, 'params' | 'io'>): boolean {
+  return !params.once && io.signals !== undefined;
+}
 
 /** Trades speed for a small footprint that stays the same, for the rest of this process. */
 export function tuneV8ForDaemon(): void {

@@ -2,13 +2,15 @@ import { configurationPaths } from '#agent/inputs/configuration.ts';
 import { podPaths } from '#agent/inputs/pods.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
+import { isKeptPipe } from '#agent/observe/files/input-file.ts';
 import { cgroupWake } from '#agent/observe/wake/cgroup-events.ts';
 import { pressureWake } from '#agent/observe/wake/psi.ts';
-import { filesWake, hangupWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
+import { filesWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
+import type { WakeSource } from '#agent/ports.ts';
 import type { Daemon } from './daemon.ts';
 
 /** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */
-export async function startWakeSources(daemon: Daemon): Promise<void> {
+export async function startWakeSources(daemon: Daemon, hangups: WakeSource | undefined): Promise<void> {
   const { agent, reporter, reload, mitigations } = daemon;
   const { params, root, native, wakeup } = daemon.env;
   const { node, taints } = daemon.inputs;
@@ -19,13 +21,16 @@ export async function startWakeSources(daemon: Daemon): Promise<void> {
   };
   const failed = (message: string): void => void reporter.reportFailure('native', message);
   // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
-  const [configuration, pods] = [configurationPaths(params, node.texts.kubelet.paths), podPaths(node)];
+  const configuration = configurationPaths(params, node.texts.kubelet.paths).filter(
+    (path) => !isKeptPipe(path),
+  );
+  const pods = podPaths(node);
   filesWake('configuration', configuration, failed).start(requestReload, signal);
   filesWake('pods', pods, failed).start(wakeup.wakeSoon, signal);
   filesWake('taints', taints.paths, failed).start(wakeup.wake, signal);
   const stale = (message: string | undefined): void => void reporter.reportFailure('stale-mount', message);
   watchReplacedMounts([...configuration, ...pods, ...taints.paths], stale, signal);
-  hangupWake.start(requestReload, signal);
+  hangups?.start(requestReload, signal);
   // A kubelet that publishes other amounts has restarted, perhaps with other flags.
   void daemon.nodeWatch.follow(() => daemon.inputs, requestReload, signal);
 

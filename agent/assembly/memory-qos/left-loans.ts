@@ -2,7 +2,7 @@
 
 import { takeBack } from '#agent/act/memory-qos/take-back.ts';
 import { Failure } from '#agent/exit.ts';
-import { salvagedForUndo } from '#agent/inputs/configuration.ts';
+import type { UndoSettings } from '#agent/inputs/configuration.ts';
 import { readBootId } from '#agent/observe/node/machine.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
@@ -13,21 +13,20 @@ import { withWriteSession, writablePaths } from '../limits/write-session.ts';
 const LEFT = 'a run that was killed has left memory.min lent to pods';
 const DANGER = 'the kernel will OOM-kill a process rather than reclaim the page cache that it protects';
 
-/**
- * Takes such loans back before anything that could keep the agent from starting, and reads only what it needs of the
- * configuration. A dry run only warns.
- */
-export async function takeBackLeftLoans({ params, root, io }: AgentEnvironment): Promise<void> {
+/** Takes such loans back. A dry run only warns. */
+export async function takeBackLeftLoans(
+  { root, io }: AgentEnvironment,
+  settings: UndoSettings,
+): Promise<void> {
   let isLeft = false;
   try {
-    const settings = salvagedForUndo(params.files, root);
     const paths = writablePaths(root, settings.stateDir);
     const read = readJournalFile(paths.stateDirectory);
     if (read.kind !== 'read' || read.reading.journal.bootId !== (readBootId(root.files) ?? null)) return;
     const left = openLoans(read.reading.journal, root.cgroups);
     isLeft = left.length > 0;
     if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'held') return;
-    if ((params.mode ?? settings.mode) !== 'enforce') {
+    if (settings.mode !== 'enforce') {
       io.warn(`${LEFT}, and ${DANGER}; enforce again, or run nodeqos reset`);
       return;
     }

@@ -13,9 +13,9 @@ export class SlowInput extends Error {}
 /** The share of that quarter of a second that is left; undefined while reading may take any time. */
 let budget: number | undefined;
 
-/** Runs `read`, and throws SlowInput as soon as it comes to a pipe, or to more text than `parseBudget` allows. Not reentrant. */
-export async function withQuickInputsOnly<T>(read: () => T | Promise<T>, parseBudget = 1): Promise<T> {
-  budget = parseBudget;
+/** Runs `read`, and throws SlowInput as soon as it comes to a pipe, or to more text than is parsed quickly. Not reentrant. */
+export async function withQuickInputsOnly<T>(read: () => T | Promise<T>): Promise<T> {
+  budget = 1;
   try {
     const result = read();
     // A synchronous reader leaves no gap in which unrelated code would run under its budget.

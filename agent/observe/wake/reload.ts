@@ -26,15 +26,26 @@ export function filesWake(
   };
 }
 
-/** Wakes the loop on SIGHUP, by which an operator requests a reload. */
-export const hangupWake: WakeSource = {
-  name: 'SIGHUP',
-  start: (wake, signal) => {
-    process.on('SIGHUP', wake);
-    signal.addEventListener('abort', () => process.off('SIGHUP', wake), { once: true });
-    return undefined;
-  },
-};
+/**
+ * Catches SIGHUP, by which an operator requests a reload, for the rest of the process. One that arrives before the source is
+ * started wakes the loop then.
+ */
+export function catchHangups(): WakeSource {
+  let hasArrived = false;
+  let wakeLoop: (() => void) | undefined;
+  process.on('SIGHUP', () => {
+    hasArrived = true;
+    wakeLoop?.();
+  });
+  return {
+    name: 'SIGHUP',
+    start: (wake) => {
+      wakeLoop = wake;
+      if (hasArrived) wake();
+      return undefined;
+    },
+  };
+}
 
 /**
  * Reports bind-mounted files that were replaced on the host. Such a mount keeps the old inode, which has no link left, so the

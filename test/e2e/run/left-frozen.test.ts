@@ -1,13 +1,15 @@
-// A killed agent has left a pod frozen, and its successor is ended before it is ready.
+// A killed agent has left a pod frozen, and another start follows.
 
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { FrozenRecords } from '#agent/act/eviction/frozen-records.ts';
-import { BURSTABLE_POD, nodeWithPods } from '#test/fakes/node/node-with-pods.ts';
+import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import { argumentsFor, BURSTABLE_POD, nodeWithPods } from '#test/fakes/node/node-with-pods.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+
+const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 
 /** The API server of this node accepts connections and never answers. */
 async function nodeWithFrozenPod() {
@@ -28,7 +30,7 @@ async function nodeWithFrozenPod() {
   node.write({
     'etc/nodeqos/nodeqos.yaml': JSON.stringify({
       ...{ apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' },
-      ...{ profile: 'protect', api: { kubeconfig: '/etc/nodeqos/kubeconfig' } },
+      ...{ mode: 'enforce', profile: 'protect', api: { kubeconfig: '/etc/nodeqos/kubeconfig' } },
     }),
     'etc/nodeqos/kubeconfig': JSON.stringify({
       ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'c' },
@@ -39,92 +41,86 @@ async function nodeWithFrozenPod() {
       contexts: [{ name: 'c', context: { cluster: 'c', user: 'u' } }],
     }),
   });
-  const start = (...args: string[]) =>
-    new RunningNodeqos(['run', '--enforce', '--root', node.root, '--listen', 'none', ...args]);
-  return { node, server, start, isFrozen: () => readFileSync(`${pod}/cgroup.freeze`, 'utf8') === '1\n' };
+  const start = (...args: string[]) => {
+    const agent = new RunningNodeqos([...args, '--root', node.root]);
+    onTestFinished(async () => void (await agent.kill()));
+    return agent;
+  };
+  const isFrozen = () => readFileSync(`${pod}/cgroup.freeze`, 'utf8') === '1\n';
+  return { node, server, start, isFrozen };
 }
 
-it.each(['SIGTERM', 'SIGINT'] as const)(
-  '%s thaws the pod while the API server is awaited',
-  async (signal) => {
+/** To the program, this process is then an agent that runs. */
+function holdLock(node) {
+  const lock = acquireLock(node.state, 'run', 0);
+  if (lock.kind !== 'held') throw new Error(lock.message);
+  return lock;
+}
+
+it.each(['run --listen none', '--listen none run', 'run --once'])(
+  '%s has thawed the pod before it asks the API server',
+  async (line) => {
     const { server, start, isFrozen } = await nodeWithFrozenPod();
-    const agent = start();
+    start(...line.split(' '));
     await once(server, 'connection');
-    agent.child.kill(signal);
-    await agent.ended;
     expect(isFrozen()).toBe(false);
   },
 );
 
-it('so does a signal that comes at the very beginning of the start', async () => {
-  const { start, isFrozen } = await nodeWithFrozenPod();
-  const agent = start();
-  // Node.js itself catches SIGTERM from early on, so the agent's first step shows only by SIGHUP.
-  const caught = () =>
-    BigInt(`0x${/SigCgt:\s*(\S+)/.exec(readFileSync(`/proc/${agent.child.pid}/status`, 'utf8'))?.[1]}`);
-  await agent.until(() => (caught() & 1n) === 1n, 'it catches SIGHUP');
-  agent.child.kill('SIGTERM');
-  await agent.ended;
-  expect(isFrozen()).toBe(false);
-});
-
-it.each(['--kubelet-config', '--config'])(
-  'the pod is thawed before a read of %s that no signal handler could interrupt',
-  async (option) => {
-    const { node, start, isFrozen } = await nodeWithFrozenPod();
-    execFileSync('mkfifo', [node.path('pipe')]);
-    const agent = start(option, node.path('pipe'));
-    await agent.until(() => !isFrozen(), 'the pod is thawed');
-    agent.child.kill('SIGTERM');
-    expect(await agent.ended).toMatchObject({ signal: 'SIGTERM' });
-  },
-);
-
-/** The node's configuration with more settings, in a file that is too large to be parsed quickly. */
-function largeConfig(node, more) {
-  const settings = { ...JSON.parse(node.read('etc/nodeqos/nodeqos.yaml')), ...more };
-  return [
-    '--config',
-    node.write('large.yaml', `${'# a comment\n'.repeat(25_000)}${JSON.stringify(settings)}`),
-  ];
-}
-
-it.each([
-  ['an option stands before the command', ['SIGTERM'], () => ['--listen', 'none', 'run', '--enforce']],
-  [
-    'only a large configuration says to enforce',
-    ['SIGTERM'],
-    (node) => ['run', '--listen', 'none', ...largeConfig(node, { mode: 'enforce' })],
-  ],
-  ['the terminal of a single tick hangs up', ['SIGHUP', 'SIGTERM'], () => ['run', '--once', '--enforce']],
-])('the pod is thawed at a signal if %s', async (_, signals, argsFor) => {
-  const { node, server, isFrozen } = await nodeWithFrozenPod();
-  const agent = new RunningNodeqos([...argsFor(node), '--root', node.root]);
-  await once(server, 'connection');
-  for (const signal of signals) agent.child.kill(signal);
-  await agent.ended;
+it('an agent on hold thaws it too', async () => {
+  const { node, start, isFrozen } = await nodeWithFrozenPod();
+  const config = node.write(
+    'own.yaml',
+    `${HEAD}mode: enforce\nkubeletConfiguration: {file: /missing.yaml}\n`,
+  );
+  await start('run', '--listen', 'none', '--config', config, '--pods', node.path('pods.json')).says(
+    'Until it appears',
+  );
   expect(isFrozen()).toBe(false);
 });
 
 it.each([
-  ['options that begin before the command', 64, () => ['--listen', 'none', 'run', '--enforce', '--bogus']],
-  ['a large configuration', 78, (node) => ['run', ...largeConfig(node, { mode: 'enforce', bogus: 1 })]],
-])('the pod is thawed despite a mistake in %s', async (_, code, argsFor) => {
-  const { node, isFrozen } = await nodeWithFrozenPod();
-  const ended = await new RunningNodeqos([...argsFor(node), '--root', node.root]).ended;
-  expect([ended.code, isFrozen()]).toEqual([code, false]);
+  'run --dryrun',
+  'run --dry-run=true --bogus',
+  '--pods run plan --bogus',
+  'run --enforce --interval 1ms',
+  'run --enforce --audit-log NODE/sys/fs/cgroup/audit.jsonl',
+])('the wrong command line %s thaws nothing', async (line) => {
+  const { node, start, isFrozen } = await nodeWithFrozenPod();
+  const command = start(...line.replace('NODE', node.root).split(' '));
+  expect([(await command.ended).code, isFrozen()]).toEqual([64, true]);
+  expect(command.stderr).not.toContain('frozen');
 });
 
-it('a large configuration that says dry-run thaws nothing', async () => {
-  const { node, server, isFrozen } = await nodeWithFrozenPod();
-  const agent = new RunningNodeqos([
-    'run',
-    '--once',
-    '--root',
-    node.root,
-    ...largeConfig(node, { mode: 'dry-run' }),
-  ]);
-  await once(server, 'connection');
-  await agent.kill('SIGTERM');
+it.each([
+  ['an invalid configuration', 'bogus: 1\n', 78],
+  ['a valid configuration', '', 75],
+])('a start with %s thaws it only once no other agent runs', async (_, more, code) => {
+  const { node, start, isFrozen } = await nodeWithFrozenPod();
+  const other = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
+  onTestFinished(async () => void (await other.kill()));
+  await other.says('starts (dry-run');
+  const config = node.write('own.yaml', `${HEAD}mode: enforce\n${more}`);
+  const args = ['run', '--once', '--config', config, '--pods', node.path('pods.json')];
+
+  const second = start(...args);
+  expect([(await second.ended).code, isFrozen()]).toEqual([code, true]);
+  expect(second.stderr).not.toContain('frozen');
+
+  await other.kill();
+  await start(...args).ended;
+  expect(isFrozen()).toBe(false);
+});
+
+it('a start thaws the pod of an agent that ends while it waits for the API server', async () => {
+  const { node, server, start, isFrozen } = await nodeWithFrozenPod();
+  const lock = holdLock(node);
+  const agent = start('run', '--listen', 'none');
+  const [socket] = await once(server, 'connection');
   expect(isFrozen()).toBe(true);
+  lock.release();
+  server.close();
+  socket.destroy();
+  await agent.says('it is thawed now');
+  expect(isFrozen()).toBe(false);
 });

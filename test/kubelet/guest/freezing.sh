@@ -92,7 +92,7 @@ free_api() { echo 0 >$proxy; }
 
 find_agent() { agent=$(pgrep -of 'nodeqos(.mjs)? run'); }
 signal_agent() { kill "-$1" "$agent"; }
-# The next agent then knows of no refusal and of no earlier freeze, either of which would keep it from freezing the pod again.
+# The next agent then has no pending eviction and no counts of the limits, either of which could keep it from freezing the pod again.
 forget() { rm -f /var/lib/nodeqos/pending.json; }
 
 # Several steps in one process, since a freeze lasts five seconds at most.

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Native, NativeResult } from '#agent/native/native.ts';
 import { cgroupWake } from '#agent/observe/wake/cgroup-events.ts';
 import { pressureWake } from '#agent/observe/wake/psi.ts';
-import { filesWake, hangupWake } from '#agent/observe/wake/reload.ts';
+import { filesWake } from '#agent/observe/wake/reload.ts';
 import type { WakeSource } from '#agent/ports.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 
@@ -321,16 +321,5 @@ describe('files', () => {
       new Waker(filesWake('manifests', [], (sentence) => failures.push(sentence))).whyUnavailable,
     ).toBeUndefined();
     expect(failures).toEqual([]);
-  });
-});
-
-describe('SIGHUP', () => {
-  it('wakes until the end', async () => {
-    const waker = new Waker(hangupWake);
-    expect(hangupWake.name).toBe('SIGHUP');
-    expect(await waker.wakesAfter(() => process.emit('SIGHUP'))).toBe(true);
-    const listeners = process.listenerCount('SIGHUP');
-    end.abort();
-    expect(process.listenerCount('SIGHUP')).toBe(listeners - 1);
   });
 });

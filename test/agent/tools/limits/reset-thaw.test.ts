@@ -80,16 +80,6 @@ describe('a pod that a killed agent left frozen', () => {
     expect(said).toContain('was left frozen by a run that was killed');
   });
 
-  it.each([
-    [['--enforce', '--bogus'], '0'],
-    [['--enforce', '--interval', '1ms'], '0'],
-    [['--dry-run', '--bogus'], '1'],
-  ])('is not forgotten by a start with a mistake in %j', async (args, freeze) => {
-    const { status, said } = await run('run', '--root', node.root, ...args);
-    expect([status, freezeOf(BURSTABLE_POD)]).toEqual([64, freeze]);
-    expect(said).toContain('was left frozen by a run that was killed');
-  });
-
   it('is thawed when an agent in dry-run is reloaded to enforce', async () => {
     const settings = (mode: string) => ({
       'etc/nodeqos/nodeqos.yaml': `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nmode: ${mode}\n`,
@@ -134,14 +124,11 @@ describe('a pod that a killed agent left frozen', () => {
     expect([(await reset()).status, freezeOf(BURSTABLE_POD)]).toEqual([status, '0']);
   });
 
-  it.each([
-    ['reset', () => reset('--thaw-only')],
-    ['a second start', () => runOnce('--enforce')],
-  ])('keeps its record through %s while an agent runs, which will freeze it again', async (_, command) => {
+  it('keeps its record through reset while an agent runs, which will freeze it again', async () => {
     const agent = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
     onTestFinished(() => void agent.child.kill('SIGKILL'));
     await agent.says('starts (dry-run');
-    await command();
+    await reset('--thaw-only');
     expect([freezeOf(BURSTABLE_POD), records().length]).toEqual(['0', 1]);
   });
 
