@@ -30,7 +30,7 @@ const FILE_LIST = '--snapshot';
 export async function parseArguments(
   words: readonly string[],
   commands: readonly AnyCommand[],
-  io: Io,
+  io: Pick<Io, 'columns' | 'env' | 'out' | 'warn'>,
 ): Promise<Invocation | undefined> {
   const { argv, morePods, dropsSource } = podArguments(words);
   let invocation: Invocation | undefined;

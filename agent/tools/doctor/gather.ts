@@ -52,7 +52,7 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
     },
     unenforcedReservation: unenforcedReservation(context, root.cgroups),
     runtime: { sockets: socketsOf(context) },
-    writers: writerFacts(context, own),
+    writers: await writerFacts(context, own),
     own,
   };
 }

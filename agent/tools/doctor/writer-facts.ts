@@ -10,7 +10,10 @@ import type { NodeqosFacts, WriterFacts } from './rules/facts.ts';
 const RUNTIME_UNITS = 'run/systemd';
 
 /** Other software that writes limits or kills processes. Never throws. */
-export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'lock'>): WriterFacts {
+export async function writerFacts(
+  context: DoctorContext,
+  own: Pick<NodeqosFacts, 'lock'>,
+): Promise<WriterFacts> {
   const { root, layout, processes } = context;
   const journal = journalOf(context);
   const isSeen = root.cgroups.readFile('cgroup.controllers').kind === 'read';
@@ -25,14 +28,19 @@ export function writerFacts(context: DoctorContext, own: Pick<NodeqosFacts, 'loc
     hiddenUnits: isOutOfSight ? [...hidden, root.files.nameOf(RUNTIME_UNITS)] : hidden,
     oomd: findOomd(processes, root.cgroups),
     agents: otherAgents(processes, root.cgroups),
-    otherNodeqos: othersOf(processes, own),
+    otherNodeqos: await othersOf(processes, own),
     values,
   };
 }
 
-function othersOf(list: ProcessList, { lock }: Pick<NodeqosFacts, 'lock'>): readonly number[] | undefined {
+async function othersOf(
+  list: ProcessList,
+  { lock }: Pick<NodeqosFacts, 'lock'>,
+): Promise<readonly number[] | undefined> {
   const owner = lock?.kind === 'held' ? lock.pid : undefined;
-  const others = runningNodeqos(list.processes).filter((pid) => pid !== process.pid && pid !== owner);
+  const others = await runningNodeqos(
+    list.processes.filter(({ pid }) => pid !== process.pid && pid !== owner),
+  );
   return others.length === 0 && !list.isWhole ? undefined : others;
 }
 

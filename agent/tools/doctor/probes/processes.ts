@@ -1,3 +1,6 @@
+import { parseArguments } from '#agent/cli/parser.ts';
+import { runCommand } from '#agent/cli/run.ts';
+import { Failure } from '#agent/exit.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { ownPidNamespace } from '#cgroup/disk/lock-owner.ts';
@@ -38,13 +41,26 @@ export function listProcesses(files: NodeRoot['files'], namespace = ownPidNamesp
 }
 
 /** The PIDs of `nodeqos run`, ascending, recognised by the program name among the first arguments. */
-export function runningNodeqos(processes: readonly ProcessInfo[]): readonly number[] {
-  return processes
-    .filter(({ argv }) => {
-      const program = argv.slice(0, 3).findIndex((word) => /(?:^|\/)nodeqos(?:\.mjs)?$/.test(word));
-      return program >= 0 && argv[program + 1] === 'run';
-    })
-    .map(({ pid }) => pid);
+export async function runningNodeqos(processes: readonly ProcessInfo[]): Promise<readonly number[]> {
+  const pids: number[] = [];
+  for (const { pid, argv } of processes) {
+    const program = argv.slice(0, 3).findIndex((word) => /(?:^|\/)nodeqos(?:\.mjs)?$/.test(word));
+    if (program >= 0 && (await isRun(argv.slice(program + 1)))) pids.push(pid);
+  }
+  return pids;
+}
+
+const SILENT = { columns: 100, env: {}, out: (): void => undefined, warn: (): void => undefined };
+
+async function isRun(words: readonly string[]): Promise<boolean> {
+  // Not parsed, since the agent may be of a release with other options.
+  if (words[0] === 'run') return true;
+  try {
+    return (await parseArguments(words, [runCommand], SILENT)) !== undefined;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return false;
+  }
 }
 
 /** Userspace OOM killers, and agents that write pod memory limits. */

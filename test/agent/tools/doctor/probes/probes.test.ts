@@ -143,12 +143,16 @@ describe('processes', () => {
   it.each<[string, readonly string[], boolean]>([
     ['the package', ['/usr/lib/nodeqos/node', '/usr/lib/nodeqos/nodeqos.mjs', 'run'], true],
     ['the command', ['/usr/bin/nodeqos', 'run', '--enforce'], true],
+    ['an option before the command', ['/usr/bin/nodeqos', '--listen', 'none', 'run', '--enforce'], true],
+    ['an option of another release', ['/usr/bin/nodeqos', 'run', '--bogus'], true],
+    ['an option whose value is run', ['/usr/bin/nodeqos', '--pods', 'run', 'plan'], false],
+    ['the help', ['/usr/bin/nodeqos', '--help'], false],
     ['another command', ['/usr/bin/nodeqos', 'status'], false],
     ['an editor of its configuration', ['vi', '/etc/nodeqos/nodeqos.yaml', 'run'], false],
     ['a program of a longer name', ['/usr/bin/my-nodeqos', 'run'], false],
     ['no command', [], false],
-  ])('of nodeqos: %s', (_name, argv, isOne) => {
-    expect(runningNodeqos([{ pid: 7, comm: 'x', argv }])).toEqual(isOne ? [7] : []);
+  ])('of nodeqos: %s', async (_name, argv, isOne) => {
+    expect(await runningNodeqos([{ pid: 7, comm: 'x', argv }])).toEqual(isOne ? [7] : []);
   });
 });
 
