@@ -74,7 +74,7 @@ export function orderFor(
   };
 }
 
-export function failureOf(name: string, kind: 'refused' | 'unanswered' | 'unreachable' = 'refused') {
+export function failureOf(name: string, kind: 'refused' | 'unreachable' = 'refused') {
   return new Map([[name, { kind, pod: name, why: '', atMs: NOW_MS, attempts: 1 }]]);
 }
 

@@ -52,6 +52,8 @@ export class RacingNode {
   /** Audit records of kind `eviction`. */
   readonly records: object[] = [];
   readonly lines: string[] = [];
+  /** Those of `lines` that are warnings or errors. */
+  readonly warnings: string[] = [];
   /** The cgroups that are on record as frozen, each with its room. */
   readonly onRecord = new Map<string, object | undefined>();
   /** The pods that a budget protects. */

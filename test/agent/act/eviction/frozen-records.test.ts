@@ -30,21 +30,17 @@ describe('the record of a frozen pod', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  const ROOM =
+  const ROOM_OF_0_7_0 =
     '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"lastEvictionAtMs":900,"bytesPerMs":40000,"victims":[{"key":"u2","heldBytes":"104857600","isSmall":true}]}';
   const ROOM_OF_0_6_0 =
     '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"signal":"memory.available","lastEvictionAtMs":900,"bytesPerMs":40000,"frozenMs":0,"frozenSinceMs":900,"victims":[{"key":"u2","askedAtMs":900,"heldBytes":"104857600","isSmall":true,"hasMemoryVolume":false}],"step":"ask"}';
   const withRoom = (room: string) => SAMPLE.replace('}', `,"room":${room}}`);
 
-  it.each([ROOM, ROOM_OF_0_6_0])(
-    "keeps a cause's room for the next agent, in its stored format",
-    async (room) => {
+  it.each([ROOM_OF_0_7_0, ROOM_OF_0_6_0])(
+    'is read without the room that an earlier release stored',
+    (room) => {
       writeFileSync(path, withRoom(room));
-      const [left] = records.list().records;
-      expect(left?.room).toMatchObject({ since: { bytes: 524288000n }, victims: [{ key: 'u2' }] });
-      await records.remove(PLACE);
-      await records.add(PLACE, left?.room);
-      expect(readFileSync(path, 'utf8')).toBe(withRoom(ROOM));
+      expect(records.list()).toEqual({ records: [{ path, place: PLACE }], problems: [] });
     },
   );
 

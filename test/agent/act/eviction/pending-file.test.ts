@@ -71,65 +71,32 @@ describe('pending evictions on disk', () => {
     expect(readdirSync(folder)).toEqual(['pending.json']);
   });
 
-  const ROOM = {
-    cause: 'db',
-    since: { atMs: 100, bytes: 500n << 20n },
-    bytesPerMs: 41_943.04,
-    lastEvictionAtMs: 900,
-  };
-  const ACCOUNT = { key: 'db', isOwn: false, frozenMs: 2300, frozenSinceMs: 950 };
-
-  it('keep of the failed requests only those that may still take effect', async () => {
-    const request = { pod: 'shop/a', why: 'no answer', atMs: 900, attempts: 1 };
-    const failures = new Map([
-      ['a', { ...request, kind: 'unanswered', unansweredAtMs: 900 }],
-      ['b', { ...request, kind: 'refused' }],
-    ]);
-    await new PendingFile(folder, 'boot-1').save({ pending: [], failures });
-    expect(readFileSync(`${folder}/pending.json`, 'utf8')).toBe(
-      '{"schemaVersion":1,"bootId":"boot-1","pending":[],"unanswered":[{"key":"a","pod":"shop/a","why":"no answer","atMs":900}]}\n',
-    );
-    expect(new PendingFile(folder, 'boot-1').read().failures).toEqual(
-      new Map([['a', { ...request, kind: 'unreachable', unansweredAtMs: 900 }]]),
-    );
-  });
-
-  it('keep the room that is being made for a cause, and how long it was frozen', async () => {
-    const stored = {
-      pending: [BARE],
-      asked: [
-        {
-          ...BARE,
-          name: 'held',
-          awaitsUnmount: true as const,
-          shortage: { signal: 'memory.available', available: 5n, back: 0n, podBytes: new Map([['u1', 7n]]) },
-        },
-      ],
-      rooms: [{ ...ROOM, victims: [{ key: 'batch', heldBytes: 100n << 20n, isSmall: true, priority: -10 }] }],
-      freezes: { accounts: [ACCOUNT], refused: ['held'], evictingAtMs: 950, shortAtMs: 960 },
-    };
+  it('keep what is needed to await a memory-backed volume', async () => {
+    const shortage = { signal: 'memory.available', available: 5n, back: 0n, podBytes: new Map([['u1', 7n]]) };
+    const stored = { pending: [{ ...BARE, awaitsUnmount: true, shortage }] };
     await new PendingFile(folder, 'boot-1').save(stored);
     expect(new PendingFile(folder, 'boot-1').read()).toEqual(stored);
   });
 
-  it.each(['ask', 'wait', 'kill', 'evict-cause', 'end'])('include a room of 0.6.0 at its step %s', (step) => {
-    const victims = [
-      { key: 'batch', askedAtMs: 900, heldBytes: '104857600', isSmall: true, hasMemoryVolume: false },
-    ];
-    const room = {
-      ...{ ...ROOM, since: { atMs: 100, bytes: '524288000' }, signal: 'memory.available', victims, step },
-      ...{ askingSinceMs: 900, isHeldByBudget: true, frozenMs: 2300, frozenSinceMs: 950 },
-    };
-    expect(
-      parseStored(
-        JSON.stringify({ schemaVersion: 1, bootId: 'boot-1', pending: [], rooms: [room] }),
-        'boot-1',
-      ),
-    ).toEqual({
-      pending: [],
-      rooms: [{ ...ROOM, victims: [{ key: 'batch', heldBytes: 100n << 20n, isSmall: true }] }],
-      freezes: { accounts: [ACCOUNT], refused: [], evictingAtMs: 900, shortAtMs: 900 },
-    });
+  const SINCE = { atMs: 100, bytes: '524288000' };
+  const VICTIM = { key: 'batch', heldBytes: '104857600', isSmall: true };
+  const ROOM = { cause: 'db', since: SINCE, bytesPerMs: 41_943, lastEvictionAtMs: 900, victims: [VICTIM] };
+  const ACCOUNT = { key: 'db', isOwn: false, frozenMs: 2300, frozenSinceMs: 950 };
+
+  it.each([
+    ['0.6.0', { rooms: [{ ...ROOM, signal: 'memory.available', step: 'wait', frozenMs: 2300 }] }],
+    [
+      '0.7.0',
+      {
+        asked: [printPending({ ...BARE, name: 'refused' })],
+        rooms: [{ ...ROOM, resumedAtMs: 100 }],
+        unanswered: [{ key: 'a', pod: 'shop/a', why: 'no answer', atMs: 900 }],
+        freezes: { accounts: [ACCOUNT], refused: ['a'], evictingAtMs: 950, shortAtMs: 960 },
+      },
+    ],
+  ])('are read without what else %s stored of a shortage', (_, fields) => {
+    const text = JSON.stringify({ schemaVersion: 1, bootId: 'b', pending: [printPending(WEB)], ...fields });
+    expect(parseStored(text, 'b')).toEqual({ pending: [WEB] });
   });
 
   it('are saved for a threshold that the profile has derived', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isLate, isStillDue } from '#agent/decide/eviction/recheck.ts';
+import { isStillDue } from '#agent/decide/eviction/recheck.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import {
   contextAfter,
@@ -93,35 +93,4 @@ it('a request is still due while the node stalls below the threshold, and a coun
       policy: { ...policy, thresholds: [hard('pid.available', '100')] },
     }),
   ).toBe(false);
-});
-
-it.each([
-  ['for room', ROOM, 3500, at(130), true],
-  ['not before 3.5 s, however little is left', ROOM, 3499, at(10), false],
-  ['for the cause', OWN, 3500, at(130), true],
-  ['for room at a stated threshold', stated('db'), 3500, at(130), true],
-  ['never for the cause there', stated(), 9000, at(10), false],
-  ['never for a taint', { cause: { kind: 'taint' } }, 9000, at(10), false],
-  ['there, when the OOM killer is near', stated('db'), 500, at(49), true],
-  ['not before that', stated('db'), 500, at(50), false],
-  ['not before half a second', stated('db'), 499, at(49), false],
-  ['unless it is a retry', stated('db', { retry: {} }), 0, at(49), true],
-  ['not while the cause is frozen', stated('db'), 500, at(49, { state: FROZEN }), false],
-  [
-    'not without a reading',
-    stated('db', {}, hard('allocatableMemory.available', '200Mi')),
-    500,
-    at(49),
-    false,
-  ],
-  [
-    'the same without a kubelet',
-    stated('db', {}, OWN_THRESHOLD),
-    500,
-    at(49, { policy: { isLastResort: true } }),
-    true,
-  ],
-  ['but not for the cause', OWN, 500, at(49, { policy: { isLastResort: true } }), false],
-])('an open request counts as failed %s', (_, order, openMs, scene, expected) => {
-  expect(isLate(order, openMs, contextAfter(scene))).toBe(expected);
 });

@@ -56,28 +56,6 @@ describe('the pod that nodeqos stepped back for stays when the refused pod dies'
     await node.runFor(10_000);
     expect(node.evicted, node.story).toEqual([]);
   });
-
-  it.each([
-    [0, []],
-    [5000, ['db']],
-  ])('unless the stall goes on: after %i ms more, %j go', async (moreMs, evicted) => {
-    const node = shipped(265, [db(10, { peakMib: 625, growsFromMs: 20_000 }), steady('batch', 130)]);
-    const stallFor = async (ms: number) => {
-      for (let left = ms; left > 0; left -= 100) {
-        node.stalledMs = (node.stalledMs ?? 0) + 50;
-        await node.runFor(100);
-      }
-    };
-    node.protectedPods.add('batch');
-    await node.runFor(33_000);
-    await stallFor(8000);
-    expect(node.done).toContain('POST batch');
-    node.pod('batch').racer.usedMib = 100;
-    Object.assign(node.pod('db').racer, { peakMib: 635 });
-    await stallFor(moreMs);
-    await node.runFor(5000);
-    expect(node.evicted, node.story).toEqual(evicted);
-  });
 });
 
 describe('a memory-backed volume is awaited', () => {
@@ -103,70 +81,6 @@ describe('a memory-backed volume is awaited', () => {
     node.pod('batch').racer.endsAtMs = node.clock.nowMs();
     await node.runFor(10_000);
     expect(node.evicted, node.story).toEqual([]);
-  });
-
-  it.each([
-    ['SIGTERM', 500],
-    ['SIGKILL', 500],
-    ['SIGTERM', 1500],
-  ] as const)(
-    'if the kubelet evicts a refused pod, and the agent got %s %i ms before',
-    async (signal, ms) => {
-      const node = shipped(252, [
-        db(10, { peakMib: 680, growsFromMs: 20_000 }),
-        steady('batch', 700, { hasVolume: true }),
-      ]);
-      node.protectedPods.add('batch');
-      await untilAsked(node);
-      await node.runFor(3500);
-      node.restart(signal, 1000);
-      await node.runFor(ms);
-      node.pod('batch').racer.endsAtMs = node.clock.nowMs();
-      await node.runFor(10_000);
-      expect(node.evicted, node.story).toEqual([]);
-    },
-  );
-
-  it.each([20_000, 140_000])('only at its present size, %i ms after the refusal', async (laterMs) => {
-    const node = shipped(600, [
-      db(50, { peakMib: 1000 }),
-      steady('batch', 2000, { hasVolume: true }),
-      steady('leak', 20),
-    ]);
-    node.protectedPods.add('batch');
-    await node.runFor(12_000);
-    Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
-    node.pod('batch').racer.usedMib = 50;
-    await node.runFor(laterMs);
-    node.pod('leak').racer.mibPerSecond = 300;
-    await node.runUntil(() => node.leftMib < 330);
-    node.pod('batch').racer.endsAtMs = node.clock.nowMs();
-    await node.runFor(8000);
-    expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
-  });
-
-  it('no longer once its cgroup has gone, although the pod stays listed for a moment', async () => {
-    const node = shipped(400, [db(50, { peakMib: 790 }), batch()]);
-    node.protectedPods.add('batch');
-    await node.runFor(8000);
-    const { uid, racer } = node.pod('batch');
-    const { usage } = node.reader;
-    const asked = () => node.agent.step.state.asked.map(({ name }) => name);
-    expect(asked()).toEqual(['batch']);
-    racer.usedMib = 0;
-    node.reader.usage = (...args) => new Map([...usage(...args)].filter(([key]) => key !== uid));
-    node.pod('db').racer.peakMib = 1450;
-    await node.runFor(15_000);
-    expect(asked()).toEqual([]);
-  });
-
-  it('by a successor, which freezes the cause again', async () => {
-    const node = shipped(400, [db(100, { peakMib: 1100 }), batch()]);
-    await node.runUntil(() => node.done.includes('kill batch/app'));
-    await node.runFor(300);
-    node.restart('SIGTERM', 700);
-    await node.runFor(8000);
-    expect([node.evicted, node.leastLeftMib > 0], node.story).toEqual([['batch'], true]);
   });
 
   it.each(['SIGTERM', 'SIGKILL'] as const)(
@@ -209,30 +123,6 @@ it("a successor knows that the cause rests at its container's limit, beside a si
   await node.runFor(10_000);
   expect(node.evicted, node.story).toEqual(['batch']);
 });
-
-it.each([
-  [0, 0],
-  [2000, 1],
-])(
-  'after SIGTERM on a disk that takes %i ms, %i records tell the successor the gain',
-  async (diskMs, records) => {
-    const node = shipped(500, [db(50), steady('batch', 2000)]);
-    node.webhooks.set('batch', [1000]);
-    await node.runUntil(() => node.leftMib < 200);
-    node.diskMs = diskMs;
-    await node.runUntil(() => node.isFrozen('db'));
-    await node.runFor(300);
-    const { agent } = node;
-    node.restart('SIGTERM', 1100);
-    await node.runFor(1000);
-    agent.kill();
-    expect([node.isFrozen('db'), node.onRecord.size]).toEqual([false, records]);
-    node.diskMs = 0;
-    node.webhooks.clear();
-    await node.runFor(10_000);
-    expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['batch'], true]);
-  },
-);
 
 it.each([
   ['has left the list', 2000],
@@ -279,31 +169,6 @@ it.each([
     expect(node.evicted, node.story).toEqual(['leak']);
   },
 );
-
-describe('a request is not repeated once a late acceptance has made the room', () => {
-  it.each([
-    [true, 4800],
-    [false, 4960],
-  ])('for the cause itself (with a volume: %s)', async (hasVolume, answerMs) => {
-    const node = shipped(282, [
-      db(50, { growsFromMs: 20_000, peakMib: 740 }),
-      steady('a', 200, { hasVolume }),
-    ]);
-    node.webhooks.set('a', [answerMs]);
-    node.faults = [BUSY];
-    await node.runFor(50_000);
-    expect([node.done.includes('POST db'), node.evicted], node.story).toEqual([true, ['a']]);
-  });
-
-  it.each([0, 1000])('for the next small pod, if the pod list lags by %i ms', async (listLagMs) => {
-    const small = [steady('a', 150), steady('b', 149), steady('c', 148)];
-    const node = shipped(252, [db(10, { growsFromMs: 20_000, peakMib: 680 }), ...small]);
-    node.webhooks.set('a', [4200]);
-    Object.assign(node, { listLagMs, faults: [BUSY, BUSY] });
-    await node.runFor(60_000);
-    expect([node.done.includes('POST b'), node.evicted], node.story).toEqual([true, ['a']]);
-  });
-});
 
 it('the volume of a pod that the kubelet takes unasked is awaited for 2 s', async () => {
   const node = shipped(252, [

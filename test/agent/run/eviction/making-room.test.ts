@@ -97,12 +97,6 @@ describe('a cause', () => {
       },
     ],
     [
-      'a restart',
-      (node: RacingNode) => {
-        node.restart('SIGTERM', 200);
-      },
-    ],
-    [
       'systemd',
       (node: RacingNode) => {
         node.kernel.thaw(node.pod('db').cgroup);
@@ -118,29 +112,6 @@ describe('a cause', () => {
     await node.runFor(4000);
     expect(node.timeOf('kill batch/app') - node.timeOf('freeze db')).toBeCloseTo(4100, -2.5);
     expect(node.evicted).toEqual(['batch']);
-  });
-
-  it.each([
-    ['batch', [BATCH]],
-    ['db', []],
-  ])(
-    'is still known to an agent that restarts before the request for %s is accepted',
-    async (name, others) => {
-      const node = beside(others, 100);
-      await untilAsked(node);
-      node.restart('SIGTERM', 300);
-      await node.runFor(4000);
-      expect([node.evicted, node.leastLeftMib > 50]).toEqual([[name], true]);
-    },
-  );
-
-  it('that a killed agent left frozen keeps its gain and half of its time, although pending.json was not saved', async () => {
-    const node = Object.assign(growingAt(100), { diskMs: 60_000, kubeletMs: 20_000 });
-    await untilAsked(node);
-    node.restart('SIGKILL', 6000);
-    await node.runUntil(() => node.done.includes('kill batch/app'));
-    expect(node.evicted).toEqual(['batch']);
-    expect(node.timeOf('kill batch/app') - node.timeOf('thaw db')).toBeCloseTo(1500, -2.5);
   });
 
   it('needs no frequent ticks once a shortage in which its victim was refused is over', async () => {

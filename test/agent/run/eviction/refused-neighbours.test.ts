@@ -4,29 +4,6 @@ import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
-it('a group goes on after the kubelet has taken its first pod, which a budget held', async () => {
-  const low = [steady('a', 220), steady('b', 219), steady('c', 218)];
-  const node = shipped(532, [db(10, { growsFromMs: 65_000, peakMib: 1130 }), ...low]);
-  node.protectedPods.add('a').add('b').add('c');
-  await node.runFor(110_000);
-  node.pod('a').racer.endsAtMs = node.clock.nowMs();
-  node.protectedPods.clear();
-  await node.runFor(40_000);
-  expect(node.evicted, node.story).toEqual(['c']);
-});
-
-it('a group goes on if its first pod is refused, and its second is large enough alone', async () => {
-  const low = [
-    steady('a', 250),
-    steady('b', 300, { requestMib: 100 }),
-    steady('c', 250, { requestMib: 100 }),
-  ];
-  const node = shipped(400, [db(30, { growsFromMs: 20_000, peakMib: 1150 }), ...low]);
-  node.protectedPods.add('a');
-  await node.runFor(55_000);
-  expect(node.evicted, node.story).toEqual(['b', 'c']);
-});
-
 it('a refused leak does not cost a pod for which room was made earlier', async () => {
   const leak = steady('leak', 20, { mibPerSecond: 100, growsFromMs: 38_500 });
   const node = shipped(700, [db(60, { growsFromMs: 20_000, peakMib: 1750 }), leak, steady('batch', 800)]);
@@ -84,27 +61,6 @@ it('a group that was enough only with a refused pod does not go on without it', 
   expect(node.evicted, node.story).toEqual(['a']);
 });
 
-it('the pods that are not asked while two requests hang still go before the cause', async () => {
-  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 100));
-  const node = shipped(332, [db(10, { growsFromMs: 50_000, peakMib: 850 }), ...low]);
-  for (const name of 'ab') node.webhooks.set(name, [30_000, BUSY]);
-  await node.runFor(88_000);
-  expect(
-    node.done.filter((what) => what.startsWith('POST')),
-    node.story,
-  ).toEqual(['POST a', 'POST b']);
-});
-
-it('the cause is not the third pod that a slow API server costs', async () => {
-  const low = [steady('a', 76), steady('b', 75), steady('c', 74)];
-  const node = Object.assign(shipped(236, [db(10, { growsFromMs: 40_000, peakMib: 730 }), ...low]), {
-    answerMs: 13_000,
-  });
-  await node.runFor(90_000);
-  // The peak needs two pods, and the request for b is still open when the second is due.
-  expect(node.evicted, node.story).toEqual(['a', 'b', 'c']);
-});
-
 const NAMESPACE_ENDS = refusal(403, {
   reason: 'Forbidden',
   details: { causes: [{ reason: 'NamespaceTerminating' }] },
@@ -123,37 +79,6 @@ it.each([
     node.done.filter((what) => what.startsWith('POST')),
     node.story,
   ).toEqual(['POST batch']);
-});
-
-it.each(['is deleted', 'has retries left'])(
-  'two refused pods still count together while one %s',
-  async (how) => {
-    const node = shipped(400, [
-      db(10, { growsFromMs: 60_000, peakMib: 775 }),
-      steady('a', 280),
-      steady('b', 290, { priority: 100 }),
-    ]);
-    node.protectedPods.add('a').add('b');
-    if (how === 'has retries left')
-      Object.assign(node, { budgetRefused: 'retry', policy: { ...node.policy, retriesBudgets: true } });
-    await node.runUntil(() => node.done.includes('POST b'));
-    node.pod('db').racer.peakMib = 795;
-    await node.runFor(5000);
-    if (how === 'is deleted') node.pod('a').racer.endsAtMs = node.clock.nowMs() + 2000;
-    await node.runFor(10_000);
-    expect(node.evicted, node.story).toEqual([]);
-  },
-);
-
-it.each([
-  ['survives if that one would have made more room', 700, []],
-  ['goes if the other has made up for it', 400, ['db']],
-])('after another pod has gone in place of a refused one, the cause %s', async (_, batchMib, lost) => {
-  const low = [steady('batch', batchMib), steady('report', 450, { requestMib: 100 })];
-  const node = shipped(500, [db(30, { growsFromMs: 60_000, peakMib: 1400 }), ...low]);
-  node.protectedPods.add('batch');
-  await node.runFor(110_000);
-  expect(node.evicted, node.story).toEqual(['report', ...lost]);
 });
 
 it.each([
@@ -189,22 +114,6 @@ it.each([
   },
 );
 
-it('a tiny pod does not take the place of one whose request has failed in a group', async () => {
-  const low = [steady('a', 250), steady('b', 240), steady('c', 230), steady('tiny', 30)];
-  const node = shipped(532, [db(20, { growsFromMs: 60_000, peakMib: 1500 }), ...low]);
-  node.faults = [noAnswer('the connection was reset')];
-  await node.runFor(120_000);
-  expect(node.evicted, node.story).toEqual(['b', 'c', 'a']);
-});
-
-it('a step back does not expire while an eviction stays due', async () => {
-  const low = [steady('batch', 800), steady('report', 450)];
-  const node = shipped(532, [db(5, { growsFromMs: 400_000, peakMib: 1365 }), ...low]);
-  Object.assign(node, { stepMs: 100, faults: [noAnswer('the connection was reset')] });
-  for (let minute = 0; minute < 11; minute += 1) await node.runFor(60_000);
-  expect(node.evicted, node.story).toEqual(['report']);
-});
-
 it('a step back goes on if the refused pod dips below its request', async () => {
   const batch = steady('batch', 2010, { requestMib: 2000 });
   const node = shipped(500, [db(10, { growsFromMs: 90_000, peakMib: 895 }), batch]);
@@ -234,31 +143,12 @@ it.each([
   },
 );
 
-it('a refused burst that is over does not hide what a leak has gained before it', async () => {
-  const low = ['a', 'b', 'c'].map((name) => steady(name, 100));
-  const job = steady('job', 5, { mibPerSecond: 100, growsFromMs: 315_000 });
-  const node = Object.assign(shipped(1500, [db(10, { growsFromMs: 200_000 }), job, ...low]), { stepMs: 100 });
-  node.protectedPods.add('job');
-  for (let minute = 0; minute < 5; minute += 1) await node.runFor(60_000);
-  await node.runUntil(() => node.done.includes('thaw job'));
-  Object.assign(node.pod('job').racer, { mibPerSecond: 0, usedMib: 5 });
-  await node.runFor(80_000);
-  expect(node.evicted, node.story).toEqual(['db']);
-});
-
-it.each([
-  ['tiny pods do not take its place', 950, 30, ['db']],
-  ['pods of its size still make room', 400, 390, ['b']],
-])('if a refused member of a group falls within its request, %s', async (_, mib, otherMib, lost) => {
-  const low = [
-    steady('a', mib, { requestMib: mib - 50 }),
-    ...['b', 'c'].map((name) => steady(name, otherMib, { requestMib: otherMib - 30 })),
-  ];
-  const node = shipped(1100, [db(50, { growsFromMs: 60_000, peakMib: 1590 }), ...low]);
-  node.protectedPods.add('a');
-  await untilAsked(node);
-  await node.runFor(200);
-  node.pod('a').racer.usedMib = mib - 60;
-  await node.runFor(12_000);
-  expect(node.evicted, node.story).toEqual(lost);
+it('four small pods make room for a gain that three do not hold, and at most three go', async () => {
+  const evictedAt = async (peakMib?: number) => {
+    const low = ['a', 'b', 'c', 'd'].map((name) => steady(name, 95));
+    const node = shipped(470, [db(40, { growsFromMs: 30_000, peakMib }), ...low]);
+    await node.runFor(55_000);
+    return node.evicted;
+  };
+  expect([await evictedAt(890), await evictedAt()]).toEqual([['a'], ['a', 'b', 'c', 'db']]);
 });

@@ -1,70 +1,29 @@
-// An agent that takes over in a shortage judges it as its predecessor would have.
+// An agent that takes over in a shortage finishes the pending evictions, and otherwise starts afresh.
 import { describe, expect, it } from 'vitest';
-import { BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
-const SMALL = ['a', 'b', 'c'].map((name) => steady(name, 150));
-
-it('a successor goes on with a group that only the record of a freeze knows of', async () => {
-  const node = Object.assign(shipped(500, [db(100, { growsFromMs: 20_000, peakMib: 1150 }), ...SMALL]), {
-    diskMs: 1000,
-  });
-  await untilAsked(node);
-  await node.runFor(500);
-  node.restart('SIGKILL', 2000);
-  await node.runFor(20_000);
-  expect(node.evicted, node.story).toEqual(['a', 'b']);
-});
-
-it('a successor does not take a pod whose request hung for one that is making room', async () => {
-  const low = [steady('a', 600), steady('b', 2000, { requestMib: 1500 })];
-  const node = shipped(400, [db(30, { growsFromMs: 20_000, peakMib: 1400 }), ...low]);
-  node.webhooks.set('a', [10_000, BUSY]);
-  await node.runUntil(() => node.evicted.length > 0);
-  await node.runFor(3000);
-  node.restart('SIGTERM', 300);
-  await node.runFor(45_000);
-  node.webhooks.clear();
-  Object.assign(node.pod('db').racer, { peakMib: 5000, mibPerSecond: 100 });
-  await node.runFor(35_000);
-  expect(node.evicted, node.story).toEqual(['b', 'db']);
-});
-
 describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
-  it('knows that a leak has outgrown its small neighbours', async () => {
-    const node = Object.assign(shipped(1500, [db(100, { growsFromMs: 40_000 }), ...SMALL]), {
-      answerMs: 300,
-    });
+  it('knows of no refusal, and evicts a cause that it has itself seen outgrow the refused pod', async () => {
+    const node = shipped(600, [db(50, { growsFromMs: 20_000, peakMib: 980 }), steady('batch', 600)]);
+    node.protectedPods.add('batch');
     await untilAsked(node);
-    await node.runFor(100);
+    await node.runFor(1000);
     node.restart(signal, 300);
-    await node.runFor(15_000);
+    node.pod('batch').racer.usedMib = 50;
+    Object.assign(node.pod('db').racer, { mibPerSecond: 100, peakMib: 5000 });
+    await node.runUntil(() => node.evicted.length > 0);
     expect(node.evicted, node.story).toEqual(['db']);
   });
 
-  it('goes on stepping back for a large pod, and spares the small ones', async () => {
-    const node = shipped(1500, [
-      db(100, { growsFromMs: 20_000, peakMib: 1885 }),
-      steady('batch', 2000),
-      ...SMALL,
-    ]);
-    node.protectedPods.add('batch');
-    await untilAsked(node);
-    await node.runFor(2000);
-    node.restart(signal, 500);
-    await node.runFor(40_000);
+  it('misses a slow leak, says how briefly it has watched, and advises no larger request', async () => {
+    const node = shipped(500, [steady('leak', 100, { mibPerSecond: 10 }), steady('large', 500)]);
+    await node.runUntil(() => node.leftMib < 160);
+    node.restart(signal, 1000);
+    await node.runUntil(() => node.leftMib < 40);
     expect(node.evicted, node.story).toEqual([]);
-  });
-
-  it('asks no third pod while two requests of its predecessor may still take effect', async () => {
-    const low = ['a', 'b', 'c', 'd'].map((name) => steady(name, 1000));
-    const node = Object.assign(shipped(260, [db(5, { growsFromMs: 40_000 }), ...low]), { answerMs: 30_000 });
-    await node.runUntil(() => node.done.includes('POST b'));
-    await node.runFor(4000);
-    node.restart(signal, 300);
-    await node.runFor(12_000);
-    const asked = node.done.filter((what) => what.startsWith('POST'));
-    expect(asked, node.story).toEqual(['POST a', 'POST b', 'POST a', 'POST b']);
+    expect(node.lines.filter((line) => line.startsWith('no eviction'))).toEqual([
+      'no eviction for memory.available: no pod over its request has grown substantially, so the shortage is left to the kubelet; nodeqos has watched the pods for less than a minute, and may have missed a slow leak',
+    ]);
   });
 
   it.each([200, 120])(
@@ -109,20 +68,5 @@ describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
     node.restart(signal, 300);
     await node.runFor(15_000);
     expect(node.evicted, node.story).toEqual(['batch']);
-  });
-
-  it('awaits the memory of a refused pod that the OOM killer has just taken', async () => {
-    const node = shipped(600, [db(100, { growsFromMs: 40_000, peakMib: 1500 }), steady('batch', 2000)]);
-    node.protectedPods.add('batch');
-    await node.runUntil(() => node.leftMib === 0);
-    node.restart(signal, 2000);
-    await node.runFor(1700);
-    node.pod('batch').racer.usedMib = 5;
-    node.pod('db').racer.mibPerSecond = 0;
-    node.laggingMib = 1995;
-    await node.runFor(1000);
-    node.laggingMib = 0;
-    await node.runFor(5000);
-    expect(node.evicted, node.story).toEqual([]);
   });
 });

@@ -99,19 +99,6 @@ it.each([
   expect(node.evicted, node.story).toEqual(['batch']);
 });
 
-it('a pod that is left to its terminating namespace, and stays, blocks no other', async () => {
-  const racers = [
-    db(100, { growsFromMs: 20_000, peakMib: 1500 }),
-    steady('batch', 2000),
-    steady('report', 1500),
-  ];
-  const node = shipped(600, racers, K3S);
-  const causes = [{ reason: 'NamespaceTerminating', message: 'namespace shop is being terminated' }];
-  node.webhooks.set('batch', [20, refusal(403, { reason: 'Forbidden', details: { causes } })]);
-  await node.runFor(35_000);
-  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['report'], true]);
-});
-
 it.each([
   [1000, 260_000],
   [2000, 220_000],
@@ -146,17 +133,6 @@ it.each([3000, 450])(
   },
 );
 
-it.each([8000, 15_000])('answers after %i ms cost two of five replicas that have all grown', async (ms) => {
-  const grown = { requestMib: 500, mibPerSecond: 10, growsFromMs: 60_000, peakMib: 700 };
-  const node = shipped(
-    1120,
-    ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 500, grown)),
-  );
-  node.answerMs = ms;
-  await node.runFor(140_000);
-  expect(node.evicted, node.story).toHaveLength(2);
-});
-
 it.each([20, 30_000])(
   'a low leak that is put off after %i ms does not cost the pod frozen beside it',
   async (ms) => {
@@ -180,46 +156,6 @@ it('a refused low leak does not cost a pod that has gained less since the leak b
   Object.assign(node.pod('db').racer, { mibPerSecond: 18, peakMib: 1720 });
   await node.runFor(40_000);
   expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
-});
-
-it('a slow API server costs two of the low pods that grow along with the cause', async () => {
-  const grows = { growsFromMs: 100_000, peakMib: 900 };
-  const workers = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 600, { ...grows, mibPerSecond: 30 }));
-  const node = Object.assign(shipped(2020, [db(40, grows), ...workers]), { answerMs: 16_000 });
-  await node.runFor(145_000);
-  expect(node.evicted, node.story).toEqual(['a', 'b']);
-});
-
-it.each([
-  [850, []],
-  [1200, ['db']],
-])('refused pods of two priorities count together: with a peak of %iMi, %j go', async (peakMib, evicted) => {
-  const low = [steady('a', 300), steady('b', 300, { priority: 1 })];
-  const node = shipped(peakMib - 460, [db(20, { growsFromMs: 40_000, peakMib }), ...low]);
-  node.protectedPods.add('a').add('b');
-  await node.runFor(90_000);
-  expect(node.evicted, node.story).toEqual(evicted);
-});
-
-it('a successor asks an untried pod before the one whose request hung', async () => {
-  const low = [steady('hung', 3000), steady('report', 1200), steady('third', 2500, { priority: 1 })];
-  const node = shipped(400, [db(100, { growsFromMs: 12_000, peakMib: 2300 }), ...low]);
-  node.webhooks.set('hung', [30_000, BUSY]);
-  await node.runUntil(() => node.leftMib > 1000);
-  await node.runFor(2000);
-  node.restart('SIGTERM', 300);
-  await node.runFor(30_000);
-  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['report', 'third'], true]);
-});
-
-it('a request for a cause that has been deleted does not hold up its kill', async () => {
-  const node = shipped(600, [db(100, { growsFromMs: 12_000 }), steady('batch', 2000)]);
-  node.webhooks.set('batch', [30_000, BUSY]);
-  await untilAsked(node);
-  await node.runFor(200);
-  node.pod('db').racer.endsAtMs = node.clock.nowMs() + 30_000;
-  await node.runFor(10_000);
-  expect([node.done.includes('kill db/app'), node.leastLeftMib > 20], node.story).toEqual([true, true]);
 });
 
 describe('a refused low leak does not cost a pod that has gained more before it', () => {
@@ -253,15 +189,6 @@ describe('a refused low leak does not cost a pod that has gained more before it'
   });
 });
 
-it('requests that have timed out may have been committed, so only two pods are asked', async () => {
-  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
-  const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 685 }), ...low]);
-  for (const { name } of low)
-    node.webhooks.set(name, [7000, refusal(500, { message: 'etcdserver: request timed out' })]);
-  await node.runFor(110_000);
-  expect([...new Set(node.done.filter((what) => what.startsWith('POST')))]).toEqual(['POST a', 'POST b']);
-});
-
 describe('while the pod list lags, one pod is enough', () => {
   const lagging = () => {
     const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
@@ -283,32 +210,6 @@ describe('while the pod list lags, one pod is enough', () => {
   });
 });
 
-it('two requests that never reached the API server block no third pod', async () => {
-  const low = [steady('a', 185), steady('b', 185, { priority: 1 }), steady('c', 2000, { priority: 2 })];
-  const node = shipped(300, [db(30, { growsFromMs: 30_000, peakMib: 1000 }), ...low]);
-  node.faults = Array.from({ length: 50 }, () => noAnswer('connection refused'));
-  await untilAsked(node);
-  await node.runFor(1000);
-  node.faults = [];
-  await node.runFor(40_000);
-  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['c'], true]);
-});
-
-it('a leak that two hanging requests hold up is not said to be no cause', async () => {
-  const node = shipped(300, [
-    db(10, { peakMib: 680 }),
-    steady('a', 2000),
-    steady('b', 1900),
-    steady('leak', 20),
-  ]);
-  for (const name of ['a', 'b']) node.webhooks.set(name, [60_000, BUSY]);
-  await node.runFor(30_000);
-  node.pod('db').racer.usedMib = 500;
-  Object.assign(node.pod('leak').racer, { mibPerSecond: 50, peakMib: 220 });
-  await node.runFor(6000);
-  expect([node.evicted, node.lines.filter((line) => line.includes('grown substantially'))]).toEqual([[], []]);
-});
-
 it('a heap that refills below its peak is no cause after a leak was refused', async () => {
   const leak = steady('leak', 20, { mibPerSecond: 6, growsFromMs: 240_000, peakMib: 270 });
   const node = Object.assign(shipped(1360, [db(100, { growsFromMs: 200_000, peakMib: 1500 }), leak]), {
@@ -326,24 +227,6 @@ it('a heap that refills below its peak is no cause after a leak was refused', as
   expect([node.done.includes('POST leak'), node.evicted], node.story).toEqual([true, []]);
 });
 
-it('a second cause does not get its older gain back by asking for room', async () => {
-  const node = shipped(1520, [
-    db(100, { growsFromMs: 100_000, peakMib: 1500 }),
-    steady('leak', 20, { mibPerSecond: 100, growsFromMs: 120_000, peakMib: 420 }),
-    steady('job', 150, { requestMib: 500 }),
-  ]);
-  node.protectedPods.add('leak');
-  await node.runFor(125_000);
-  node.pod('job').racer.usedMib = 0;
-  await node.runFor(10_000);
-  Object.assign(node.pod('db').racer, { mibPerSecond: 50, peakMib: 1650 });
-  await node.runFor(20_000);
-  expect([node.lines.join().includes('makes room for shop/db'), node.evicted], node.story).toEqual([
-    true,
-    [],
-  ]);
-});
-
 it('an old refusal does not prevent a freeze for a pod that is deleted later', async () => {
   const node = shipped(400, [
     db(50, { growsFromMs: 20_000, peakMib: 790 }),
@@ -358,34 +241,6 @@ it('an old refusal does not prevent a freeze for a pod that is deleted later', a
   Object.assign(node.pod('db').racer, { mibPerSecond: 200, peakMib: 1800 });
   await node.runFor(20_000);
   expect(node.leastLeftMib, node.story).toBeGreaterThan(20);
-});
-
-it('lost answers cost only two pods if the API server is also too slow to show them', async () => {
-  const low = ['a', 'b', 'c', 'd', 'e'].map((name) => steady(name, 1000));
-  const node = shipped(300, [db(10, { growsFromMs: 30_000, peakMib: 800 }), ...low]);
-  Object.assign(node, { listLagMs: 2000, losesAnswers: true, readMs: 600, kubeletMs: 4000 });
-  await node.runFor(70_000);
-  expect([...new Set(node.evicted)], node.story).toEqual(['a', 'b']);
-});
-
-it.each([
-  ['stays crossed', 850, 1],
-  ['has been clear', 500, 2],
-])('a successor knows of a refusal only if the threshold %s', async (_, usedMib, freezes) => {
-  const node = shipped(600, [db(100, { growsFromMs: 20_000, peakMib: 1000 }), steady('batch', 2000)]);
-  node.protectedPods.add('batch');
-  await untilAsked(node);
-  await node.runFor(1000);
-  Object.assign(node.pod('db').racer, { usedMib, mibPerSecond: 0 });
-  await node.runFor(40_000);
-  node.restart('SIGTERM', 500);
-  await node.runFor(5000);
-  node.pod('db').racer.mibPerSecond = 100;
-  await node.runFor(6000);
-  expect(
-    node.done.filter((what) => what === 'freeze db'),
-    node.story,
-  ).toHaveLength(freezes);
 });
 
 it('refusals last as long as the shortage, also where nodeqos may not freeze', async () => {
@@ -435,37 +290,6 @@ it('under budgetRefused: retry, a pod keeps its turn while its budget puts the r
   node.webhooks.clear();
   await node.runFor(14_000);
   expect(node.evicted, node.story).toEqual(['batch']);
-});
-
-it('two requests that were turned away late block no other leak', async () => {
-  const node = shipped(400, [
-    db(20, { peakMib: 790 }),
-    steady('a', 1000),
-    steady('b', 900),
-    steady('leak', 20),
-  ]);
-  for (const name of ['a', 'b']) node.webhooks.set(name, [8000, BUSY]);
-  await untilAsked(node);
-  await node.runFor(7500);
-  Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
-  await node.runFor(6000);
-  node.pod('leak').racer.mibPerSecond = 50;
-  await node.runFor(15_000);
-  expect([node.evicted, node.leastLeftMib > 20], node.story).toEqual([['leak'], true]);
-});
-
-it('the cause of an earlier peak is not asked as a third pod', async () => {
-  const node = shipped(400, [
-    steady('cache', 1000, { priority: 500, mibPerSecond: 100, growsFromMs: 2000, peakMib: 1600 }),
-    steady('first', 700, { priority: -1 }),
-    steady('a', 600),
-    steady('b', 600),
-    db(20, { growsFromMs: 60_000, peakMib: 950 }),
-  ]);
-  await node.runFor(60_000);
-  node.answerMs = 9000;
-  await node.runFor(50_000);
-  expect(node.evicted, node.story).toEqual(['first', 'a', 'b']);
 });
 
 it('at a stated threshold, budgetRefused: retry gives way to the next low pod before the cause goes', async () => {

@@ -68,7 +68,7 @@ describe('a victim that is terminating', () => {
     await node.runUntil(() => node.evicted.length > 0);
     node.restart('SIGKILL', 1000);
     await node.runUntil(() => node.leftMib > 2000);
-    expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, freeze db, kill batch/app, thaw db');
+    expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, kill batch/app');
   });
 
   it('is not waited for again by an agent that starts after its memory is back', async () => {
@@ -149,16 +149,6 @@ describe('pods that are frozen for the same victim', () => {
     expect(deedsOf(node)).toMatch(
       /^freeze db, POST batch, freeze web, (kill batch.app, )?thaw db, thaw web$/,
     );
-  });
-
-  it('are all frozen again by the agent that takes over', async () => {
-    const node = Object.assign(protect(800, [db(100), db(100, { name: 'db-2' }), BATCH]), {
-      kubeletMs: 60_000,
-    });
-    await node.runUntil(() => node.evicted.length > 0);
-    node.restart('SIGTERM', 100);
-    await node.runFor(400);
-    expect([node.isFrozen('db'), node.isFrozen('db-2')]).toEqual([true, true]);
   });
 
   it('include the victim if that is growing, so it is killed at once', async () => {

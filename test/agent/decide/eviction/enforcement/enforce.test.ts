@@ -3,7 +3,6 @@ import { enforce, isKilledInTime } from '#agent/decide/eviction/enforcement/enfo
 import { EMPTY_LEDGER } from '#agent/model/enforcement.ts';
 import {
   contextAfter,
-  failureOf,
   mi,
   NOW_MS,
   orderFor,
@@ -30,22 +29,19 @@ const frozen = (key, agoMs = 0, isOwn = false) => ({
   frozenSinceMs: NOW_MS - agoMs,
 });
 const paced = (mibPerSecond) => ({
-  rooms: [{ cause: 'db', bytesPerMs: Number(mi(mibPerSecond)) / 1000, victims: [] }],
+  rooms: [{ cause: 'db', bytesPerMs: Number(mi(mibPerSecond)) / 1000, victims: [], refusals: [] }],
 });
 
 /** Unless a scene says otherwise, `db` takes 100 MiB/s, and 130Mi are left. */
-function enforced(
-  victims,
-  { accounts = [], refused = [], notFrozen = {}, isAllowed = true, state, ...scene } = {},
-) {
-  const freezes = { ...EMPTY_LEDGER, accounts, refused, evictingAtMs: NOW_MS, shortAtMs: NOW_MS };
+function enforced(victims, { accounts = [], notFrozen = {}, isAllowed = true, state, ...scene } = {}) {
+  const freezes = { ...EMPTY_LEDGER, accounts, evictingAtMs: NOW_MS };
   const context = contextAfter({
     left: [230, 130],
     pods: PODS,
     ...scene,
     state: { victims, freezes, ...state },
   });
-  return enforce(context, { isAllowed, isShort: true, whyNotFrozen: ({ name }) => notFrozen[name] });
+  return enforce(context, { isAllowed, whyNotFrozen: ({ name }) => notFrozen[name] });
 }
 
 const frozenFor = (...args) =>
@@ -91,14 +87,7 @@ describe('who is frozen', () => {
       { ...web(400), left: FLAT, accounts: [frozen('web')] },
       'db,web',
     ],
-    ['nobody for a refused pod', forDb(), { refused: ['batch'] }, ''],
-    ['nobody once a request for room has failed', forDb(), { refused: ['batch'] }, ''],
-    [
-      'a cause while its own request is open',
-      own(),
-      { state: { failures: failureOf('db', 'unanswered') } },
-      'db',
-    ],
+    ['nobody for a request that is repeated', forDb({}, { retry: { attempt: 2 } }), {}, ''],
     ['nobody once no eviction is due', forDb(), { left: [900, 400] }, ''],
     [
       'nobody once the cause is terminating',
@@ -121,7 +110,12 @@ describe('who is frozen', () => {
     ['not one that moves by noise, however little is left', forDb(), { ...web(493), left: [130, 30] }, 'db'],
     ['not one within its request', forDb(), web(400, { memory: '500Mi' }), 'db'],
     ['not a critical one', forDb(), web(400, { priority: 2_000_000_000 }), 'db'],
-    ['not a refused one', forDb(), { ...web(400), refused: ['web'] }, 'db'],
+    [
+      'not a refused one',
+      forDb(),
+      { ...web(400), state: { rooms: [{ cause: 'other', refusals: [{ key: 'web' }] }] } },
+      'db',
+    ],
     ['not one that has used up its time', forDb(), { ...web(400), accounts: [spent('web', 4800)] }, 'db'],
     ['one that only seems to have stopped', forDb(), { ...web(500), accounts: [frozen('web')] }, 'db,web'],
     [

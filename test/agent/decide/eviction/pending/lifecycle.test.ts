@@ -109,7 +109,6 @@ describe('an eviction that has ended', () => {
     expect(state).toEqual({
       ...INITIAL_EVICTION_STATE,
       pending: begun.pending.slice(0, 1),
-      freezes: { ...begun.freezes, refused: ['uid-a'] },
       backOffUntilMs: new Map([['uid-a', 61_000]]),
       failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1, outlived }]]),
     });

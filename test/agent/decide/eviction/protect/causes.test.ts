@@ -3,7 +3,7 @@ import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { beforeGain, growthOf } from '#agent/decide/eviction/protect/causes.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
-import { contextAfter, failureOf, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+import { contextAfter, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
 import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
@@ -66,11 +66,6 @@ describe('a cause with a room', () => {
   });
 });
 
-it('a refused pod stays the cause, although another has gained more in a longer window', () => {
-  const state = { failures: failureOf('leak', 'unanswered'), rooms: [roomOf('db', 400)] };
-  expect(causes({ pods: { leak: [0, 100], db: [700, 700] }, state })).toEqual(['leak']);
-});
-
 describe('a pod that gained 100Mi a minute ago', () => {
   function context(state = {}) {
     const now = contextAfter({ pods: {} });
@@ -112,27 +107,4 @@ describe('a pod that gained 100Mi a minute ago', () => {
       { gainedBytes: mi(120) },
     ]);
   });
-});
-
-it.each([
-  [8, 0, ['gone'], []],
-  [9, 0, ['gone'], ['a']],
-  [20, 39, ['gone'], ['a']],
-  [20, 40, ['gone'], []],
-  [0, 0, ['b', 'gone'], []],
-  [0, 0, ['gone', 'gone-too', 'b'], ['a']],
-])(
-  'a cause that is seen to gain %iMi beside %iMi, after the victims %j, leaves the causes %j',
-  (a, b, keys, expected) => {
-    const rooms = [{ ...roomOf('a', 400), victims: keys.map((key) => ({ key })) }];
-    expect(causes({ pods: { a: [700, 700 + a], b: [5, 5 + b] }, state: { rooms } })).toEqual(expected);
-  },
-);
-
-it("a later cause hides another pod's older gain only while it holds 50Mi of its own", () => {
-  const state = { rooms: [roomOf('a', 400), roomOf('b', 100, 10_000)] };
-  expect([149, 150].map((mib) => causes({ pods: { a: [700, 700], b: [mib, mib] }, state }))).toEqual([
-    ['a'],
-    [],
-  ]);
 });

@@ -3,8 +3,10 @@ import {
   currentRooms,
   evictedFor,
   hasVictim,
-  newestRooms,
+  isRefused,
   roomVictim,
+  withoutRefusal,
+  withRefusal,
   withRoom,
 } from '#agent/decide/eviction/protect/room.ts';
 import { wasSparedEarlier, withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
@@ -38,7 +40,7 @@ describe('a room', () => {
       {
         cause: 'web',
         since: { atMs: 20 },
-        resumedAtMs: 20,
+        refusals: [],
         lastEvictionAtMs: 20,
         bytesPerMs: 1,
         victims: [],
@@ -46,7 +48,7 @@ describe('a room', () => {
       {
         cause: 'db',
         since: { atMs: 10 },
-        resumedAtMs: 40,
+        refusals: [],
         lastEvictionAtMs: 40,
         bytesPerMs: 5,
         victims: [{ key: 'b' }, { key: 'a' }],
@@ -64,17 +66,6 @@ describe('a room', () => {
     expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS, [])).toEqual([db]);
   });
 
-  it('is prolonged only while an eviction is due and a refused pod stays', () => {
-    const [due, pods] = [{ ...state, overruns: ['memory.available'] }, [podNamed('a')]];
-    expect(currentRooms(due, HOUR_MS, pods)).toEqual([{ ...db, lastEvictionAtMs: HOUR_MS }]);
-    expect([currentRooms(state, HOUR_MS, pods), currentRooms(due, HOUR_MS, [])]).toEqual([[], []]);
-  });
-
-  it('is inherited in its newest version', () => {
-    const older = { ...db, lastEvictionAtMs: 39 };
-    expect([newestRooms([db, older]), newestRooms([older, db])]).toEqual([[db], [db]]);
-  });
-
   it('counts the victims that were accepted, or still may be in time', () => {
     const counted = (recent, failures = new Map(), running = ['a', 'b']) =>
       evictedFor(
@@ -84,8 +75,43 @@ describe('a room', () => {
       ).map(({ key }) => key);
     expect(counted(['a', 'other'])).toEqual(['a']);
     expect(counted([], new Map(), ['a'])).toEqual(['b']);
-    expect(counted(['a', 'b'], failureOf('a', 'unanswered'))).toEqual(['b']);
+    expect(counted(['a', 'b'], failureOf('a', 'unreachable'))).toEqual(['b']);
     expect(counted(['a'], new Map([['a', { kind: 'still-there', outlived: {} }]]))).toEqual(['a']);
+  });
+});
+
+describe('a refusal', () => {
+  const refuse = (state, name, why, more) => ({
+    ...state,
+    rooms: withRefusal(state, orderFor(name, 'db', more), why, 0),
+  });
+  const asked = ask(INITIAL_EVICTION_STATE, 'a', 'db', 0);
+  const refused = refuse(asked, 'a', 'a budget');
+  const after = (state, atMs, pods) => ({ ...state, rooms: currentRooms(state, atMs, pods) });
+
+  it('is noted once for each pod, with its first reason', () => {
+    const [{ refusals }] = refuse(refuse(refused, 'b', 'a webhook'), 'a', 'an outage').rooms;
+    expect(refusals.map(({ pod, why }) => `${pod}: ${why}`)).toEqual([
+      'default/a: a budget',
+      'default/b: a webhook',
+    ]);
+  });
+
+  it('does not count in row 3', () => {
+    const roomFor = { pod: podNamed('db'), reason: 'spared-before' };
+    expect(isRefused('a', refuse(asked, 'a', 'a budget', { roomFor }))).toBe(false);
+  });
+
+  it('lasts until its pod has been gone for 10 s', () => {
+    const lastSeen = after(refused, 60_000, [podNamed('a')]);
+    expect([69_999, 70_000].map((atMs) => isRefused('a', after(lastSeen, atMs, [])))).toEqual([true, false]);
+  });
+
+  it('ends once its pod is evicted after all, but not while it is only asked again', () => {
+    const askedAgain = { ...refused, pending: [pendingOf('a')] };
+    const lasts = (terminating) => isRefused('a', after(askedAgain, 1, [podNamed('a', { terminating })]));
+    expect([lasts(false), lasts(true)]).toEqual([true, false]);
+    expect(isRefused('a', { rooms: withoutRefusal(refused, podNamed('a')) })).toBe(false);
   });
 });
 

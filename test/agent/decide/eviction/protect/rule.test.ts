@@ -10,9 +10,13 @@ const low = (name: string, holds: number, priority = -1) => memoryPod(name, hold
 const small = (count: number, holds: number) =>
   Array.from({ length: count }, (_, at) => low(`small-${at}`, holds));
 const after = (count: number, isSmall: boolean) => ({
-  evictedFor: () =>
-    new Array(count).fill({ key: 'gone', isSmall, priority: -1, heldBytes: mi(isSmall ? 100 : 300) }),
+  evictedFor: () => new Array(count).fill({ key: 'gone', isSmall, priority: -1 }),
 });
+/** These pods were refused for `db`, or for another cause. */
+const refusing = (names: readonly string[], cause = 'db') => ({
+  stepBack: { cause: `uid-${cause}`, refusals: names.map((name) => ({ key: `uid-${name}` })) },
+});
+const BUDGETED = refusing(['budgeted']);
 const peer = (name: string, holds: number) => memoryPod(name, holds, { priority: 100 });
 
 interface Scene extends Partial<MemoryShortage> {
@@ -53,14 +57,11 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     },
     podsBytesPerMs: bytesPerMs,
     isStalled: false,
-    mayStepBack: true,
+    stepBack: undefined,
     evictedFor: () => [],
-    hasLostTurn: ({ name }) => name === 'budgeted' || name === 'failed',
-    refused: evictable.filter(({ pod }) => pod.name === 'budgeted' || pod.name === 'failed'),
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
     evictableOrHeld: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
-    whenAsked: () => undefined,
     wasSpared: ({ name }) => name === 'old',
     ...scene,
   });
@@ -114,50 +115,55 @@ describe('the rule of protect', () => {
       {},
       'small-0: lower-priority',
     ],
-    ['it takes four', [...small(6, 99), low('web', 900, 0)], {}, 'web: lower-priority'],
+    ['it takes six', [...small(6, 50), low('web', 900, 0)], {}, 'small-0: lower-priority'],
+    ['all of them fall short', [...small(6, 49), low('web', 900, 0)], {}, 'web: lower-priority'],
     ['they have different priorities', [...small(2, 100), low('web', 200, 0)], {}, 'db: growth'],
     ['two of the three have gone', small(1, 50), after(2, true), 'small-0: lower-priority'],
     ['three have gone', small(3, 100), after(3, true), 'db: growth'],
     ['a large pod has gone', small(1, 50), after(1, false), 'db: growth'],
-    ['a budget holds the only lower pod', [low('budgeted', 900)], {}, 'nobody: held'],
+    ['the only lower pod cannot be evicted now', [low('budgeted', 900)], {}, 'nobody: held'],
+    ['that pod is too small anyway', [low('budgeted', 299)], {}, 'db: growth'],
+    ['the only lower pod was refused', [low('budgeted', 900)], BUDGETED, 'nobody: refused'],
+    ['the cause has outgrown that pod', [low('budgeted', 10)], BUDGETED, 'nobody: refused'],
+    ['that pod has gone', [], BUDGETED, 'nobody: refused'],
     [
       'the OOM killer is near too',
       [low('budgeted', 900)],
-      { miPerSecond: 600, isStalled: true },
-      'nobody: held',
+      { ...BUDGETED, miPerSecond: 600, isStalled: true },
+      'nobody: refused',
     ],
-    ['the others are too small', [low('budgeted', 2000), ...small(2, 30)], {}, 'nobody: held'],
-    ['another is large enough', [low('budgeted', 2000), low('batch', 300)], {}, 'batch: lower-priority'],
-    ['the cause has outgrown the held pod', [low('budgeted', 299)], {}, 'db: growth'],
-    ['the first has failed before', [low('failed', 2000), low('batch', 300)], {}, 'batch: lower-priority'],
-    ['no other can make room', [low('failed', 2000), low('batch', 299, 0)], {}, 'failed: lower-priority'],
+    ['the others are too small', [low('budgeted', 2000), ...small(2, 149)], BUDGETED, 'nobody: refused'],
     [
-      'two held pods of different priorities are enough together',
-      [low('budgeted', 150), low('failed', 150, 0)],
-      {},
-      'nobody: held',
-    ],
-    ['they are not', [low('budgeted', 150), low('failed', 149, 0)], {}, 'db: growth'],
-    [
-      'there is no kubelet to leave them to',
-      [low('budgeted', 150), low('failed', 150, 0)],
-      { mayStepBack: false },
-      'db: growth',
-    ],
-    ['a budget holds the rest of a group', [low('budgeted', 50)], after(1, true), 'nobody: held'],
-    ['the rest of a group has failed before', [low('failed', 50)], after(1, true), 'failed: lower-priority'],
-    [
-      'the next of a group is nearly as large as its held pod',
-      [low('budgeted', 200), ...small(1, 150)],
-      after(1, true),
+      'they are enough by themselves',
+      [low('budgeted', 2000), ...small(2, 150)],
+      BUDGETED,
       'small-0: lower-priority',
     ],
-    ['it is not', [low('budgeted', 200), ...small(1, 149)], after(1, true), 'nobody: held'],
     [
-      'small pods cover what the limits lack only with one that has failed',
-      [low('a', 50), low('failed', 40, 0)],
-      { untilLimits: 110 },
+      'their group had begun before the refusal',
+      [low('budgeted', 200), ...small(2, 149)],
+      { ...BUDGETED, ...after(1, true) },
+      'nobody: refused',
+    ],
+    ['a pod would be spared again after a refusal', [peer('old', 900)], BUDGETED, 'nobody: refused'],
+    [
+      'a refused pod may be asked again',
+      [low('batch', 900), low('failed', 10)],
+      refusing(['budgeted', 'failed']),
       'failed: lower-priority',
+    ],
+    ['the cause itself was refused', [], refusing(['db']), 'db: growth'],
+    [
+      'the cause is terminating after a refusal for it',
+      [],
+      { ...BUDGETED, cause: memoryPod('db', 400, { priority: 100, terminating: true }) },
+      'db: growth',
+    ],
+    [
+      'the refusal was for another cause',
+      [low('batch', 900)],
+      refusing(['a'], 'web'),
+      'nobody: stepped-back',
     ],
     [
       'a still lower pod appears after a group has begun',
@@ -175,13 +181,13 @@ describe('the rule of protect', () => {
     [
       'the first victim is still in its grace period',
       [low('other', 900), low('gone', 50)],
-      { evictedFor: () => [{ key: 'uid-gone', heldBytes: 0n }] },
+      { evictedFor: () => [{ key: 'uid-gone' }] },
       'gone: lower-priority',
     ],
     [
       'a group is used up, and a large pod is left',
       [low('web', 900, 0)],
-      { evictedFor: () => [{ isSmall: true, priority: -1, heldBytes: mi(300) }] },
+      { evictedFor: () => [{ isSmall: true, priority: -1 }] },
       'web: lower-priority',
     ],
     [
@@ -201,12 +207,6 @@ describe('the rule of protect', () => {
   ])('names the victim if %s', (_, others, scene, expected) => {
     const { victim, reason } = assessed(others, scene);
     expect(`${victim?.pod.name ?? 'nobody'}: ${reason}`).toBe(expected);
-  });
-
-  it('names the refused pod of a group, although another would go first', () => {
-    expect(assessed([...small(2, 110), low('budgeted', 100)])).toMatchObject({
-      held: { pod: { name: 'budgeted' } },
-    });
   });
 
   it('says whether the cause has outgrown pods of lower priority', () => {
@@ -241,40 +241,5 @@ describe('the rule of protect', () => {
     [{ left: 290, isStalled: true }, true],
   ])('at %j, an eviction is due: %s', (scene, isDue) => {
     expect(assessed([], scene).isDue).toBe(isDue);
-  });
-});
-
-describe('beside a held pod', () => {
-  const went = (key, mib, isSmall) => ({
-    evictedFor: () => [{ key, isSmall, priority: -1, heldBytes: mi(mib) }],
-  });
-
-  it.each([
-    ['refused', 110, {}, 'batch'],
-    ['refused', 111, {}, undefined],
-    ['held for another reason', 111, { refused: [] }, undefined],
-  ])('that is %s and has gained %iMi, another pod goes only for a gain as large', (_, mib, scene, victim) => {
-    const [cause, leak] = [peer('db', 400), low('budgeted', 200)];
-    const causes = [
-      { pod: cause.pod, countedBytes: mi(110), largestBytes: mi(300) },
-      { pod: leak.pod, countedBytes: mi(mib) },
-    ];
-    expect(
-      assessed([leak, low('batch', 900)], { ...scene, cause, growth: { causes } }).victim?.pod.name,
-    ).toBe(victim);
-  });
-
-  it('the room that was made is taken off the gain only if it is less than that pod holds', () => {
-    const reason = (mib) => assessed([low('budgeted', 200)], went('gone', mib, false)).reason;
-    expect([reason(199), reason(200)]).toEqual(['held', 'growth']);
-  });
-
-  it('much smaller pods do not take its place together either', () => {
-    expect(assessed([low('budgeted', 200), ...small(2, 100)], after(1, true)).reason).toBe('held');
-  });
-
-  it('one that has lost its turn does not count as making room', () => {
-    const { victim } = assessed([low('failed', 900), low('batch', 800)], went('uid-failed', 900, false));
-    expect(victim?.pod.name).toBe('batch');
   });
 });
