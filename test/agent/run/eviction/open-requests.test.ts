@@ -35,7 +35,7 @@ describe('while a request is open', () => {
 });
 
 it('a request is no longer open once its pod is seen terminating', async () => {
-  const node = shipped(400, [db(30, LATER), steady('a', 280), steady('b', 270)]);
+  const node = shipped(400, [db(30, LATER), steady('a', 200), steady('b', 190)]);
   node.webhooks.set('a', [60_000, BUDGET]);
   await untilAsked(node);
   node.pod('a').racer.endsAtMs = node.clock.nowMs() + 1000;

@@ -90,9 +90,10 @@ describe('after a budget has refused', () => {
     await untilAsked(node);
     await node.runFor(1000);
     Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 500 });
-    await node.runFor(20_000);
+    node.stepMs = 100;
+    await node.runFor(100_000);
     Object.assign(node.pod('leak').racer, { mibPerSecond: 100, peakMib: 520 });
-    await node.runFor(90_000);
+    await node.runFor(10_000);
     expect(requests(node), node.story).toEqual(['POST batch']);
     expect(node.lines.join('\n')).toMatch(
       /shop\/leak is using up the memory, but nodeqos has stepped back for another pod .* The request to evict shop\/batch did not succeed: a PodDisruptionBudget/,
