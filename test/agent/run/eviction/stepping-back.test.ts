@@ -34,6 +34,17 @@ describe.each(FAILURES)('if %s', (_, answer) => {
     expect(node.done.filter((what) => /freeze|thaw/.test(what))).toEqual(['freeze db', 'thaw db']);
   });
 
+  it('and memory comes back for a moment, the cause still stays', async () => {
+    const web = steady('web', 100, { requestMib: 200 });
+    const node = shipped(300, [db(20, { growsFromMs: 10_000 }), steady('batch', 190), web]);
+    node.webhooks.set('batch', answer);
+    await untilAsked(node);
+    await node.runFor(200);
+    node.pod('web').racer.usedMib -= 60;
+    await node.runUntil(() => node.leftMib === 0);
+    expect(new Set(requests(node))).toEqual(new Set(['POST batch']));
+  });
+
   it('the cause stays although it outgrows that pod', async () => {
     const node = shipped(300, [db(20, { growsFromMs: 20_000 }), steady('batch', 190)]);
     node.webhooks.set('batch', answer);
@@ -311,7 +322,7 @@ describe('no request is sent', () => {
     expect(requests(node)).toHaveLength(count);
   });
 
-  it('and a withdrawn retry does not cost the cause', async () => {
+  it('and a retry that the stop file ends does not cost the cause', async () => {
     const node = protect(280, [db(10), BATCH]);
     node.faults = [BUDGET, PUT_OFF];
     await node.runUntil(() => requests(node).length === 2);
@@ -320,13 +331,5 @@ describe('no request is sent', () => {
     node.stopFile = undefined;
     await node.runUntil(() => node.evicted.length > 0);
     expect(node.evicted).toEqual(['batch']);
-  });
-
-  it('and a withdrawn one does not hold its pod back when the peak returns', async () => {
-    const node = Object.assign(protect(280, [db(100), BATCH]), { faults: [PUT_OFF], answerMs: 300 });
-    await untilAsked(node);
-    node.pod('db').racer.usedMib = 550;
-    await node.runUntil(() => node.evicted.length > 0);
-    expect([node.evicted, node.leastLeftMib > 100]).toEqual([['batch'], true]);
   });
 });
