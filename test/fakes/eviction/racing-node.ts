@@ -2,6 +2,7 @@ import type { ApiEvictorOptions } from '#agent/act/eviction/evict-api.ts';
 import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
+import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import type { CgroupIdentity, Clock, NodeReader } from '#agent/ports.ts';
@@ -28,6 +29,7 @@ export interface Racer {
   readonly requestMib?: number;
   readonly limitMib?: number;
   readonly priority?: number;
+  readonly labels?: Readonly<Record<string, string>>;
   /** It holds its memory in a memory-backed volume, which stays charged after its container has exited, for `unmountMs`. */
   readonly hasVolume?: boolean;
   /** From the acceptance until it is gone, if that differs from the node's `kubeletMs`. */
@@ -54,6 +56,8 @@ export class RacingNode {
   readonly lines: string[] = [];
   /** Those of `lines` that are warnings or errors. */
   readonly warnings: string[] = [];
+  /** The evictions that its agents have announced. */
+  readonly orders: EvictionOrder[] = [];
   /** The cgroups that are on record as frozen, each with its room. */
   readonly onRecord = new Map<string, object | undefined>();
   /** The pods that a budget protects. */
@@ -305,9 +309,9 @@ function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string 
 }
 
 function podOfRacer({ uid, racer }: Placed): Pod {
-  const { name, requestMib = 10, limitMib, priority = 0, hasVolume } = racer;
+  const { name, requestMib = 10, limitMib, priority = 0, labels, hasVolume } = racer;
   return podOf({
-    metadata: { name, namespace: 'shop', uid, ...deletionOf(racer) },
+    metadata: { name, namespace: 'shop', uid, labels, ...deletionOf(racer) },
     spec: {
       priority,
       containers: [

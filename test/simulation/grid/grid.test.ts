@@ -1,63 +1,56 @@
-import { expect, it } from 'vitest';
-import { IS_FULL, sized } from '#test/tools/sizes.ts';
-import { play } from './play.ts';
-import { GRID, type Scene, sceneOf } from './scenes.ts';
+import { describe, expect, it } from 'vitest';
+import { IS_FULL } from '#test/tools/sizes.ts';
+import { Player } from './referee.ts';
+import { hasToLast, type Scene, scenesOf } from './scenes.ts';
 
 const SCENES_PER_TEST = 50;
 
-const sample = (count: number, isVaried: boolean) =>
-  Array.from({ length: count }, (_, at) => sceneOf(at + 1, isVaried));
-
 function inBatches(scenes: readonly Scene[]) {
   return Array.from({ length: Math.ceil(scenes.length / SCENES_PER_TEST) }, (_, at) => ({
-    from: at * SCENES_PER_TEST,
+    from: at * SCENES_PER_TEST + 1,
     batch: scenes.slice(at * SCENES_PER_TEST, (at + 1) * SCENES_PER_TEST),
   }));
 }
 
-async function keepsTheContract({ batch }: { batch: readonly Scene[] }) {
-  for (const scene of batch) expect(await play(scene)).toBeUndefined();
-}
-
-it.each(inBatches(IS_FULL ? GRID : sample(200, false)))(
-  'the grid keeps the contract, from scene $from',
-  keepsTheContract,
-);
-
-it.each(inBatches(sample(sized(150, 4000), true)))(
-  'varied scenes keep the contract, from scene $from',
-  keepsTheContract,
-);
-
 it.each([
-  ["is not credited with that cause's memory", 1606],
-  ['is killed in time for its unmount', 3812],
-])('a victim with a volume, whose cause has ended, %s', async (_, seed) => {
-  expect(await play(sceneOf(seed, true))).toBeUndefined();
+  ['sample', 'grid', 4, 200],
+  ['sample', 'varied', 13, 150],
+  ['full size', 'grid', 728, 21_952],
+  ['full size', 'varied', 323, 4000],
+] as const)(
+  'in the %s of %s scenes, memory has to last in %i of %i, whichever pods are asked',
+  (size, kind, lasting, all) => {
+    const scenes = scenesOf(size === 'full size')[kind];
+    expect(scenes).toHaveLength(all);
+    expect(scenes.filter((scene) => hasToLast(scene))).toHaveLength(lasting);
+  },
+);
+
+describe.each(Object.entries(scenesOf(IS_FULL)))('%s scenes', (_, scenes) => {
+  const player = new Player();
+
+  it.each(inBatches(scenes))('keep the guarantees, from scene $from', async ({ batch }) => {
+    for (const scene of batch) expect(await player.breachIn(scene)).toBeUndefined();
+  });
 });
 
-const STOPPING: Scene['causes'] = [
-  { pace: 'slow', stops: true },
-  { pace: 'slow', stops: true },
-];
-
-it.each<[string, Partial<Scene>]>([
-  [
-    'a victim is not credited with the memory of an earlier one',
-    { lower: 'small', hasVolume: false, exit: 'late', answers: ['late', 'late'], hasKubeletThreshold: true },
-  ],
-  [
-    "the successor of a killed agent waits for a victim's volume",
-    {
-      lower: 'large',
-      hasVolume: true,
-      exit: 'at once',
-      answers: ['at once', 'late'],
-      hasKubeletThreshold: false,
-    },
-  ],
-  ["a victim's volume is awaited although an emptied victim is still listed", GRID[4583]],
-])('%s', async (_, parts) => {
-  const scene = { ...GRID[0], causes: STOPPING, mishap: 'kill', mishapAfterMs: 300, ...parts } as Scene;
-  expect(await play(scene)).toBeUndefined();
+it('memory lasts beside a victim with a volume, whose cause has ended', async () => {
+  const scene: Scene = {
+    causes: [
+      { pace: 'fast', stops: true },
+      { pace: 'fast', stops: false },
+    ],
+    lower: 'large',
+    safe: 'exempt',
+    hasVolume: true,
+    exit: 'never',
+    answers: ['at once', 'at once'],
+    hasKubeletThreshold: true,
+    mishap: 'cause ends',
+    mishapAfterMs: 1600,
+    setup: 'protect',
+    budgetRefused: 'pass-over',
+  };
+  expect(hasToLast(scene)).toBe(true);
+  expect(await new Player().breachIn(scene)).toBeUndefined();
 });

@@ -17,6 +17,16 @@ const PACES = {
 /** A cause that stops takes this much more, which does not fit. */
 const PEAK_MIB = 160;
 const LOWER = { none: [], large: [700], small: [150, 150, 150] } as const;
+/**
+ * Pods that are never evicted. Each holds enough to make room for any cause. An agent that overlooked the label or the request would
+ * ask for that pod first, and for the critical one once the others are refused at a stated threshold.
+ */
+const SAFE = {
+  critical: { priority: 2_000_000_000 },
+  exempt: { priority: -10, labels: { exempt: 'yes' } },
+  'within-request': { priority: -10, requestMib: 1100 },
+} as const;
+const SAFE_MIB = 1000;
 /** When the kubelet ends a pod of low priority. One that is `stuck` survives SIGKILL too. */
 const EXITS = { 'at once': 200, late: 4500, never: Infinity, stuck: Infinity } as const;
 const ANSWERS = {
@@ -33,7 +43,7 @@ const ANSWERS = {
   ],
 } as const;
 
-export type Answer = keyof typeof ANSWERS;
+type Answer = keyof typeof ANSWERS;
 
 interface Cause {
   readonly pace: keyof typeof PACES;
@@ -43,6 +53,8 @@ interface Cause {
 export interface Scene {
   readonly causes: readonly Cause[];
   readonly lower: keyof typeof LOWER;
+  /** A scene has only one of them, since each pod makes every tick slower. */
+  readonly safe: keyof typeof SAFE;
   readonly hasVolume: boolean;
   readonly exit: keyof typeof EXITS;
   /** What the API server answers for the first pod of low priority, and for every other pod. */
@@ -68,25 +80,39 @@ function combinations<T extends object>(choices: Choices<T>): readonly T[] {
 const CAUSES = combinations<Cause>({ pace: ['slow', 'fast'], stops: [true, false] });
 const GRID_ANSWERS = ['at once', 'late', 'budget', 'never'] as const;
 
-export const GRID: readonly Scene[] = combinations<Omit<Scene, 'mishapAfterMs'>>({
-  causes: CAUSES.flatMap((one, at) => [[one], ...CAUSES.slice(at).map((other) => [one, other])]),
-  lower: ['none', 'large', 'small'],
-  hasVolume: [false, true],
-  exit: ['at once', 'late', 'never'],
-  answers: GRID_ANSWERS.flatMap((first) => GRID_ANSWERS.map((others) => [first, others] as const)),
-  hasKubeletThreshold: [true, false],
-  mishap: ['nothing', 'stop file', 'reload', 'kill'],
-  setup: ['protect'],
-  budgetRefused: ['pass-over'],
-})
-  .filter(
-    (one) =>
-      one.lower !== 'none' || (!one.hasVolume && one.exit === 'at once' && one.answers[0] === 'at once'),
-  )
-  .map((one, at) => ({ ...one, mishapAfterMs: [0, 300, 1500][at % 3] ?? 0 }));
+function inTurn<T>(choices: readonly T[], turn: number): T {
+  return choices[Math.floor(turn) % choices.length] as T;
+}
+
+/** The parts that come into play in nearly every scene. The time of the mishap and the safe pod take turns. */
+const OPENINGS = combinations<Omit<Scene, 'exit' | 'answers' | 'mishapAfterMs' | 'safe'> & { first: Answer }>(
+  {
+    causes: CAUSES.flatMap((one, at) => [[one], ...CAUSES.slice(at).map((other) => [one, other])]),
+    lower: ['none', 'large', 'small'],
+    hasVolume: [false, true],
+    first: GRID_ANSWERS,
+    hasKubeletThreshold: [true, false],
+    mishap: ['nothing', 'stop file', 'reload', 'kill'],
+    setup: ['protect'],
+    budgetRefused: ['pass-over'],
+  },
+)
+  .filter(({ lower, hasVolume, first }) => lower !== 'none' || (!hasVolume && first === 'at once'))
+  .map((one, at) => ({
+    ...one,
+    mishapAfterMs: inTurn([0, 300, 1500], at),
+    safe: inTurn(Object.keys(SAFE) as Scene['safe'][], at / 3),
+  }));
+
+const GRID: readonly Scene[] = OPENINGS.flatMap(({ first, ...opening }) =>
+  combinations<Pick<Scene, 'exit' | 'answers'>>({
+    exit: opening.lower === 'none' ? ['at once'] : ['at once', 'late', 'never'],
+    answers: GRID_ANSWERS.map((others) => [first, others] as const),
+  }).map((ending) => ({ ...opening, ...ending })),
+);
 
 /** A scene of the grid. A varied one also has settings, answers or mishaps that are too many to combine with all the rest. */
-export function sceneOf(seed: number, isVaried: boolean): Scene {
+function sceneOf(seed: number, isVaried: boolean): Scene {
   const random = new SimRandom(Math.imul(seed, 0x85ebca6b));
   const oneOf = <T>(choices: readonly T[]): T => random.pick(choices) as T;
   const scene = oneOf(GRID);
@@ -101,6 +127,37 @@ export function sceneOf(seed: number, isVaried: boolean): Scene {
     setup: oneOf(['protect', 'protect', 'protect', 'api', 'lookahead', 'stated', 'soft']),
     budgetRefused: oneOf(['pass-over', 'pass-over', 'retry', 'delete']),
   };
+}
+
+/** The scenes that are played: a sample, or the full size. */
+export function scenesOf(isFull: boolean): {
+  readonly grid: readonly Scene[];
+  readonly varied: readonly Scene[];
+} {
+  const drawn = (count: number, isVaried: boolean) =>
+    Array.from({ length: count }, (_, at) => sceneOf(at + 1, isVaried));
+  return { grid: isFull ? GRID : drawn(200, false), varied: drawn(isFull ? 4000 : 150, true) };
+}
+
+/**
+ * Whether memory has to last: the agent may evict, freeze and kill, stays up, and every request is accepted at once. Without the
+ * names of the pods that it has asked for, this says whether that holds for any that it may choose.
+ */
+export function hasToLast(scene: Scene, asked: readonly string[] = evictableIn(scene)): boolean {
+  const isUndisturbed = ['nothing', 'reload', 'cause ends'].includes(scene.mishap);
+  return mayKillIn(scene) && isUndisturbed && asked.every((name) => answerFor(name, scene) === 'at once');
+}
+
+function evictableIn({ causes, lower }: Scene): readonly string[] {
+  return [...causes.map((_, at) => `cause-${at}`), ...LOWER[lower].map((_, at) => `low-${at}`)];
+}
+
+function mayKillIn({ setup }: Scene): boolean {
+  return setup !== 'api' && setup !== 'lookahead';
+}
+
+export function hasStatedThresholds({ setup }: Scene): boolean {
+  return setup === 'stated' || setup === 'soft';
 }
 
 /** The available memory below which an eviction is due in this scene, while every cause grows. */
@@ -128,28 +185,30 @@ export function nodeOf(scene: Scene): RacingNode {
       ...{ kubeletMs: EXITS[scene.exit], isStuck: scene.exit === 'stuck' },
     }),
   );
+  const safe = { name: scene.safe, usedMib: SAFE_MIB, mibPerSecond: 0, ...SAFE[scene.safe] };
   const node = new RacingNode(
     paces.reduce((sum, { gainMib }) => sum + gainMib, dueMibOf(scene)),
-    [...causes, ...lower],
+    [...causes, ...lower, safe],
   );
-  const mayKill = setup !== 'api' && setup !== 'lookahead';
+  const mayKill = mayKillIn(scene);
   const intervals = { intervalMs: 1000, minIntervalMs: 100, pollMemory: true };
   Object.assign(node, { budgetRefused, mayKill, intervals, kubeletMs: 2000, stepMs: 20 });
   node.policy = {
     ...node.policy,
     evictsCause: true,
+    protected: { namespaces: [], labels: new Map(Object.entries(SAFE.exempt.labels)) },
     thresholds: thresholdsOf(scene),
     maxPodGracePeriodSeconds: 30,
     retriesBudgets: budgetRefused === 'retry' || undefined,
     neverKills: mayKill ? undefined : true,
-    accounting: setup === 'stated' || setup === 'soft' ? undefined : HONEST,
+    accounting: hasStatedThresholds(scene) ? undefined : HONEST,
     lookaheadMs: setup === 'lookahead' ? 5000 : undefined,
   };
   for (const { name } of [...causes, ...lower]) node.webhooks.set(name, ANSWERS[answerFor(name, scene)]);
   return node;
 }
 
-export function answerFor(name: string, { answers: [first, others] }: Scene): Answer {
+function answerFor(name: string, { answers: [first, others] }: Scene): Answer {
   return name === 'low-0' ? first : others;
 }
 
