@@ -31,6 +31,9 @@ export async function compareTwins(life: Life): Promise<Comparison> {
     chooses: (pod) => {
       if (!ended.has(pod)) note(pod, judge.ofEviction(pod));
     },
+    requests: (pod) => {
+      judge.requested(pod);
+    },
     ends: (pod) => {
       if (!ended.has(pod)) protect.dies(pod, 'agent');
       ended.add(pod);

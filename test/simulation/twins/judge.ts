@@ -10,6 +10,7 @@ export type Violation =
   | 'memory is not running out'
   | 'limits end the growth in time'
   | 'it spares a pod a second time'
+  | 'it goes in place of a refused pod'
   | 'it is frozen although it is not growing';
 
 const MIN_GAIN_MI = 99;
@@ -21,11 +22,21 @@ const CONTINUES_MS = 3000;
 /** Evictions within two minutes belong to one shortage. */
 const SAME_SHORTAGE_MS = { least: 110_000, most: 130_000 } as const;
 
+/** The pods that have certainly gone for one cause in its shortage, and when the last one did. */
+interface Room {
+  readonly victims: number;
+  readonly atMs: number;
+}
+
 export class Judge {
   readonly #twin: Twin;
   /** The pods that the agent must have noted as spared, and those that it may have. */
   readonly #sparedAtMs = new Map<PodWorkload, number>();
   #maybeSpared: { readonly pod: PodWorkload; readonly atMs: number }[] = [];
+  readonly #rooms = new Map<PodWorkload, Room>();
+  /** The pods that were refused in this shortage, each with the causes for which it may have been asked. */
+  readonly #refused = new Map<PodWorkload, readonly PodWorkload[]>();
+  #requestedAtMs = -Infinity;
   #evictedAtMs = -Infinity;
   #sparedPodWentAtMs = -Infinity;
   #agentSinceMs = 0;
@@ -39,6 +50,24 @@ export class Judge {
     this.#agentSinceMs = this.#twin.time.nowMs;
     this.#sparedAtMs.clear();
     this.#maybeSpared = [];
+    this.#rooms.clear();
+    this.#refused.clear();
+    this.#evictedAtMs = -Infinity;
+    this.#sparedPodWentAtMs = -Infinity;
+  }
+
+  /** A request to evict this pod is sent. Only a budget refuses one, and a refusal in row 3 keeps no cause. */
+  requested(victim: PodWorkload): void {
+    const { life, kubelet, time } = this.#twin;
+    this.#requestedAtMs = time.nowMs;
+    if (kubelet.isEnding(victim) || this.#mayHaveBeenSpared(victim)) return;
+    const causes = [...this.#makesRoomFor(victim), ...(this.#hasGain(victim) ? [victim] : [])];
+    const [cause, ...others] = causes;
+    if (life.budgets.includes(victim.spec.owner)) {
+      this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), ...causes]);
+    } else if (cause !== undefined && others.length === 0) {
+      this.#rooms.set(cause, { victims: this.#victimsFor(cause) + 1, atMs: time.nowMs });
+    }
   }
 
   /** A pod that makes room for another is treated by that one's pace. */
@@ -53,13 +82,32 @@ export class Judge {
   ofEviction(victim: PodWorkload): Violation | undefined {
     if (victim.isCritical || victim.heldMi <= victim.spec.requestMi)
       return 'it is critical, or within its request';
-    const violation = this.#makesRoomFor(victim).length > 0 ? this.#ofMoment() : this.#ofCause(victim);
+    this.#forgetPastRefusals();
+    const violation = this.#ofChoice(victim);
     const { kernel, time } = this.#twin;
     this.#evictedAtMs = time.nowMs;
     if (this.#mayHaveBeenSpared(victim)) this.#sparedPodWentAtMs = time.nowMs;
     for (const pod of kernel.pods)
       if (mayBeSparedFor(pod, victim)) this.#maybeSpared.push({ pod, atMs: time.nowMs });
     return violation;
+  }
+
+  /** After a refusal, only that pod is asked again, or pods that make room for the same cause. */
+  #ofChoice(victim: PodWorkload): Violation | undefined {
+    if (this.#refused.has(victim)) return this.#ofMoment();
+    const causes = this.#makesRoomFor(victim);
+    const kept = [...this.#refused.values()].flat();
+    const isHeld = kept.length > 0 && !this.#twin.kubelet.isEnding(victim);
+    if (isHeld && !kept.some((cause) => this.#yieldsTo(victim, cause)))
+      return 'it goes in place of a refused pod';
+    return causes.length > 0 ? this.#ofMoment() : this.#ofCause(victim);
+  }
+
+  #forgetPastRefusals(): void {
+    const { kernel, kubelet, time } = this.#twin;
+    const isOver = time.nowMs - this.#requestedAtMs >= SAME_SHORTAGE_MS.least;
+    for (const pod of this.#refused.keys())
+      if (isOver || kubelet.isEnding(pod) || !kernel.pods.includes(pod)) this.#refused.delete(pod);
   }
 
   #ofCause(victim: PodWorkload): Violation | undefined {
@@ -86,27 +134,39 @@ export class Judge {
       );
   }
 
-  /**
-   * A lower priority goes if it holds what the cause gained, alone or with two others, or if all of
-   * them together make room up to the cause's limit.
-   */
+  /** Row 2: a lower priority goes as one of a group, if it holds the gain alone, or if all of them make room up to the cause's limit. */
   #yieldsTo(victim: PodWorkload, cause: PodWorkload): boolean {
-    const { kernel, leftMi, time } = this.#twin;
+    const { kernel, leftMi } = this.#twin;
     const lower = kernel.pods.filter((pod) => pod.spec.priority < cause.spec.priority && pod.excessMi > 0);
     const lackingMi = cause.limitMi - cause.heldMi - cause.cacheMi - leftMi;
-    const others = lower.filter((pod) => pod !== victim && pod.spec.priority === victim.spec.priority);
-    const isFirst = !others.some(
-      (pod) => this.#mayBeEvicted(pod) && pod.excessMi - pod.activeMi > victim.excessMi + 1,
-    );
-    const largest = others.toSorted((a, b) => b.heldMi - a.heldMi).slice(0, isFirst ? FEW_PODS - 1 : 0);
-    // Once the first of them has gone, the others follow without a new comparison.
-    const follows = time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
     return (
       lower.includes(victim) &&
-      (follows ||
-        sumOf([victim, ...largest], (pod) => pod.heldMi) >= this.#leastGainMi(cause) ||
+      (this.#goesInGroup(victim, cause, lower) ||
+        victim.heldMi >= this.#leastGainMi(cause) ||
         sumOf(lower, (pod) => pod.excessMi) >= lackingMi)
     );
+  }
+
+  /** If all pods of the lowest priority together hold the gain, a few of them go in the kubelet's order. */
+  #goesInGroup(victim: PodWorkload, cause: PodWorkload, lower: readonly PodWorkload[]): boolean {
+    if (this.#victimsFor(cause) >= FEW_PODS) return false;
+    // Once the first of them has gone, the others follow without a new comparison, unless one was refused.
+    const follows = this.#twin.time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
+    if (follows && this.#refused.size === 0) return true;
+    const { priority } = victim.spec;
+    const isAhead = (pod: PodWorkload): boolean =>
+      pod.spec.priority <= priority &&
+      pod.excessMi - pod.activeMi > (pod.spec.priority < priority ? 0 : victim.excessMi) + 1;
+    if (lower.some((pod) => this.#mayBeEvicted(pod) && isAhead(pod))) return false;
+    const group = lower.filter((pod) => pod.spec.priority === priority);
+    return sumOf(group, (pod) => pod.heldMi) >= this.#leastGainMi(cause);
+  }
+
+  #victimsFor(cause: PodWorkload): number {
+    const room = this.#rooms.get(cause);
+    return room !== undefined && this.#twin.time.nowMs - room.atMs < SAME_SHORTAGE_MS.least
+      ? room.victims
+      : 0;
   }
 
   /** What an agent must have seen a cause gain beyond its request, in the last five minutes or the last third of its history. */

@@ -30,6 +30,7 @@ import { bytesOf, type PodWorkload } from './workload.ts';
 export interface Watcher {
   starts(): void;
   chooses(pod: PodWorkload): void;
+  requests(pod: PodWorkload): void;
   ends(pod: PodWorkload): void;
   freezes(pod: PodWorkload): void;
 }
@@ -166,6 +167,10 @@ function apiOf(twin: Twin, watcher: Watcher): SimApi {
   const api = new SimApi();
   for (const owner of twin.life.budgets) api.budgets.add(owner);
   api.pods = () => twin.kubelet.listed;
+  api.requested = ({ name }) => {
+    const pod = twin.podNamed(name);
+    if (pod !== undefined) watcher.requests(pod);
+  };
   api.terminate = ({ name }, graceSeconds) => {
     const pod = twin.podNamed(name);
     if (pod === undefined) return;
