@@ -94,20 +94,21 @@ export class Judge {
 
   /** After a refusal, only that pod is asked again, or pods that make room for the same cause. */
   #ofChoice(victim: PodWorkload): Violation | undefined {
+    const { kubelet } = this.#twin;
     if (this.#refused.has(victim)) return this.#ofMoment();
     const causes = this.#makesRoomFor(victim);
-    const kept = [...this.#refused.values()].flat();
-    const isHeld = kept.length > 0 && !this.#twin.kubelet.isEnding(victim);
+    const kept = [...this.#refused].flatMap(([pod, itsCauses]) => (kubelet.isEnding(pod) ? [] : itsCauses));
+    const isHeld = kept.length > 0 && !kubelet.isEnding(victim);
     if (isHeld && !kept.some((cause) => this.#yieldsTo(victim, cause)))
       return 'it goes in place of a refused pod';
     return causes.length > 0 ? this.#ofMoment() : this.#ofCause(victim);
   }
 
   #forgetPastRefusals(): void {
-    const { kernel, kubelet, time } = this.#twin;
+    const { kernel, time } = this.#twin;
     const isOver = time.nowMs - this.#requestedAtMs >= SAME_SHORTAGE_MS.least;
     for (const pod of this.#refused.keys())
-      if (isOver || kubelet.isEnding(pod) || !kernel.pods.includes(pod)) this.#refused.delete(pod);
+      if (isOver || !kernel.pods.includes(pod)) this.#refused.delete(pod);
   }
 
   #ofCause(victim: PodWorkload): Violation | undefined {
