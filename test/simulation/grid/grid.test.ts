@@ -34,22 +34,37 @@ describe.each(Object.entries(scenesOf(IS_FULL)))('%s scenes', (_, scenes) => {
   });
 });
 
+const FAST_LEAK: Scene = {
+  causes: [{ pace: 'fast', stops: false }],
+  lower: 'none',
+  safe: 'exempt',
+  hasVolume: false,
+  exit: 'at once',
+  answers: ['at once', 'at once'],
+  hasKubeletThreshold: true,
+  mishap: 'nothing',
+  mishapAfterMs: 0,
+  setup: 'protect',
+  budgetRefused: 'pass-over',
+};
+
+it.each(['critical', 'exempt', 'within-request'] as const)(
+  'the %s pod is not asked at a stated threshold, although every other pod is refused',
+  async (safe) => {
+    const scene: Scene = { ...FAST_LEAK, safe, setup: 'stated', answers: ['budget', 'budget'] };
+    expect(await new Player().breachIn(scene)).toBeUndefined();
+  },
+);
+
 it('memory lasts beside a victim with a volume, whose cause has ended', async () => {
   const scene: Scene = {
-    causes: [
-      { pace: 'fast', stops: true },
-      { pace: 'fast', stops: false },
-    ],
+    ...FAST_LEAK,
+    causes: [{ pace: 'fast', stops: true }, ...FAST_LEAK.causes],
     lower: 'large',
-    safe: 'exempt',
     hasVolume: true,
     exit: 'never',
-    answers: ['at once', 'at once'],
-    hasKubeletThreshold: true,
     mishap: 'cause ends',
     mishapAfterMs: 1600,
-    setup: 'protect',
-    budgetRefused: 'pass-over',
   };
   expect(hasToLast(scene)).toBe(true);
   expect(await new Player().breachIn(scene)).toBeUndefined();
