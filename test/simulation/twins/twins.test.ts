@@ -16,7 +16,7 @@ const KUBELETS = { with: (life: Life) => life, without: withoutThreshold };
 it.for([
   [40, 'minutes', 'with', [BYSTANDERS, OOM_KILLS]],
   [20, 'days', 'with', [BYSTANDERS, OOM_KILLS]],
-  [10, 'small-pods', 'with', [OOM_KILLS]],
+  [20, 'small-pods', 'with', [BYSTANDERS, OOM_KILLS]],
   [4, 'peaks', 'with', [OOM_KILLS]],
   [4, 'leaks', 'with', [BYSTANDERS]],
   [2, 'crowded-peaks', 'without', [OOM_KILLS]],
