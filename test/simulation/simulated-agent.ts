@@ -35,6 +35,7 @@ import { EvictionGuarantees } from './eviction-guarantees.ts';
 import type { EvictionLedger } from './eviction-ledger.ts';
 import type { FreezeGuarantees } from './freeze-guarantees.ts';
 import type { LimitGuarantees } from './limit-guarantees.ts';
+import { OpenRequests } from './open-requests.ts';
 import { eventLine, type RunLog, tickLine } from './run-log.ts';
 import type { SimSettings } from './settings.ts';
 
@@ -77,6 +78,7 @@ export const MANAGER: ServiceManager = {
 /** One process of the agent: all of it real but its ports. */
 export class SimulatedAgent {
   readonly guarantees: EvictionGuarantees;
+  readonly #requests: OpenRequests;
   readonly #parts: AgentParts;
   readonly #stopping = new AbortController();
   readonly #clock: SimClock;
@@ -92,6 +94,7 @@ export class SimulatedAgent {
 
   constructor(parts: AgentParts) {
     this.#parts = parts;
+    this.#requests = new OpenRequests({ pods: () => parts.api.pods(), broken: parts.broken });
     this.#settings = parts.first;
     setMaxListeners(0, this.#stopping.signal);
     const { lifeline, time, node, kernel, sight, ledger, first } = parts;
@@ -238,7 +241,7 @@ export class SimulatedAgent {
     this.#reader.own = this.#ownReader(settings);
     const { kernel } = this.#parts;
     const clock = this.#clock;
-    const client = this.#parts.api.client(clock, this.#parts.count);
+    const client = this.#requests.watched(this.#parts.api.client(clock, this.#parts.count));
     return {
       mode,
       reader: this.#reader,
