@@ -309,7 +309,7 @@ function deletionOf({ endsAtMs }: Racer): { readonly deletionTimestamp?: string 
 }
 
 function podOfRacer({ uid, racer }: Placed): Pod {
-  const { name, requestMib = 10, limitMib, priority = 0, labels, hasVolume } = racer;
+  const { name, requestMib = 10, limitMib, priority = 0, labels = {}, hasVolume } = racer;
   return podOf({
     metadata: { name, namespace: 'shop', uid, labels, ...deletionOf(racer) },
     spec: {
