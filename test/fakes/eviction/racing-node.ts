@@ -58,8 +58,8 @@ export class RacingNode {
   readonly warnings: string[] = [];
   /** The evictions that its agents have announced. */
   readonly orders: EvictionOrder[] = [];
-  /** The cgroups that are on record as frozen, each with its room. */
-  readonly onRecord = new Map<string, object | undefined>();
+  /** The cgroups that are on record as frozen. */
+  readonly onRecord = new Set<string>();
   /** The pods that a budget protects. */
   readonly protectedPods = new Set<string>();
   /** The pods whose evictions a webhook turns into dry runs. */
@@ -130,7 +130,7 @@ export class RacingNode {
   }
 
   thawLeftFrozen(): void {
-    for (const cgroup of this.onRecord.keys()) {
+    for (const cgroup of this.onRecord) {
       if (this.kernel.isFrozen(cgroup)) this.note(`thaw ${cgroup}`);
       this.kernel.thaw(cgroup);
     }

@@ -14,9 +14,9 @@ function inBatches(scenes: readonly Scene[]) {
 
 it.each([
   ['sample', 'grid', 4, 200],
-  ['sample', 'varied', 13, 150],
+  ['sample', 'varied', 9, 150],
   ['full size', 'grid', 728, 21_952],
-  ['full size', 'varied', 323, 4000],
+  ['full size', 'varied', 228, 4000],
 ] as const)(
   'in the %s of %s scenes, memory has to last in %i of %i, whichever pods are asked',
   (size, kind, lasting, all) => {

@@ -145,7 +145,7 @@ export function scenesOf(isFull: boolean): {
  */
 export function hasToLast(scene: Scene, asked: readonly string[] = evictableIn(scene)): boolean {
   const isUndisturbed = ['nothing', 'reload', 'cause ends'].includes(scene.mishap);
-  return mayKillIn(scene) && isUndisturbed && asked.every((name) => answerFor(name, scene) === 'at once');
+  return canKillIn(scene) && isUndisturbed && asked.every((name) => answerFor(name, scene) === 'at once');
 }
 
 function evictableIn({ causes, lower }: Scene): readonly string[] {
@@ -154,6 +154,14 @@ function evictableIn({ causes, lower }: Scene): readonly string[] {
 
 function mayKillIn({ setup }: Scene): boolean {
   return setup !== 'api' && setup !== 'lookahead';
+}
+
+/**
+ * Whether freezing and killing are allowed, and can work. Nothing ends a pod that survives SIGKILL. At a soft threshold nothing may
+ * be frozen, so nothing holds a cause while a victim's volume is unmounted.
+ */
+function canKillIn(scene: Scene): boolean {
+  return mayKillIn(scene) && scene.exit !== 'stuck' && !(scene.setup === 'soft' && scene.hasVolume);
 }
 
 export function hasStatedThresholds({ setup }: Scene): boolean {
