@@ -60,8 +60,9 @@ export class Judge {
   requested(victim: PodWorkload): void {
     const { life, kubelet, time } = this.#twin;
     this.#requestedAtMs = time.nowMs;
-    if (kubelet.isEnding(victim) || this.#mayHaveBeenSpared(victim)) return;
-    const causes = [...this.#makesRoomFor(victim), ...(this.#hasGain(victim) ? [victim] : [])];
+    if (kubelet.isEnding(victim)) return;
+    const possible = [...this.#makesRoomFor(victim), ...(this.#hasGain(victim) ? [victim] : [])];
+    const causes = this.#mayHaveBeenSpared(victim) ? [] : possible;
     const [cause, ...others] = causes;
     if (life.budgets.includes(victim.spec.owner)) {
       this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), ...causes]);
@@ -153,7 +154,7 @@ export class Judge {
     if (this.#victimsFor(cause) >= FEW_PODS) return false;
     // Once the first of them has gone, the others follow without a new comparison, unless one was refused.
     const follows = this.#twin.time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
-    if (follows && this.#refused.size === 0) return true;
+    if (follows && [...this.#refused.values()].flat().length === 0) return true;
     const { priority } = victim.spec;
     const isAhead = (pod: PodWorkload): boolean =>
       pod.spec.priority <= priority &&

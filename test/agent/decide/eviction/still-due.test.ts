@@ -1,15 +1,7 @@
 import { expect, it } from 'vitest';
 import { isStillDue } from '#agent/decide/eviction/recheck.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
-import {
-  contextAfter,
-  mi,
-  NOW_MS,
-  OWN_THRESHOLD,
-  orderFor,
-  pendingOf,
-  SIGNAL,
-} from '#test/fakes/eviction/last-second.ts';
+import { contextAfter, mi, NOW_MS, orderFor, pendingOf, SIGNAL } from '#test/fakes/eviction/last-second.ts';
 
 const STATED = hard(SIGNAL, '200Mi');
 const [ROOM, OWN] = [orderFor('batch', 'db'), orderFor('db')];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BUDGET } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard, soft } from '#test/fakes/eviction/eviction.ts';
-import { db, deedsOf, protect, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { db, deedsOf, protect, steady } from '#test/fakes/eviction/important-peak.ts';
 import type { Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 const [BATCH, REPORT] = [steady('batch', 2000), steady('report', 1500)];

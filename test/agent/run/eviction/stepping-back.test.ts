@@ -142,7 +142,6 @@ describe('after a budget has refused', () => {
     await node.runFor(afterMs);
     node.pod('batch').racer.endsAtMs = node.clock.nowMs();
     node.oomKills.push({
-      kind: 'oom-kill',
       pod: { namespace: 'shop', name: 'batch', uid: node.pod('batch').uid },
     });
     node.laggingMib = 2000;

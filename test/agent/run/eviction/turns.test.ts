@@ -1,9 +1,9 @@
 // Whatever holds up the eviction of a pod of lower priority, that pod keeps its turn, and the shortage keeps its cause.
 import { describe, expect, it } from 'vitest';
-import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
+import { noAnswer } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
-import { db, K3S, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 
 describe('small pods keep their turn beside a slow kubelet', () => {
   it.each([
