@@ -1,6 +1,8 @@
 // Estimates how much of its memory a pod needs, mainly from the pages that it has to read again. The working set is not enough:
 // pressure makes page cache inactive, and under the multi-generational LRU even constantly read cache counts as inactive.
+
 import { greatest, least } from '#config/numbers/bytes.ts';
+import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
 
 /** One reading of a cgroup. */
@@ -46,6 +48,11 @@ const SLAB_PARTS = 16n;
  * estimate from slab how much of the cache is filesystem metadata.
  */
 const SLAB_PER_METADATA = 4n;
+
+export function readCacheUse(tree: FileTree, cgroup: string, pageSizeBytes: number): CacheUse | undefined {
+  const text = (file: string): string => textOf(tree, `${cgroup}/${file}`);
+  return parseCacheUse(text('memory.current'), text('memory.stat'), pageSizeBytes);
+}
 
 /** Parses memory.current and memory.stat; undefined if the usage or inactive_file is missing. */
 export function parseCacheUse(current: string, stat: string, pageSizeBytes: number): CacheUse | undefined {

@@ -1,12 +1,11 @@
-// Plans `protection: safe` from a single reading, as `plan` and `apply` do. One reading cannot tell needed page cache from idle,
-// so any value that a running agent could have set (followed.ts) is kept.
+// Plans `protection: safe` under TieredReservation or Hard from a single reading, as `plan` and `apply` do. One reading cannot tell
+// needed page cache from idle, so any value that a running agent could have set (followed.ts) is kept.
 
 import { humanLimit, least } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { containerClaimant, lowProtection, minProtection, plannedProtection } from './protection.ts';
-import { softParents } from './soft-parents.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
@@ -37,26 +36,8 @@ export function safeRootMin(
   return keptBetween(planned, current, target, mostBytes, isOurs && node.hasAgent);
 }
 
-/** The memory.low of kubepods and the Burstable tier under `memoryReservationPolicy: Soft`. */
-export function safeSoftParents(pods: readonly QosPod[], inputs: QosInputs): ReturnType<typeof softParents> {
-  const { layout, node } = inputs;
-  const [rootLow, burstableLow] = [layout.kubepods, layout.burstable].map(
-    (cgroup) => node.current?.get(cgroup)?.low,
-  );
-  const usageOf = ({ cgroup }: QosPod): bigint | undefined => {
-    const reading = node.current?.get(cgroup ?? '');
-    // A pod that has no cgroup in the tree yet uses nothing.
-    return node.current !== undefined && reading === undefined ? 0n : reading?.currentBytes;
-  };
-  const planned = softParents(pods, usageOf, { rootLow, burstableLow }, inputs);
-  const kept = (value: ExplainedLimit, current: Limit | undefined): ExplainedLimit =>
-    node.hasAgent === true && typeof current === 'bigint' && current > 0n
-      ? leftToAgent(value, current)
-      : value;
-  return { rootLow: kept(planned.rootLow, rootLow), burstableLow: kept(planned.burstableLow, burstableLow) };
-}
-
-function leftToAgent({ reason }: ExplainedLimit, current: Limit): ExplainedLimit {
+/** The current value, which a running agent maintains, in place of a planned one. */
+export function leftToAgent({ reason }: Pick<ExplainedLimit, 'reason'>, current: Limit): ExplainedLimit {
   return { limit: current, reason: `${reason}; the running agent makes it follow usage` };
 }
 

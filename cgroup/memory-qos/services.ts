@@ -30,7 +30,6 @@ const MIN_MAPPED_BYTES = MIB;
 const CACHE_CAP = { minBytes: 256n * MIB, capacityDivisor: 10n } as const;
 
 export interface ServiceInputs {
-  readonly tree: FileTree;
   readonly node: QosInputs['node'];
   /** The agent's last plan. Without one, the values in the files are used. */
   readonly previous?: ServicePlan['byCgroup'];
@@ -44,8 +43,10 @@ export interface ServicePlan {
   readonly byCgroup?: ReadonlyMap<string, CgroupPlan>;
 }
 
-interface ServiceUsage {
+export interface ServiceUsage {
   readonly cgroup: string;
+  /** The text of its memory.low. */
+  readonly low: string;
   readonly currentBytes: bigint;
   readonly unreclaimableBytes: bigint;
   /** Mapped page cache that reclaim could take. */
@@ -55,13 +56,18 @@ interface ServiceUsage {
   readonly services: readonly ServiceUsage[];
 }
 
-/**
- * Plans memory.low for these top-level cgroups, such as system.slice, and their services. Skips any whose usage is unreadable.
- */
-export function planServices(groups: readonly string[], inputs: ServiceInputs): ServicePlan {
-  const plans = groups
-    .flatMap((cgroup) => readUsage(cgroup, inputs))
-    .flatMap((usage) => planCgroup(usage, inputs));
+/** Reads these top-level cgroups, such as system.slice, and their services. Skips any whose usage is unreadable. */
+export function readServices(
+  tree: FileTree,
+  groups: readonly string[],
+  pageSizeBytes: number,
+): readonly ServiceUsage[] {
+  return groups.flatMap((cgroup) => readUsage(tree, cgroup, pageSizeBytes));
+}
+
+/** Plans memory.low for these top-level cgroups and their services. */
+export function planServices(groups: readonly ServiceUsage[], inputs: ServiceInputs): ServicePlan {
+  const plans = groups.flatMap((usage) => planCgroup(usage, inputs));
   const capBytes = cacheCapBytes(inputs.node.capacityBytes);
   const all = plans.flatMap(withDescendants);
   return {
@@ -69,9 +75,9 @@ export function planServices(groups: readonly string[], inputs: ServiceInputs): 
     byCgroup: new Map(all.map((plan) => [plan.cgroup, plan])),
     warnings: plans.flatMap(({ cgroup, usage }) => {
       const message = `the services in ${cgroup} map more than ${humanLimit(capBytes)} of files, which is all that nodeqos protects, so they may have to reread their code; to protect more, set a higher memory.low (MemoryLow) on it yourself`;
-      const lowBytes = (): bigint | undefined => parseCounter(textOf(inputs.tree, `${cgroup}/memory.low`));
       const neededBytes = usage.unreclaimableBytes + usage.mappedBytes;
-      const isExposed = usage.mappedBytes > capBytes && (lowBytes() ?? neededBytes) < neededBytes;
+      const isExposed =
+        usage.mappedBytes > capBytes && (parseCounter(usage.low) ?? neededBytes) < neededBytes;
       return isExposed ? { ...warning('services-capped', message), cgroup } : [];
     }),
   };
@@ -133,12 +139,11 @@ function withDescendants(plan: CgroupPlan): readonly CgroupPlan[] {
 }
 
 function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | readonly [] {
-  const { tree, node, previous } = inputs;
-  const { cgroup, currentBytes, unreclaimableBytes, mappedBytes } = usage;
+  const { node, previous } = inputs;
+  const { cgroup, low, currentBytes, unreclaimableBytes, mappedBytes } = usage;
   const known = previous?.get(cgroup)?.value;
-  const text = textOf(tree, `${cgroup}/memory.low`);
-  const floorBytes = claimOfFloor(usage, text, inputs);
-  const current = known?.desired ?? parseCounter(text);
+  const floorBytes = claimOfFloor(usage, inputs);
+  const current = known?.desired ?? parseCounter(low);
   const lowBytes = typeof current === 'bigint' ? current : 0n;
   if (lowBytes + floorBytes === 0n && isMinorService(usage)) return [];
   // Give each service its own memory.low, or memory_recursiveprot would give most of the parent's to one that streams files.
@@ -160,11 +165,10 @@ function isMinorService({ cgroup, mappedBytes }: ServiceUsage): boolean {
 
 /** Another writer's value stays, so the parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's. */
 function claimOfFloor(
-  { cgroup, currentBytes }: ServiceUsage,
-  text: string,
+  { cgroup, low, currentBytes }: ServiceUsage,
   { floorOf, previous }: ServiceInputs,
 ): bigint {
-  const floor = floorOf === undefined ? parseLimit(text) : floorOf(cgroup, text);
+  const floor = floorOf === undefined ? parseLimit(low) : floorOf(cgroup, low);
   if (floor === undefined || floor === previous?.get(cgroup)?.value.desired) return 0n;
   return floor === 'max' ? currentBytes : least(floor, currentBytes);
 }
@@ -193,12 +197,11 @@ function demandOf(
   };
 }
 
-function readUsage(cgroup: string, inputs: ServiceInputs): ServiceUsage | readonly [] {
-  const { tree, node } = inputs;
+function readUsage(tree: FileTree, cgroup: string, pageSizeBytes: number): ServiceUsage | readonly [] {
   const stat = textOf(tree, `${cgroup}/memory.stat`);
-  const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, node.pageSizeBytes);
+  const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, pageSizeBytes);
   if (use === undefined) return [];
-  const services = servicesIn(tree, cgroup).flatMap((child) => readUsage(child, inputs));
+  const services = servicesIn(tree, cgroup).flatMap((child) => readUsage(tree, child, pageSizeBytes));
   // file_mapped includes mapped tmpfs, which already counts as unreclaimable. Subtracting shmem would let unmapped tmpfs cancel
   // code. So cap it at the reclaimable page cache, service by service, or one's cache would pass for another's mapped files.
   const allMappedBytes = flatKeyedValue(stat, 'file_mapped') ?? 0n;
@@ -208,6 +211,7 @@ function readUsage(cgroup: string, inputs: ServiceInputs): ServiceUsage | readon
   );
   return {
     cgroup,
+    low: textOf(tree, `${cgroup}/memory.low`),
     currentBytes: use.currentBytes,
     unreclaimableBytes: unreclaimableBytes(use),
     mappedBytes,

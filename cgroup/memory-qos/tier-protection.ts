@@ -4,7 +4,7 @@ import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { claimedBytes, floored, NO_POLICY, noLow, ONLY_LOW, podClaimant } from './protection.ts';
 import { releaseRules } from './releases.ts';
-import { keptBurstableSum, safeRootMin, safeSoftParents } from './safe-plan.ts';
+import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
@@ -32,8 +32,9 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   // `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods.
   const isSafe = policy.protection === 'safe';
   if (policy.memoryReservationPolicy === 'Soft') {
-    if (!isSafe) return { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
-    return { rootMin: ONLY_LOW, burstableMin: ONLY_LOW, ...safeSoftParents(pods, inputs) };
+    // If it is safe, both sums are replaced by values that follow usage (soft-parents.ts).
+    const sums = { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
+    return isSafe ? { ...sums, burstableMin: ONLY_LOW } : sums;
   }
   const classes = rules.isTiered ? (['Guaranteed'] as const) : BOTH_CLASSES;
   const rootMin = isSafe ? safeRootMin(pods, classes, inputs) : allRequests(pods, inputs);

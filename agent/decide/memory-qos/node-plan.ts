@@ -21,6 +21,7 @@ import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
+import { afterFirstStep } from './first-step.ts';
 import { ineffectiveValueWarnings } from './ineffective-values.ts';
 import { withCgroupLimits } from './limits-in-force.ts';
 import { oomRiskWarnings } from './oom-risk.ts';
@@ -28,7 +29,6 @@ import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
-import { servicePlan } from './service-plan.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
 interface PlannedNode {
@@ -68,10 +68,10 @@ export interface MemoryQosPlan extends Plan {
 export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const { machine, policy, snapshot, layout, tree } = inputs;
   const node = plannedNode(inputs);
-  const { desired, warnings } = desiredValues(inputs);
-  const services = servicePlan(inputs, qosInputs(inputs));
+  const { desired: all, warnings } = desiredValues(inputs);
+  const desired = all.filter(({ isService }) => isService !== true);
   const optional = planOptionalEntries(
-    withRestoredValues([...desired, ...services.values], inputs.journal, tree).filter(
+    withRestoredValues(all, inputs.journal, tree).filter(
       ({ file, isService }) => isService === true || isOptionalFile(file),
     ),
     tree,
@@ -95,7 +95,6 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     warnings: [
       ...read,
       ...warnings,
-      ...services.warnings,
       ...planWarnings(inputs, effective),
       ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
       ...oomRiskWarnings(desired, inputs),
@@ -147,13 +146,13 @@ export function desiredValues(inputs: PlanInputs): {
     ...(inForce ?? []).flatMap((one) => one.warnings),
     ...(context ? listed.pods.flatMap((pod) => ineffectiveValueWarnings(pod, context)) : []),
   ];
-  const desired = desiredMemoryQos(inForce?.map(({ pod }) => pod) ?? listed.pods, formulas);
+  const pods = inForce?.map(({ pod }) => pod) ?? listed.pods;
+  const desired = desiredMemoryQos(pods, formulas);
   const own = machine.ownNamespaceRoot;
   const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
-  return {
-    desired: writable,
-    warnings: writable.length === desired.length ? warnings : [...warnings, ownLeftOut(own ?? '')],
-  };
+  const leftOut = writable.length === desired.length ? [] : [ownLeftOut(own ?? '')];
+  const step = afterFirstStep(writable, pods, inputs, formulas);
+  return { desired: step.values, warnings: [...warnings, ...leftOut, ...step.warnings] };
 }
 
 /** What the formulas need besides the pods. */

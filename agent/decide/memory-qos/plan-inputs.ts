@@ -9,6 +9,7 @@ import type { Journal } from '#cgroup/write/journal.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
+import type { MemoryLeft } from './spare.ts';
 
 /** What the plan needs of the machine; a field that is absent is not known. */
 export interface PlannedMachine {
@@ -39,8 +40,10 @@ export interface PlanInputs {
   readonly journal?: Journal;
   /** The kubelet's statistics, for usage that the tree does not give. */
   readonly reportedMemory?: ReportedMemory;
-  /** All that the kernel can still free on the node. Below some amount, the services lose their protection. */
-  readonly freeableBytes?: bigint;
+  /** The services' protection and the cap on kubepods depend on it. */
+  readonly left?: MemoryLeft;
+  /** The values are for `apply` or a script, so no agent will adjust them. */
+  readonly withoutAgent?: boolean;
   /** Whether `run` would relieve a container that stalls at memory.high. */
   readonly hasRelief?: boolean;
   /** `pods` is missing some running pods, so the plan lowers no protection. */

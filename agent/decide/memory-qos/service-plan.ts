@@ -1,15 +1,6 @@
-import type { QosInputs } from '#cgroup/memory-qos/model.ts';
-import {
-  isProtectionFutile,
-  planServices,
-  type ServicePlan,
-  withoutProtection,
-} from '#cgroup/memory-qos/services.ts';
-import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { parseCounter } from '#cgroup/tree/parse.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import { serviceFloor } from '#cgroup/write/service-floors.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet'>;
@@ -17,21 +8,6 @@ export type ServiceNode = Pick<PlanInputs, 'policy' | 'layout' | 'kubelet'>;
 /** The top-level cgroups whose services the policy protects. `tree` is undefined offline. */
 export function protectedServices(node: ServiceNode, tree: FileTree | undefined): readonly string[] {
   return wantsServices(node, tree) ? serviceCgroups(tree, node.layout, node.kubelet) : [];
-}
-
-export function servicePlan(inputs: PlanInputs, { node }: QosInputs): ServicePlan {
-  const { tree } = inputs;
-  const groups = protectedServices(inputs, tree);
-  if (tree === undefined || groups.length === 0)
-    return { values: [], warnings: missingServicesWarnings(inputs, tree) };
-  const plan = planServices(groups, {
-    tree,
-    node,
-    floorOf: (cgroup, current) => serviceFloor(cgroup, current, inputs.journal, tree),
-  });
-  const isLifted = groups.every((cgroup) => parseCounter(textOf(tree, `${cgroup}/memory.low`)) === 0n);
-  const isFutile = isProtectionFutile(inputs.freeableBytes, isLifted);
-  return isFutile ? { ...plan, values: withoutProtection(plan.values) } : plan;
 }
 
 export function missingServicesWarnings(node: ServiceNode, tree: FileTree | undefined): readonly Warning[] {

@@ -7,6 +7,7 @@ import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit } from '#cgroup/tree/memory-files.ts';
+import type { PodSizes } from '#cgroup/write/resizes.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
@@ -43,6 +44,30 @@ export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): Wr
   return { policy, sums: new Set(sums), warnings: sums.length === 0 ? [] : [message] };
 }
 
+/** Leaves the kubelet its sums. */
+export function withoutItsSums(
+  values: readonly DesiredValue[],
+  kubelet: WritingKubelet | undefined,
+): readonly DesiredValue[] {
+  if (kubelet === undefined) return values;
+  return values.filter(
+    ({ pod, cgroup, file }) => pod !== null || !kubelet.sums.has(targetKey({ cgroup: cgroup ?? '', file })),
+  );
+}
+
+/** The kubelet's own values of the pods, for the journal. */
+export function kubeletSizes(
+  pods: readonly QosPod[],
+  { policy }: WritingKubelet,
+  inputs: QosInputs,
+): Pick<PodSizes, 'ofKubelet' | 'resizing'> {
+  const resizing = pods.filter(({ isResizing }) => isResizing === true);
+  return {
+    ofKubelet: new Map(pods.flatMap((pod) => kubeletValues(pod, { ...inputs, policy }))),
+    resizing: new Set(resizing.flatMap((pod) => [pod, ...pod.containers].map(({ cgroup }) => cgroup))),
+  };
+}
+
 function rewrittenSums(policy: MemoryQosPolicy, layout: CgroupLayout): readonly string[] {
   if (policy.leftToKubelet?.includes('protection') === true) return [...tierSumKeys(layout)];
   if (!protectsRequests(policy)) return [];
@@ -55,7 +80,7 @@ function rewrittenSums(policy: MemoryQosPolicy, layout: CgroupLayout): readonly 
 }
 
 /** The values that a kubelet with the policy of `inputs` sets for a pod, by `targetKey`. */
-export function kubeletValues(pod: QosPod, inputs: QosInputs): readonly (readonly [string, string])[] {
+function kubeletValues(pod: QosPod, inputs: QosInputs): readonly (readonly [string, string])[] {
   const values = podValues({ ...pod, overrides: undefined }, inputs);
   return values.flatMap((value) => {
     const { cgroup, file, level, isOuter } = value;

@@ -1,5 +1,6 @@
 import { type MemoryQosPlan, memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
-import { memoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import { type MemoryLeft, memoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { foreignListWarnings } from '#agent/decide/pods/list-coverage.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
@@ -17,7 +18,7 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.t
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal, pruneJournal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
-import { memoryQosPolicy, statedThresholds } from '#config/policy.ts';
+import { isSafeSoft, memoryQosPolicy, statedThresholds } from '#config/policy.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
 
@@ -51,13 +52,16 @@ export async function loadPlan(
   return { plan, node };
 }
 
+/** Who will keep the planned values up to date. */
+type Upkeep = Pick<PlanInputs, 'hasAgent' | 'withoutAgent'>;
+
 /** Adds what only a plan has to know and to say. */
 export async function forPlanning<T extends LoadedNode>(
   node: T,
   { policy }: NodeParams,
-): Promise<T & { readonly hasAgent: boolean }> {
+): Promise<T & Upkeep> {
   const warnings = [...node.warnings, ...factorWarnings(node, policy)];
-  return { ...node, warnings, hasAgent: await hasEnforcingAgent(node) };
+  return { ...node, warnings, hasAgent: await hasEnforcingAgent(node), withoutAgent: policy.withoutAgent };
 }
 
 /** Only under `protection: safe` does a plan depend on that. */
@@ -79,12 +83,13 @@ export function policyOfApply(
   return memoryQosPolicy(kubelet, nodeqos, { ...policy, withoutAgent: true });
 }
 
-/** Under `protect`, `apply` leaves memory.high to the agent. A node on which it has nothing left to write is as it should be, too. */
+/** Under `protect`, `apply` leaves memory.high and the cap to the agent. A node on which it has nothing left to write is as it should be, too. */
 function fulfilledPlanOfApply(node: LoadedNode, params: NodeParams): MemoryQosPlan | undefined {
   const policy = policyOfApply(node, params);
-  if (policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor) return undefined;
+  const throttlesAlike = policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor;
+  if (throttlesAlike && !isSafeSoft(policy)) return undefined;
   const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];
-  const { plan } = planOfNode({ ...node, policy, warnings });
+  const { plan } = planOfNode({ ...node, policy, warnings, withoutAgent: true });
   return plan.summary.write === 0 ? plan : undefined;
 }
 
@@ -119,7 +124,7 @@ async function withFetchedSummary(
  * Reads the cgroup tree, unless offline, and plans. Writes nothing. Throws Failure 64 or 69 if a value depends on an
  * unknown memory capacity.
  */
-export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): PlanOfNode {
+export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
   const { root, kubelet, nodeqos, policy, layout, machine } = node;
   const snapshot =
     root === undefined
@@ -143,9 +148,10 @@ export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): 
     tree: root?.cgroups,
     journal,
     hasAgent: node.hasAgent,
+    withoutAgent: node.withoutAgent,
     isFake: root?.isFake,
     reportedMemory: loadReportedMemory(node),
-    freeableBytes: freeableBytesOf(node),
+    left: memoryLeftOf(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
     isListIncomplete: coverage.unlisted.length > 0,
     warnings: [
@@ -162,10 +168,10 @@ export function planOfNode(node: LoadedNode & { readonly hasAgent?: boolean }): 
   return { plan, snapshot };
 }
 
-/** As the agent measures it. Only the services' protection depends on it. */
-function freeableBytesOf(node: LoadedNode): bigint | undefined {
-  if (node.root === undefined || node.policy.protectsServices !== true) return undefined;
-  return memoryLeft(loadReadings(node).readings, []).freeableBytes;
+/** As the agent measures it. Only the services' protection and the cap depend on it. */
+function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
+  const isNeeded = node.policy.protectsServices === true || isSafeSoft(node.policy);
+  return node.root !== undefined && isNeeded ? memoryLeft(loadReadings(node).readings, []) : undefined;
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */

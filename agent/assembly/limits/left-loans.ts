@@ -8,7 +8,7 @@ import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { openLoans } from '#cgroup/write/loans.ts';
 import type { AgentEnvironment } from '../agent/inputs.ts';
-import { withWriteSession, writablePaths } from '../limits/write-session.ts';
+import { withWriteSession, writablePaths } from './write-session.ts';
 
 const LEFT = 'a run that was killed has left memory.min lent to pods';
 const DANGER = 'the kernel will OOM-kill a process rather than reclaim the page cache that it protects';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isAtRest } from '#agent/assembly/memory-qos/rest.ts';
+import { isAtRest } from '#agent/decide/memory-qos/rest.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 
 const BEFORE = {

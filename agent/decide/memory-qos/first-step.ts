@@ -1,0 +1,83 @@
+// The planner's first step, for `plan` and `apply`: what an agent that starts now would write under Soft.
+//
+// Under TieredReservation or Hard, that step lends memory.min which only a running agent can take back. There a single reading
+// is planned by cgroup/memory-qos/safe-plan.ts instead.
+
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { readCacheUse } from '#cgroup/memory-qos/need.ts';
+import { leftToAgent } from '#cgroup/memory-qos/safe-plan.ts';
+import { readServices } from '#cgroup/memory-qos/services.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import { serviceFloor } from '#cgroup/write/service-floors.ts';
+import { isSafeSoft } from '#config/policy.ts';
+import type { PlanInputs } from './plan-inputs.ts';
+import {
+  NO_USAGE_PLAN,
+  nextUsagePlan,
+  type ParentsReading,
+  type UsageReading,
+  withFollowed,
+} from './planner.ts';
+import { missingServicesWarnings, protectedServices } from './service-plan.ts';
+
+/** The requested values of these pods and their node after the first step, and its warnings. */
+export function afterFirstStep(
+  requested: readonly DesiredValue[],
+  pods: readonly QosPod[],
+  inputs: PlanInputs,
+  formulas: QosInputs,
+): { readonly values: readonly DesiredValue[]; readonly warnings: readonly Warning[] } {
+  const reading = firstReading(pods, inputs);
+  // An agent may have lifted the services' protection, and restores it only at a higher amount.
+  const areServicesLifted = reading.services?.usage.every(({ low }) => parseCounter(low) === 0n) === true;
+  const plan = nextUsagePlan({ ...NO_USAGE_PLAN, areServicesLifted }, reading, formulas);
+  return {
+    values: withFollowed(requested, plan, formulas).map((value) => plannedOnce(value, inputs)),
+    warnings: [...missingServicesWarnings(inputs, inputs.tree), ...plan.services.warnings],
+  };
+}
+
+function firstReading(pods: readonly QosPod[], inputs: PlanInputs): UsageReading {
+  const { left = {}, tree, layout, machine, policy, journal } = inputs;
+  const parents = isSafeSoft(policy) ? parentsIn(pods, inputs) : undefined;
+  if (tree === undefined) return { left, parents };
+  // The cap is for the moment, and without an agent nothing would lift it again.
+  const mayCap = parents !== undefined && inputs.withoutAgent !== true;
+  return {
+    left,
+    parents,
+    kubepods: mayCap ? readCacheUse(tree, layout.kubepods, machine.pageSizeBytes) : undefined,
+    services: {
+      usage: readServices(tree, protectedServices(inputs, tree), machine.pageSizeBytes),
+      floorOf: (cgroup, current) => serviceFloor(cgroup, current, journal, tree),
+    },
+  };
+}
+
+function parentsIn(pods: readonly QosPod[], { snapshot, layout }: PlanInputs): ParentsReading {
+  const cgroups = snapshot?.byCgroup;
+  const usageOf = ({ cgroup }: QosPod): bigint | undefined => {
+    const reading = cgroups?.get(cgroup ?? '');
+    // A pod that has no cgroup in the tree yet uses nothing.
+    return cgroups !== undefined && reading === undefined ? 0n : reading?.currentBytes;
+  };
+  return {
+    usageBytes: new Map(pods.map((pod) => [pod, usageOf(pod)])),
+    written: {
+      rootLow: cgroups?.get(layout.kubepods)?.low,
+      burstableLow: cgroups?.get(layout.burstable)?.low,
+    },
+  };
+}
+
+/** Where an agent runs, the memory.low that it has given a parent of the pods stays. */
+function plannedOnce(value: DesiredValue, { hasAgent, snapshot }: PlanInputs): DesiredValue {
+  const { followsUsage, ...once } = value;
+  if (followsUsage !== true || value.isService === true) return value;
+  const current = snapshot?.byCgroup.get(value.cgroup ?? '')?.low;
+  const isWritten = typeof current === 'bigint' && current > 0n;
+  if (hasAgent !== true || !isWritten) return once;
+  const { limit, reason } = leftToAgent(value, current);
+  return { ...once, desired: limit, reason };
+}

@@ -1,0 +1,175 @@
+// Plans the values that follow usage, one step at a time. Those that follow from requests and limits alone, such as memory.high,
+// come from cgroup/memory-qos/desired.ts, and `withFollowed` lays these over them.
+//
+// The agent takes a step whenever it has a new reading. `plan` takes the first (first-step.ts).
+
+import {
+  type FollowedNode,
+  followNode,
+  type NodeReading,
+  nextChangeMs,
+  type WrittenProtection,
+} from '#cgroup/memory-qos/followed-node.ts';
+import { type FollowedValues, followedValues } from '#cgroup/memory-qos/followed-values.ts';
+import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { CacheUse } from '#cgroup/memory-qos/need.ts';
+import {
+  isProtectionFutile,
+  planServices,
+  type ServiceInputs,
+  type ServicePlan,
+  type ServiceUsage,
+  withoutProtection,
+} from '#cgroup/memory-qos/services.ts';
+import { cappedRootLow, type Parents, softParents } from '#cgroup/memory-qos/soft-parents.ts';
+import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
+import type { Limit } from '#cgroup/tree/memory-files.ts';
+import type { MemoryLeft } from './spare.ts';
+
+/** The values of one step. The next starts from them rather than from the files, which dry-run does not write and systemd resets. */
+export interface UsagePlan {
+  /** Under Soft: the memory.low of kubepods and of the Burstable tier. */
+  readonly parents?: Parents<ExplainedLimit>;
+  /** The lower memory.low that kubepods gets instead while the pods' requests do not fit. */
+  readonly cap?: ExplainedLimit;
+  /** Under Soft: the memory.low of the system's services. */
+  readonly services: ServicePlan;
+  /** The node is almost out of memory, so the services get no protection. */
+  readonly areServicesLifted: boolean;
+  /** Under TieredReservation or Hard: the memory.min of the pods, and the sums above them. */
+  readonly mins?: {
+    readonly node: FollowedNode;
+    readonly values: FollowedValues;
+    /** When a value changes even if usage stays the same. */
+    readonly changesAtMs: number;
+  };
+}
+
+export const NO_USAGE_PLAN: UsagePlan = { services: { values: [], warnings: [] }, areServicesLifted: false };
+
+/** What has been read for one step. A part that is absent is at rest (rest.ts) or not planned at all, and its values stay. */
+export interface UsageReading {
+  readonly left: MemoryLeft;
+  /** The last reading of kubepods. Without it there is no cap. */
+  readonly kubepods?: CacheUse;
+  readonly parents?: ParentsReading;
+  readonly services?: Pick<ServiceInputs, 'floorOf'> & { readonly usage: readonly ServiceUsage[] };
+  readonly mins?: { readonly node: NodeReading; readonly written: WrittenProtection };
+}
+
+export interface ParentsReading {
+  /** Each pod with its memory.current; undefined if that is unknown. */
+  readonly usageBytes: ReadonlyMap<QosPod, bigint | undefined>;
+  /** What the files hold. Only the first step starts from that. */
+  readonly written?: Parents<Limit | undefined>;
+}
+
+export function nextUsagePlan(before: UsagePlan, reading: UsageReading, inputs: QosInputs): UsagePlan {
+  const parents = nextParents(before, reading, inputs);
+  return {
+    parents,
+    cap: parents && capOf(parents.rootLow, reading),
+    services: nextServices(before, reading, inputs),
+    areServicesLifted: liftsServices(before, reading.left),
+    mins: nextMins(before, reading, inputs),
+  };
+}
+
+function nextParents(before: UsagePlan, { parents }: UsageReading, inputs: QosInputs): UsagePlan['parents'] {
+  if (parents === undefined) return before.parents;
+  const { usageBytes, written } = parents;
+  const current = {
+    rootLow: before.parents?.rootLow.limit ?? written?.rootLow,
+    burstableLow: before.parents?.burstableLow.limit ?? written?.burstableLow,
+  };
+  return softParents([...usageBytes.keys()], (pod) => usageBytes.get(pod), current, inputs);
+}
+
+function capOf(rootLow: ExplainedLimit, { kubepods, left }: UsageReading): ExplainedLimit | undefined {
+  const { freeableBytes, servicesCacheBytes = 0n } = left;
+  if (kubepods === undefined || freeableBytes === undefined) return undefined;
+  return cappedRootLow(rootLow, kubepods, freeableBytes - servicesCacheBytes);
+}
+
+function nextServices(before: UsagePlan, { services }: UsageReading, { node }: QosInputs): ServicePlan {
+  if (services === undefined) return before.services;
+  return planServices(services.usage, {
+    node,
+    previous: before.services.byCgroup,
+    floorOf: services.floorOf,
+  });
+}
+
+function liftsServices({ areServicesLifted }: UsagePlan, { freeableBytes }: MemoryLeft): boolean {
+  return isProtectionFutile(freeableBytes, areServicesLifted);
+}
+
+/** Lifted values need no updates, but an agent that starts in a shortage has to find the ones to lift. */
+export function needsServices(before: UsagePlan, left: MemoryLeft): boolean {
+  return !liftsServices(before, left) || before.services.byCgroup === undefined;
+}
+
+function nextMins(before: UsagePlan, { mins }: UsageReading, inputs: QosInputs): UsagePlan['mins'] {
+  if (mins === undefined) return before.mins;
+  const node = followNode(before.mins?.node, mins.node, mins.written);
+  return { node, values: followedValues(node, inputs), changesAtMs: nextChangeMs(node) };
+}
+
+/** The values that follow from the requests, with those that follow usage replaced, and those of the services added. */
+export function withFollowed(
+  requested: readonly DesiredValue[],
+  plan: UsagePlan,
+  inputs: QosInputs,
+): readonly DesiredValue[] {
+  const followed = plan.mins?.values ?? parentValues(plan, inputs);
+  const replaced = requested.map((value) => {
+    const replacement = followed.get(value.cgroup ?? '')?.[value.file];
+    return replacement === undefined ? value : { ...value, ...replacement };
+  });
+  const { values: services } = plan.services;
+  return [...replaced, ...(plan.areServicesLifted ? withoutProtection(services) : services)];
+}
+
+function parentValues({ parents, cap }: UsagePlan, { layout }: QosInputs): FollowedValues {
+  if (parents === undefined) return new Map();
+  const low = ({ limit, reason }: ExplainedLimit) =>
+    ({ 'memory.low': { desired: limit, reason, followsUsage: true } }) as const;
+  return new Map([
+    [layout.kubepods, low(cap ?? parents.rootLow)],
+    [layout.burstable, low(parents.burstableLow)],
+  ]);
+}
+
+/** Whether the agent can write a value. Without the capacity it would be `max`, which means unlimited and not unknown. */
+export function isWritable({ cgroup, needsCapacity }: DesiredValue, { node }: QosInputs): boolean {
+  return cgroup !== node.unwritable && needsCapacity !== true;
+}
+
+/** Whether a step has changed any value. A new reason alone is no change. */
+export function hasChanged(before: UsagePlan, after: UsagePlan): boolean {
+  return (
+    before.parents?.rootLow.limit !== after.parents?.rootLow.limit ||
+    before.parents?.burstableLow.limit !== after.parents?.burstableLow.limit ||
+    before.cap?.limit !== after.cap?.limit ||
+    before.areServicesLifted !== after.areServicesLifted ||
+    !areSameServices(before.services, after.services) ||
+    !areSameMins(before.mins?.values, after.mins?.values)
+  );
+}
+
+/** A service keeps its value's object for as long as the value stays. */
+function areSameServices({ values: some }: ServicePlan, { values: others }: ServicePlan): boolean {
+  return some.length === others.length && some.every((value, index) => value === others[index]);
+}
+
+function areSameMins(some: FollowedValues | undefined, others: FollowedValues | undefined): boolean {
+  if (some === others) return true;
+  if (some === undefined || some.size !== others?.size) return false;
+  for (const [cgroup, files] of some) {
+    const other = others.get(cgroup);
+    for (const file of ['memory.min', 'memory.low'] as const)
+      if (files[file]?.desired !== other?.[file]?.desired || files[file]?.loan !== other?.[file]?.loan)
+        return false;
+  }
+  return true;
+}

@@ -1,0 +1,77 @@
+// When usage is worth reading again. One reading of a parent tells whether its pods or services need to be read at all.
+import { STEPS } from '#cgroup/memory-qos/followed.ts';
+import type { FollowedNode } from '#cgroup/memory-qos/followed-node.ts';
+import { mostLentBytes } from '#cgroup/memory-qos/loans.ts';
+import { type CacheUse, idleBytes, type Need } from '#cgroup/memory-qos/need.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
+import type { UsagePlan } from './planner.ts';
+
+/** On a node whose memory rests, the pods with a memory.min are read this often. So is the memory.stat of a pod that rests. */
+const REST_MS = 30_000;
+/** Ignore changes below 1/256 of a cgroup's usage or 4Mi, whichever is larger. */
+const NOISE_DIVISOR = 256n;
+const MIN_NOISE_BYTES = 4n * MIB;
+/** Protection matters only to reclaim. While there is none and the node has room, usage may change by this much more. */
+const CALM_FACTOR = 8n;
+
+/** Usage alone cannot tell: on a full node it stays the same while reclaim moves memory from one child to another. */
+export function isAtRest(
+  then: CacheUse | undefined,
+  now: CacheUse | undefined,
+  isFarFromThresholds = false,
+): boolean {
+  if (then === undefined || now === undefined) return false;
+  const noiseBytes = greatest(now.currentBytes / NOISE_DIVISOR, MIN_NOISE_BYTES);
+  const isCalm = isFarFromThresholds && now.reclaimedBytes === then.reclaimedBytes;
+  return [
+    (now.currentBytes - then.currentBytes) / (isCalm ? CALM_FACTOR : 1n),
+    now.activeBytes - then.activeBytes,
+    now.reclaimedBytes - then.reclaimedBytes,
+  ].every((bytes) => bytes < noiseBytes && -bytes < noiseBytes);
+}
+
+/** Whether the pods' memory.min has to be planned again although they rest. */
+export function areMinsDue(
+  { node, changesAtMs }: NonNullable<UsagePlan['mins']>,
+  spareBytes: bigint | undefined,
+  atMs: number,
+): boolean {
+  const dueMs = Math.min(node.reading.atMs + REST_MS, changesAtMs);
+  return atMs >= dueMs || isOverdrawn(node, spareBytes) || canLendMore(node, spareBytes);
+}
+
+/** Whether more is lent than the node can spare by now. */
+export function isOverdrawn(node: FollowedNode | undefined, spareBytes: bigint | undefined): boolean {
+  return spareBytes !== undefined && (node?.lentBytes ?? 0n) > mostLentBytes(spareBytes);
+}
+
+/** Memory outside the pods can come free while they rest. */
+function canLendMore({ isBounded, reading }: FollowedNode, spareBytes = 0n): boolean {
+  const thenBytes = greatest(reading.spareBytes ?? 0n, 0n);
+  return isBounded && spareBytes > thenBytes + thenBytes / 4n + MIN_NOISE_BYTES;
+}
+
+/** A pod's memory.stat, and when it was read. */
+export interface ReadStat {
+  readonly use: CacheUse;
+  readonly atMs: number;
+}
+
+interface PodNow {
+  readonly currentBytes: bigint;
+  readonly plannedBytes: bigint;
+  readonly need: Need | undefined;
+}
+
+/** Whether memory.stat can show nothing new: the pod has hardly moved, and has no idle page cache that it could start to use. */
+export function isStatCurrent(
+  stat: ReadStat,
+  { currentBytes, plannedBytes, need }: PodNow,
+  atMs: number,
+): boolean {
+  if (need === undefined || atMs - stat.atMs >= REST_MS) return false;
+  const restBytes = currentBytes / STEPS / 2n;
+  const movedBytes = currentBytes - stat.use.currentBytes;
+  const hasMoved = movedBytes > restBytes || -movedBytes > restBytes;
+  return !hasMoved && idleBytes({ ...need, freshBytes: 0n }) <= plannedBytes / STEPS;
+}

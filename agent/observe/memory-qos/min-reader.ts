@@ -1,0 +1,98 @@
+import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/planner.ts';
+import { areMinsDue, isAtRest, isStatCurrent, type ReadStat } from '#agent/decide/memory-qos/rest.ts';
+import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type {
+  FollowedNode,
+  PodReading,
+  ProtectedPod,
+  WrittenProtection,
+} from '#cgroup/memory-qos/followed-node.ts';
+import { protectedPod } from '#cgroup/memory-qos/followed-values.ts';
+import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { type CacheUse, parseCacheUse, readCacheUse } from '#cgroup/memory-qos/need.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import type { UsageReader } from './usage-reader.ts';
+
+/** Reads the usage that `protection: safe` follows under TieredReservation or Hard, as seldom as the node allows. */
+export class MinReader implements UsageReader {
+  readonly #inputs: QosInputs;
+  readonly #tree: FileTree;
+  #pods: readonly ProtectedPod[] = [];
+  #havePodsChanged = false;
+  readonly #protected = new WeakMap<QosPod, readonly ProtectedPod[]>();
+  /** The last memory.stat that was read of each pod, by cgroup. */
+  #stats = new Map<string, ReadStat>();
+  /** The usage of kubepods when the pods were last read. */
+  #kubepods: CacheUse | undefined;
+
+  constructor(inputs: QosInputs, tree: FileTree) {
+    this.#inputs = inputs;
+    this.#tree = tree;
+  }
+
+  list(pods: readonly QosPod[]): void {
+    const before = this.#pods;
+    this.#pods = pods.flatMap((pod) => {
+      const known = this.#protected.get(pod) ?? protectedPod(pod, this.#inputs);
+      this.#protected.set(pod, known);
+      return known;
+    });
+    this.#havePodsChanged =
+      before.length !== this.#pods.length || before.some((pod, at) => pod !== this.#pods[at]);
+  }
+
+  read({ mins }: UsagePlan, left: MemoryLeft, atMs: number): UsageReading {
+    const { spareBytes } = left;
+    const isCurrent = mins !== undefined && !this.#havePodsChanged;
+    if (isCurrent && (this.#pods.length === 0 || atMs === mins.node.reading.atMs)) return { left };
+    const { layout, node } = this.#inputs;
+    const kubepods = readCacheUse(this.#tree, layout.kubepods, node.pageSizeBytes);
+    if (isCurrent && !areMinsDue(mins, spareBytes, atMs) && isAtRest(this.#kubepods, kubepods))
+      return { left };
+
+    this.#havePodsChanged = false;
+    this.#kubepods = kubepods;
+    const stats = this.#stats;
+    this.#stats = new Map();
+    const pods = this.#pods.map((pod) => this.#readPod(pod, stats.get(pod.cgroup), mins?.node, atMs));
+    return { left, mins: { node: { atMs, pods, spareBytes }, written: this.#written() } };
+  }
+
+  /** A pod without a cgroup holds nothing, and one that cannot be read loses no planned protection. */
+  #readPod(
+    pod: ProtectedPod,
+    stat: ReadStat | undefined,
+    last: FollowedNode | undefined,
+    atMs: number,
+  ): PodReading {
+    const { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache } = pod;
+    const read = this.#tree.readFile(`${cgroup}/memory.current`);
+    const current = read.kind === 'read' ? read.text : '';
+    const currentBytes = parseCounter(current);
+    const heldBytes = read.kind === 'missing' ? 0n : least(currentBytes ?? plannedBytes, plannedBytes);
+    let use: CacheUse | undefined;
+    if (currentBytes !== undefined && file === 'memory.min') {
+      const need = last?.pods.get(cgroup)?.need;
+      const isKept = stat !== undefined && isStatCurrent(stat, { currentBytes, plannedBytes, need }, atMs);
+      use = isKept ? stat.use : this.#useOf(cgroup, current);
+      if (use !== undefined) this.#stats.set(cgroup, isKept ? stat : { use, atMs });
+    }
+    return { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache, heldBytes, use };
+  }
+
+  #useOf(cgroup: string, current: string): CacheUse | undefined {
+    const stat = textOf(this.#tree, `${cgroup}/memory.stat`);
+    return parseCacheUse(current, stat, this.#inputs.node.pageSizeBytes);
+  }
+
+  #written(): WrittenProtection {
+    const filesOf = (cgroup: string): readonly bigint[] =>
+      ['memory.min', 'memory.low'].map((file) => parseCounter(textOf(this.#tree, `${cgroup}/${file}`)) ?? 0n);
+    return {
+      ofKubepods: () => filesOf(this.#inputs.layout.kubepods).reduce((all, bytes) => all + bytes),
+      ofPod: (cgroup) => greatest(0n, ...filesOf(cgroup)),
+    };
+  }
+}
