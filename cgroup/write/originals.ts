@@ -15,6 +15,18 @@ export interface Original {
 /** What the pod list says of a file's original, at the time of a write. */
 export type ListedOriginal = Pick<JournalRecord, 'ofKubelet' | 'afterResize'>;
 
+/** Where a record has its original from. */
+type Origin =
+  /** The file before the first write: no resize has shown since. */
+  | { readonly from: 'first-write' }
+  /** The file or the pod list after a resize. */
+  | { readonly from: 'resize'; readonly value: string }
+  /** There was a resize, and the value for the new size has not shown. */
+  | { readonly from: 'nowhere' };
+
+/** What a file and its memory.max show to have happened since the record's last write. */
+type Change = 'none' | 'new-value' | 'new-size';
+
 const UNKNOWN: Original = { text: 'max\n', source: 'unknown' };
 
 /** During a resize the pod list is ahead of the cgroup, so the protection that a write replaces may be that of the old request. */
@@ -27,15 +39,26 @@ export function listedOriginal(
 }
 
 /** As of the record's last write. */
-export function recordedOriginal({ file, before, ofKubelet, afterResize }: JournalRecord): Original {
-  if (afterResize === null) return UNKNOWN;
-  const known = afterResize ?? limitText(before);
-  // A higher first value is for a larger request than the pod list showed, or for other settings that the container started under.
-  const takesListed = (file === 'memory.high' || afterResize === undefined) && !isAbove(known, ofKubelet);
-  const value = takesListed ? (ofKubelet ?? known) : known;
-  return value === limitText(before)
-    ? { text: before, source: 'first' }
-    : { text: `${value}\n`, source: 'present-size' };
+export function recordedOriginal(record: JournalRecord): Original {
+  const { file, before, ofKubelet } = record;
+  const origin = originOf(record);
+  const withValue = (value: string | null): Original =>
+    value === limitText(before)
+      ? { text: before, source: 'first' }
+      : { text: `${value}\n`, source: 'present-size' };
+  switch (origin.from) {
+    case 'first-write':
+      return withValue(higherOf(limitText(before), ofKubelet));
+    case 'resize':
+      return withValue(file === 'memory.high' ? higherOf(origin.value, ofKubelet) : origin.value);
+    case 'nowhere':
+      return UNKNOWN;
+  }
+}
+
+/** A higher value than the listed one is for a larger request, or for other settings that the container started under. */
+function higherOf(known: string | null, listed: string | undefined): string | null {
+  return isAbove(known, listed) ? known : (listed ?? known);
 }
 
 /** As of now, when the file holds `text` and its cgroup has this memory.max. */
@@ -45,19 +68,30 @@ export function presentOriginal(
   memoryMax: string | undefined,
 ): Original {
   const recorded = recordedOriginal(record);
-  const { file } = record;
-  if (file === 'memory.oom.group' || record.isService === true) return recorded;
-  const isForeign = !isOwnValue(record, text) && limitText(text) !== null;
-  if (isResized(record, text, memoryMax)) {
-    if (isForeign) return { text, source: 'other-writer' };
-    return file === 'memory.high' && isSet(record, recorded.text) ? UNKNOWN : recorded;
+  switch (changeIn(record, text, memoryMax)) {
+    case 'none':
+      return recorded;
+    case 'new-value':
+      return { text, source: 'other-writer' };
+    case 'new-size':
+      return record.file === 'memory.high' && isSet(record, recorded.text) ? UNKNOWN : recorded;
   }
-  // A new request or a new sum does not show in memory.max, but whoever set the original value then sets another. The first value
-  // is no news, since systemd may write it again.
-  const isNews = text !== record.before || (file === 'memory.high' && isAbove(text, recorded.text));
-  const isUpdate =
-    isForeign && isNews && isSet(record, text) && (isSet(record, recorded.text) || recorded === UNKNOWN);
-  return isUpdate ? { text, source: 'other-writer' } : recorded;
+}
+
+function changeIn(record: JournalRecord, text: string, memoryMax: string | undefined): Change {
+  if (record.file === 'memory.oom.group' || record.isService === true) return 'none';
+  const isForeign = !isOwnValue(record, text) && limitText(text) !== null;
+  if (isResized(record, text, memoryMax)) return isForeign ? 'new-value' : 'new-size';
+  return isForeign && replacesOriginal(record, text) ? 'new-value' : 'none';
+}
+
+/** A new request or a new sum does not show in memory.max, but whoever set the original value then sets another. */
+function replacesOriginal(record: JournalRecord, text: string): boolean {
+  const recorded = recordedOriginal(record);
+  const hasSetter = recorded.source === 'unknown' || isSet(record, recorded.text);
+  if (!hasSetter || !isSet(record, text)) return false;
+  // systemd may write the first value again, so that counts only as the higher of two values of a memory.high.
+  return text !== record.before || (record.file === 'memory.high' && isAbove(text, recorded.text));
 }
 
 /** What a record knows of the original after a further write, whose `before` is the content that it replaces. */
@@ -67,14 +101,36 @@ export function trackOriginal(
 ): ListedOriginal & Pick<JournalRecord, 'memoryMax'> {
   const { memoryMax = earlier.memoryMax } = write;
   const { ofKubelet = isResized(earlier, write.before, memoryMax) ? undefined : earlier.ofKubelet } = write;
+  const byFile = originByFile(earlier, write, memoryMax);
+  const origin = originByList(earlier, ofKubelet, byFile);
+  return { memoryMax, ofKubelet, afterResize: storedOrigin(origin) };
+}
+
+function originByFile(earlier: JournalRecord, write: JournalRecord, memoryMax: string | undefined): Origin {
   const { text, source } = presentOriginal(earlier, write.before, memoryMax);
+  if (source === 'unknown') return { from: 'nowhere' };
+  if (source !== 'other-writer') return originOf(earlier);
+  if (isSet(write, text) || write.ofKubelet === undefined) return { from: 'resize', value: text.trimEnd() };
   // systemd resets a file to its default at any time, so that says nothing of the kubelet's value.
-  const isSeen = source === 'other-writer' && (isSet(write, text) || write.ofKubelet === undefined);
-  const isLost = source === 'unknown' || (source === 'other-writer' && write.file === 'memory.high');
-  const fromFile = isSeen ? text.trimEnd() : isLost ? null : earlier.afterResize;
-  const isListedAnew = ofKubelet !== undefined && ofKubelet !== (earlier.ofKubelet ?? ofKubelet);
-  const takesListed = isListedAnew && (write.file !== 'memory.high' || fromFile === null);
-  return { memoryMax, ofKubelet, afterResize: takesListed ? ofKubelet : fromFile };
+  return write.file === 'memory.high' ? { from: 'nowhere' } : originOf(earlier);
+}
+
+/** A new size in the pod list is the later sign. A memory.high keeps a value that it has, since the higher of the two counts. */
+function originByList(earlier: JournalRecord, listed: string | undefined, byFile: Origin): Origin {
+  if (listed === undefined || earlier.ofKubelet === undefined || listed === earlier.ofKubelet) return byFile;
+  return earlier.file === 'memory.high' && byFile.from !== 'nowhere'
+    ? byFile
+    : { from: 'resize', value: listed };
+}
+
+function originOf({ afterResize }: JournalRecord): Origin {
+  if (afterResize === undefined) return { from: 'first-write' };
+  return afterResize === null ? { from: 'nowhere' } : { from: 'resize', value: afterResize };
+}
+
+function storedOrigin(origin: Origin): JournalRecord['afterResize'] {
+  if (origin.from === 'first-write') return undefined;
+  return origin.from === 'nowhere' ? null : origin.value;
 }
 
 function isSet({ file }: JournalRecord, text: string): boolean {
