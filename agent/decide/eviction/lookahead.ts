@@ -19,6 +19,7 @@ import type { History } from './history/history.ts';
 import { RISE_WINDOW_MS, risesBehind } from './history/rise.ts';
 import { untilLimitBytes } from './history/until-limit.ts';
 import type { EvictionPolicy } from './state/policy.ts';
+import { failureOf, pendingOf } from './state/record.ts';
 import { podKey, usageOf } from './state/state.ts';
 import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
@@ -147,9 +148,8 @@ function leakOfFirstInLine(
     return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
   };
   if (next?.exceeds !== true || expectedOf(next.roomFor?.pod ?? next.pod) === 0n) return undefined;
-  const evicted = new Set(state.pending.map(podKey));
   const ofPodsBytes = queue
-    .filter(({ candidate }) => candidate.exceeds && !evicted.has(podKey(candidate.pod)))
+    .filter(({ candidate }) => candidate.exceeds && pendingOf(podKey(candidate.pod), state) === undefined)
     .reduce((sum, { candidate }) => sum + expectedOf(candidate.pod), 0n);
   return { pod: next.pod, expectedGrowthBytes: least(ofPodsBytes, withinLookahead(fallBytesPerMs)) };
 }
@@ -174,5 +174,6 @@ function evictionAt(
     0,
     order.candidates.findIndex(({ uid }) => uid === order.pod.uid),
   );
-  return ahead.some(({ uid }) => uid !== null && context.state.failures.has(uid)) ? undefined : order;
+  const hasFailed = ahead.some(({ uid }) => uid !== null && failureOf(uid, context.state) !== undefined);
+  return hasFailed ? undefined : order;
 }

@@ -4,7 +4,9 @@ import type { Observation } from '#agent/model/observation.ts';
 import type { PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { decideEviction } from '../eviction/decide.ts';
+import { withoutEvictions } from '../eviction/pending/lifecycle.ts';
 import { evictionCounted } from '../eviction/pending/limits.ts';
+import { pendingEvictions } from '../eviction/state/record.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
 import { countedMemoryBytes, countedReadings, residentOnly } from '../signals/accounting.ts';
@@ -27,8 +29,8 @@ export function* simulateShortage(
 ): Generator<PredictedEviction, Ending> {
   const now = countedReadings(observation.readings, policy.accounting).get(SIGNAL);
   if (now === undefined) return ending(`${SIGNAL} is not observed, so no pod is evicted for it.`);
-  const gone = new Set(current.pending.map(podKey));
-  let state: EvictionState = { ...current, pending: [], outage: undefined };
+  const gone = new Set(pendingEvictions(current).map(podKey));
+  let state: EvictionState = { ...withoutEvictions(current, (key) => gone.has(key)), outage: undefined };
   let available = availableBytes;
   let cacheBytes = reclaimableBytes(now);
   let { atMs } = observation;

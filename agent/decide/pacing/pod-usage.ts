@@ -13,6 +13,7 @@ import { cacheInUseBytes } from '../eviction/history/samples.ts';
 import { aboutToBeCrossed, nextSampleInMs } from '../eviction/lookahead.ts';
 import { withinMargin } from '../eviction/protect/overruns.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
+import { pendingEvictions } from '../eviction/state/record.ts';
 import type { EvictionState } from '../eviction/state/state.ts';
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
 import { hardMemoryThresholds } from '../eviction/thresholds/thresholds.ts';
@@ -39,7 +40,7 @@ export function neededUsage(
   const { past, history } = evaluateThresholds(state, { readings, atMs }, policy);
   if (past.some(({ signal }) => signal === 'pid.available')) return 'full';
   if (past.length > 0) return 'totals';
-  const isAnyTerminating = state.pending.some(({ goneAtMs }) => goneAtMs === undefined);
+  const isAnyTerminating = pendingEvictions(state).some(({ goneAtMs }) => goneAtMs === undefined);
   const isDue =
     needsGrowthSample(history, { readings, atMs }, policy) ||
     nextSampleInMs(history, { readings, atMs }, policy) === 0;

@@ -1,6 +1,7 @@
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
 import { isRefused } from '#agent/decide/eviction/protect/room.ts';
+import { failuresIn, isInBackoff, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -55,23 +56,21 @@ export class EvictionNotices {
   }
 
   /** Reports evicted pods that have not terminated in time and that no evictor is waiting for, as after a restart. */
-  async overdue(failed: readonly PendingEviction[], { backOffUntilMs }: EvictionState): Promise<void> {
+  async overdue(failed: readonly PendingEviction[], state: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);
       const message = `${podName(eviction)} was evicted and is still running after its deadline; it is skipped during a backoff`;
       await this.#reporter.reportFailure('eviction', message);
     }
-    if (this.#overdue !== undefined && !backOffUntilMs.has(this.#overdue)) {
+    if (this.#overdue !== undefined && !isInBackoff(this.#overdue, state)) {
       this.#overdue = undefined;
       await this.#reporter.reportFailure('eviction', undefined);
     }
   }
 
   /** Reports what blocks evictions, once when it starts and once when it ends, however often a request is retried. */
-  async obstacles(
-    { outage, failures, backOffUntilMs, pending, pastGrace }: EvictionState,
-    stopFile: string | undefined,
-  ): Promise<void> {
+  async obstacles(state: EvictionState, stopFile: string | undefined): Promise<void> {
+    const { outage, pastGrace } = state;
     await this.#reporter.reportFailure(
       'stop-file',
       stopFile === undefined ? undefined : withheldFor({ kind: 'stop-file', path: stopFile }).why,
@@ -83,10 +82,11 @@ export class EvictionNotices {
     );
     // Keep reporting a refusal after its backoff has expired, for as long as the shortage lasts.
     const stands = (key: string): boolean =>
-      backOffUntilMs.has(key) || (key === this.#refused && pastGrace.size > 0);
-    const refused = [...failures].filter(([key, { kind }]) => kind === 'refused' && stands(key));
+      isInBackoff(key, state) || (key === this.#refused && pastGrace.size > 0);
+    const refused = failuresIn(state).filter(([key, { kind }]) => kind === 'refused' && stands(key));
     const isStillRefused = refused.some(([key]) => key === this.#refused);
-    const isRetried = pending.some((one) => podKey(one) === this.#refused && one.goneAtMs === undefined);
+    const retry = this.#refused === undefined ? undefined : pendingOf(this.#refused, state);
+    const isRetried = retry !== undefined && retry.goneAtMs === undefined;
     if (isStillRefused || isRetried) return;
     const [key, failure] = refused[0] ?? [];
     this.#refused = key;

@@ -13,9 +13,11 @@ import { greatest } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
 import { IMMEDIATE_GRACE_SECONDS, isHardMemory, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/gain.ts';
+import { withEvent } from '../pending/lifecycle.ts';
 import { isRefused } from '../protect/room.ts';
 import { hasCauseGone, isStillDue } from '../recheck.ts';
-import { type EvictionState, pendingOf, podKey, roomOf } from '../state/state.ts';
+import { pendingOf, victimsIn } from '../state/record.ts';
+import { type EvictionState, podKey, roomOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { exceedsRequest, isBlocked } from '../verdict/pod-checks.ts';
 import {
@@ -52,16 +54,24 @@ export interface Circumstances {
 /** The state after one more tick, with each victim's `freeze` and `kill`. */
 export function enforce(before: Context, circumstances: Circumstances): EvictionState {
   const { state, observation } = before;
-  const freezes = carriedOver(state, observation.atMs);
+  const known = victimsIn(state);
+  const freezes = carriedOver(state.freezes, known, observation.atMs);
   const context = { ...before, state: { ...state, freezes } };
-  const victims = state.victims
-    .map((victim): Victim => {
-      if (!circumstances.isAllowed) return { ...victim, freeze: undefined, kill: undefined };
-      const freeze = freezeFor(victim, context, circumstances);
-      return { ...victim, freeze, kill: killOf(victim, freeze, context, circumstances) };
-    })
-    .filter(({ stage, freeze }) => stage !== 'ended' || freeze !== undefined);
-  return { ...state, victims, freezes: withFreezes(freezes, victims, observation.atMs) };
+  const victims = known.map((victim): Victim => {
+    if (!circumstances.isAllowed) return { ...victim, freeze: undefined, kill: undefined };
+    const freeze = freezeFor(victim, context, circumstances);
+    return { ...victim, freeze, kill: killOf(victim, freeze, context, circumstances) };
+  });
+  return victims.reduce(withVictim, { ...state, freezes: withFreezes(freezes, victims, observation.atMs) });
+}
+
+/** An eviction that has ended is a victim only for as long as pods are frozen for it. */
+function withVictim(state: EvictionState, { stage, ...hastening }: Victim): EvictionState {
+  const isOver = stage === 'ended' && hastening.freeze === undefined;
+  return withEvent(state, podKey(hastening.order.pod), {
+    kind: 'hastened',
+    hastening: isOver ? undefined : hastening,
+  });
 }
 
 function freezeFor(victim: Victim, context: Context, circumstances: Circumstances): Freeze | undefined {
@@ -123,7 +133,9 @@ function growingAlongside(victim: Victim, cause: Pod, context: Context): readonl
 
 /** The pods that may be evicted and exceed their requests, except for other victims. Not every tick reads usage, so a frozen pod stays in. */
 function inLine(victim: Victim, context: Context): readonly Pod[] {
-  const taken = context.state.victims.flatMap((one) => (one === victim ? [] : podKey(one.order.pod)));
+  const taken = victimsIn(context.state).flatMap(({ order }) =>
+    order === victim.order ? [] : podKey(order.pod),
+  );
   return context.observation.pods.filter(
     (pod) =>
       !taken.includes(podKey(pod)) &&
@@ -196,7 +208,7 @@ function keepsRunningOut(
 
 /** Whether a pod's memory comes back before the node's runs out: nodeqos can still kill it, or has just done so. */
 export function isKilledInTime(key: string, { state, observation, policy }: Context): boolean {
-  const { stage, kill } = state.victims.find(({ order }) => podKey(order.pod) === key) ?? {};
+  const { stage, kill } = victimsIn(state).find(({ order }) => podKey(order.pod) === key) ?? {};
   const sinceKillMs = observation.atMs - (kill?.atMs ?? observation.atMs);
   return stage === 'terminating' && sinceKillMs < EXIT_WITHIN_MS && policy.neverKills !== true;
 }

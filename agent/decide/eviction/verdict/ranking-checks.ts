@@ -10,7 +10,8 @@ import { MAX_SLOWER, RISE_WINDOW_MS, recentlyGrownBytes } from '../history/rise.
 import { untilLimitBytes } from '../history/until-limit.ts';
 import { hasLongGrace } from '../pending/in-time.ts';
 import { type Candidate, isCause, isWithinRequest } from '../ranking/candidate.ts';
-import { pendingOf, podKey, usageOf } from '../state/state.ts';
+import { pendingOf } from '../state/record.ts';
+import { podKey, usageOf } from '../state/state.ts';
 import type { RankingContext, Shortage, SkippedEntry } from './context.ts';
 import { isExempt, isRunning, leaving, usageIn, usageNowIn } from './pod-checks.ts';
 import type { SkipReason } from './reasons.ts';

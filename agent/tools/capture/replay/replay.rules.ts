@@ -1,8 +1,8 @@
 import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
 import { areSamplesTooRare } from '#agent/decide/eviction/lookahead.ts';
-import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionStarted, withoutEvictions } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
-import { withoutUnlisted } from '#agent/decide/eviction/pending/pending.ts';
+import { listedPods } from '#agent/decide/eviction/pending/pending.ts';
 import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
@@ -99,7 +99,8 @@ export class Replay {
     onDecided?: (inputs: DecisionInputs, tick: ReplayedTick) => void,
   ): ReplayedTick {
     const isFirst = this.#state === INITIAL_EVICTION_STATE;
-    const before = withoutUnlisted(this.#state, observation, this.#policy);
+    const isListed = listedPods(observation, this.#policy);
+    const before = withoutEvictions(this.#state, (key) => !isListed(key));
     const isKubelet = this.#policy.compat === 'kubelet';
     const { state, decision } = isKubelet
       ? this.#decideAsKubelet(before, observation)

@@ -1,0 +1,221 @@
+// The stages of one pod's eviction (state/record.ts), and the events that move it on:
+//
+//   decided -called-> asked -answered-> accepted -deleted-> terminating -exited-> exited
+//
+// From any of these, `ended` leads to gone, refused or failed, by the evictor's outcome. `observed` then leads to settled, and ends
+// the record with its backoff.
+
+import type { Hastening } from '#agent/model/enforcement.ts';
+import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { EvictionPolicy } from '../state/policy.ts';
+import {
+  type AtAnyStage,
+  type EvictionRecord,
+  type EvictorCall,
+  isDeleted,
+  isUnderWay,
+  type UnderWay,
+} from '../state/record.ts';
+import { isOverdue, nextPending, pendingEviction } from './pending.ts';
+import { type AttemptEnd, failureAfter, isEvictorFailure, isForgotten, overdueFailure } from './retry.ts';
+
+export type EvictionEvent =
+  /** A tick has chosen the pod. */
+  | {
+      readonly kind: 'decided';
+      readonly order: EvictionOrder;
+      readonly place: UnfinishedEviction['place'];
+      readonly atMs: number;
+    }
+  /** An earlier run of the agent has left the eviction in pending.json. */
+  | { readonly kind: 'inherited'; readonly pending: PendingEviction; readonly atMs: number }
+  /** An evictor has begun. One without a peer `isAnswered` from the start. */
+  | { readonly kind: 'called'; readonly call: EvictorCall; readonly isAnswered: boolean }
+  /** The peer has `answered` without a refusal, or the API server shows the pod as `deleted`. */
+  | { readonly kind: 'answered' | 'deleted'; readonly order: EvictionOrder }
+  /** The pod's containers have `exited`, or the evictor has `ended` with an outcome. */
+  | {
+      readonly kind: 'exited' | 'ended';
+      readonly order: EvictionOrder;
+      readonly end: AttemptEnd;
+      readonly backOffMs: number;
+    }
+  /** The evictor has returned, since the eviction was `withdrawn` before any request, or `interrupted` by a shutdown. */
+  | { readonly kind: 'withdrawn' | 'interrupted'; readonly order: EvictionOrder }
+  /** A tick begins while the evictor is still at work. */
+  | {
+      readonly kind: 'awaited';
+      readonly isListed: boolean;
+      readonly atMs: number;
+      readonly backOffMs: number;
+    }
+  /** A tick has read the signals and the pods. */
+  | {
+      readonly kind: 'observed';
+      readonly isListed: boolean;
+      readonly observation: Observation;
+      readonly policy: EvictionPolicy;
+    }
+  /** What is frozen and killed for the eviction has been decided. */
+  | { readonly kind: 'hastened'; readonly hastening: Hastening | undefined };
+
+type EventOf<Kind extends EvictionEvent['kind']> = EvictionEvent & { readonly kind: Kind };
+
+/** The record after an event; undefined once there is nothing left to remember. */
+export function advance(
+  record: EvictionRecord | undefined,
+  event: EvictionEvent,
+): EvictionRecord | undefined {
+  if (isSuperseded(record, event)) return record;
+  switch (event.kind) {
+    case 'decided':
+      return atRest({ ...record, ...anew(record, event), hastening: undefined });
+    case 'inherited':
+      return record?.pending ? record : atRest({ ...record, pending: clamped(event.pending, event.atMs) });
+    case 'called':
+      return { ...record, stage: event.isAnswered ? 'accepted' : 'asked', call: event.call };
+    case 'answered':
+      return record?.stage === 'asked' ? { ...record, stage: 'accepted' } : record;
+    case 'deleted':
+      return isUnderWay(record) && !isDeleted(record) ? { ...record, stage: 'terminating' } : record;
+    case 'exited':
+      return isUnderWay(record) ? { ...record, ...afterOutcome(record, event), stage: 'exited' } : record;
+    case 'ended':
+      // The exit has been counted as the outcome already.
+      return atRest(record?.stage === 'exited' ? record : { ...record, ...afterOutcome(record, event) });
+    case 'withdrawn':
+      return atRest({ hastening: record?.hastening });
+    case 'interrupted':
+      return atRest({ ...record, hastening: undefined });
+    case 'awaited':
+      return isUnderWay(record) ? awaited(record, event) : record;
+    case 'observed':
+      return record && changed(record, observed(record, event));
+    case 'hastened':
+      return record && changed(record, { hastening: event.hastening });
+  }
+}
+
+/** Whether an event is of an earlier call, from which a more urgent eviction of the same pod has taken over. */
+export function isSuperseded(record: EvictionRecord | undefined, event: EvictionEvent): boolean {
+  return (
+    event.kind !== 'decided' && 'order' in event && isUnderWay(record) && record.call.order !== event.order
+  );
+}
+
+/** The stage of a record that no evictor is working on follows from what is left of it. */
+function atRest({ pending, failure, backOffUntilMs, hastening }: AtAnyStage): EvictionRecord | undefined {
+  const left = { failure, backOffUntilMs, hastening };
+  if (pending !== undefined && pending.goneAtMs === undefined) return { ...left, stage: 'decided', pending };
+  if (failure !== undefined)
+    return { ...left, stage: failure.kind === 'refused' ? 'refused' : 'failed', failure, pending };
+  if (pending !== undefined) return { ...left, stage: 'gone', pending };
+  return backOffUntilMs === undefined && hastening === undefined ? undefined : { ...left, stage: 'settled' };
+}
+
+function changed(record: EvictionRecord, change: AtAnyStage): EvictionRecord | undefined {
+  return isUnderWay(record) ? { ...record, ...change } : atRest({ ...record, ...change });
+}
+
+/** A new attempt, whose pod's usage counts as about to be freed. */
+function anew(
+  record: AtAnyStage | undefined,
+  { order, place, atMs }: Omit<EventOf<'decided'>, 'kind'>,
+): AtAnyStage {
+  // Evicting a terminating pod again does not clear the fact that it has outlived its first eviction.
+  const hasOutlived = order.pod.terminating && record?.failure?.outlived !== undefined;
+  return {
+    pending: { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } },
+    failure: hasOutlived ? record.failure : undefined,
+  };
+}
+
+/** Stored times must not lie in the future. */
+function clamped(pending: PendingEviction, atMs: number): PendingEviction {
+  const { goneAtMs, evictedAtMs } = pending;
+  return {
+    ...pending,
+    evictedAtMs: Math.min(evictedAtMs, atMs),
+    goneAtMs: goneAtMs === undefined ? undefined : Math.min(goneAtMs, atMs),
+  };
+}
+
+function afterOutcome(
+  record: AtAnyStage | undefined,
+  { order, end, backOffMs }: EventOf<'exited' | 'ended'>,
+): AtAnyStage {
+  return {
+    pending: settling(record, order, end),
+    failure: failureAfter(record?.failure, order, end),
+    // The pod enters backoff even on success. An unreachable API server is not its fault, so the same pod is tried again.
+    backOffUntilMs: isEvictorFailure(end) ? undefined : end.atMs + backOffMs,
+  };
+}
+
+/** A successful threshold eviction stays pending a little longer, because the kernel's node-wide counters lag. */
+function settling(
+  record: AtAnyStage | undefined,
+  order: EvictionOrder,
+  { outcome, atMs }: AttemptEnd,
+): PendingEviction | undefined {
+  if (record?.pending?.goneAtMs !== undefined) return record.pending;
+  // An eviction that had timed out, so that its pod is in backoff, is pending again: the memory was freed only now.
+  const late = record?.backOffUntilMs === undefined ? undefined : pendingEviction(order, atMs);
+  const pending = record?.pending ?? late;
+  return outcome.kind === 'gone' && pending?.shortage !== undefined
+    ? { ...pending, goneAtMs: atMs }
+    : undefined;
+}
+
+function awaited(before: UnderWay, event: EventOf<'awaited'>): UnderWay {
+  const { atMs } = event;
+  const { stage, call, hastening } = before;
+  const isAsking = stage === 'asked' && call.isThroughApi;
+  const isNewlyDeleted = hastening !== undefined && hastening.acceptedAtMs === undefined && isDeleted(before);
+  const record = {
+    ...before,
+    call: isAsking ? { ...call, evictedAtMs: atMs } : call,
+    hastening: isNewlyDeleted ? { ...hastening, acceptedAtMs: atMs } : hastening,
+  };
+  return stage === 'exited' ? record : { ...record, ...stillPending(record, event) };
+}
+
+/** A pod is not chosen a second time before its evictor has returned, whatever the pod list has shown meanwhile. */
+function stillPending(
+  { pending, failure, call }: UnderWay,
+  { isListed, atMs, backOffMs }: EventOf<'awaited'>,
+): AtAnyStage {
+  const evictedAtMs = Math.max(pending?.evictedAtMs ?? call.evictedAtMs, call.evictedAtMs);
+  const isBack = pending?.goneAtMs !== undefined && isListed;
+  if (pending !== undefined && !isBack) return { pending: { ...pending, evictedAtMs } };
+
+  const order = { ...call.order, usage: pending?.usage ?? call.order.usage };
+  const again = pendingEviction(order, evictedAtMs);
+  // The pod was briefly missing from the pod list, so its eviction is pending again.
+  if (isListed && !isOverdue(again, atMs))
+    return anew({ failure }, { order, place: call.place, atMs: evictedAtMs });
+  const hasOutlived = isListed && failure?.outlived === undefined;
+  return { backOffUntilMs: atMs + backOffMs, failure: hasOutlived ? overdueFailure(again, atMs) : failure };
+}
+
+/** Follows the pod's memory until it is back. A pod that does not exit in time has failed, and enters backoff. */
+function observed(
+  record: EvictionRecord,
+  { isListed, observation, policy }: EventOf<'observed'>,
+): AtAnyStage {
+  const { atMs } = observation;
+  // What is known of a pod leaves the list with it, or a pod without a UID would pass it on to a replacement.
+  const { failure: last, backOffUntilMs: untilMs }: AtAnyStage = isListed ? record : {};
+  const failure = last === undefined || isForgotten(last, atMs) ? undefined : last;
+  if (policy.compat === 'kubelet') return { pending: undefined, failure, backOffUntilMs: undefined };
+
+  const pending = record.pending && nextPending(record.pending, isListed, observation, policy);
+  if (pending !== undefined && isOverdue(pending, atMs))
+    return {
+      pending: undefined,
+      failure: overdueFailure(pending, atMs, failure),
+      backOffUntilMs: atMs + policy.backOffMs,
+    };
+  return { pending, failure, backOffUntilMs: untilMs !== undefined && atMs < untilMs ? untilMs : undefined };
+}

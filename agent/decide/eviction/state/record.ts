@@ -1,0 +1,124 @@
+// All that the agent remembers of one pod's eviction, and what the rules ask of it. pending/advance.ts moves it from stage to stage.
+
+import type { Hastening, Victim } from '#agent/model/enforcement.ts';
+import type {
+  EvictionFailure,
+  EvictionOrder,
+  PendingEviction,
+  UnfinishedEviction,
+} from '#agent/model/eviction.ts';
+
+export type EvictionRecord = AtRest | UnderWay;
+
+/** No evictor is working on the pod. */
+type AtRest = AtAnyStage &
+  /** It is to go, and no evictor has been called yet. An earlier run may have decided that. */
+  (
+    | { readonly stage: 'decided'; readonly pending: PendingEviction }
+    /** It has gone, and the signal does not show its memory yet. */
+    | { readonly stage: 'gone'; readonly pending: PendingEviction }
+    /** Its memory is back. Only the backoff is left, since a stale pod list may still contain it. */
+    | { readonly stage: 'settled'; readonly pending?: undefined }
+    /** A budget or a webhook has `refused`. It has `failed` if the request did not get through, or the pod has outlived it. */
+    | { readonly stage: 'refused' | 'failed'; readonly failure: EvictionFailure }
+  );
+
+/** An evictor has been called, and has not returned. */
+export interface UnderWay extends AtAnyStage {
+  /**
+   * The request is open while the pod is `asked`, and `accepted` once it has been answered. The pod is `terminating` when the API
+   * server shows that, and has `exited` when its containers have.
+   */
+  readonly stage: 'asked' | 'accepted' | 'terminating' | 'exited';
+  readonly call: EvictorCall;
+}
+
+/** What can outlast a stage. */
+export interface AtAnyStage {
+  /** Set while the pod's usage counts as about to be freed. This is the part that pending.json stores. */
+  readonly pending?: PendingEviction;
+  /** How the last attempt failed. During a new attempt, that is kept only if the pod has outlived an accepted eviction. */
+  readonly failure?: EvictionFailure;
+  readonly backOffUntilMs?: number;
+  /** Set if pods may be frozen for this eviction, and its pod killed. */
+  readonly hastening?: Hastening;
+}
+
+export interface EvictorCall {
+  readonly order: EvictionOrder;
+  readonly place: UnfinishedEviction['place'];
+  /** When the pod's time to terminate began. Through the API, that is when its request was last seen open. */
+  readonly evictedAtMs: number;
+  readonly startedAtMs: number;
+  readonly isThroughApi: boolean;
+}
+
+/** The records by `podKey`. The one that was last decided or ended comes last. */
+export type EvictionRecords = ReadonlyMap<string, EvictionRecord>;
+
+interface State {
+  readonly evictions: EvictionRecords;
+}
+
+export function isUnderWay(record: EvictionRecord | undefined): record is UnderWay {
+  return record !== undefined && 'call' in record;
+}
+
+/** Whether the API server has shown the pod as terminating during this call. */
+export function isDeleted(record: EvictionRecord | undefined): boolean {
+  return record?.stage === 'terminating' || record?.stage === 'exited';
+}
+
+/** The eviction whose request is open. */
+export function openRequest({ evictions }: State): EvictionOrder | undefined {
+  return [...evictions.values()].filter(isUnderWay).find(({ stage }) => stage === 'asked')?.call.order;
+}
+
+/** The evictions whose resources are not freed yet. */
+export function pendingEvictions({ evictions }: State): readonly PendingEviction[] {
+  return [...evictions.values()].flatMap(({ pending }) => pending ?? []);
+}
+
+/** Those of them whose pod has gone, or whose request has been answered. */
+export function acceptedEvictions({ evictions }: State): readonly PendingEviction[] {
+  const isAccepted = (record: EvictionRecord): boolean =>
+    record.pending?.goneAtMs !== undefined || (isUnderWay(record) && record.stage !== 'asked');
+  return [...evictions.values()].filter(isAccepted).flatMap(({ pending }) => pending ?? []);
+}
+
+export function pendingOf(key: string, { evictions }: State): PendingEviction | undefined {
+  return evictions.get(key)?.pending;
+}
+
+export function failureOf(key: string, { evictions }: State): EvictionFailure | undefined {
+  return evictions.get(key)?.failure;
+}
+
+/** Each pod's last failed attempt, with the pod's key. */
+export function failuresIn({ evictions }: State): readonly (readonly [string, EvictionFailure])[] {
+  return [...evictions].flatMap(([key, { failure }]) => (failure ? [[key, failure] as const] : []));
+}
+
+export function isInBackoff(key: string, { evictions }: State): boolean {
+  return evictions.get(key)?.backOffUntilMs !== undefined;
+}
+
+/** The evictions for which pods may be frozen and killed. */
+export function victimsIn({ evictions }: State): readonly Victim[] {
+  return [...evictions.values()].flatMap(({ stage, hastening }) =>
+    hastening ? { ...hastening, stage: VICTIM_STAGES[stage] } : [],
+  );
+}
+
+/** An answer alone allows no kill, and of an eviction that has ended only a volume can be left to wait for. */
+const VICTIM_STAGES: Readonly<Record<EvictionRecord['stage'], Victim['stage']>> = {
+  decided: 'asked',
+  asked: 'asked',
+  accepted: 'asked',
+  terminating: 'terminating',
+  exited: 'exited',
+  gone: 'ended',
+  settled: 'ended',
+  refused: 'ended',
+  failed: 'ended',
+};

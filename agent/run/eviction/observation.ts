@@ -1,0 +1,41 @@
+import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
+import { openRequest, pendingEvictions } from '#agent/decide/eviction/state/record.ts';
+import type { EvictionState } from '#agent/decide/eviction/state/state.ts';
+import { hasStorageLimits } from '#agent/decide/eviction/storage-limits.ts';
+import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { freshReadings, isUsageFresh } from '#agent/decide/signals/plausibility.ts';
+import type { Observation } from '#agent/model/observation.ts';
+import type { UsageByUid } from '#agent/model/pod.ts';
+import type { NodeReader } from '#agent/ports.ts';
+import { type EvictionRules, podList, type TickInput } from './rules.ts';
+
+/** What a tick decides from. It reads no more of the pods' usage than the decision needs. */
+export function observationOf(
+  input: TickInput,
+  { reader, rules }: { readonly reader: NodeReader; readonly rules: EvictionRules },
+  state: EvictionState,
+  markStuck: (usage: UsageByUid) => UsageByUid,
+): Observation {
+  const { atMs, signals, pods } = input;
+  const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
+  const { pods: list } = pods;
+  const needed = rules.isTraced ? 'full' : neededUsage(state, readings, rules.policy, atMs);
+  const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
+  const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
+  const readsUsage = detail !== undefined && list !== undefined && isUsageFresh(signals.readings, readings);
+  const asked = openRequest(state)?.pod;
+  const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
+  const usageNow = readsUsage ? markStuck(reader.usage(list, detail)) : undefined;
+  return {
+    ...podList(input),
+    readings,
+    unanswered: asked && podName(asked),
+    evictsThroughApi: rules.evictor.name === 'api' ? true : undefined,
+    unlistedPods: unlistedPods === 0 ? undefined : unlistedPods,
+    usage: usageNow && usageWithPending(usageNow, pendingEvictions(state)),
+    usageNow,
+    layout: signals.layout,
+    node: rules.node,
+  };
+}
