@@ -68,6 +68,13 @@ export interface Threshold {
   readonly basis?: ThresholdBasis;
 }
 
+/** Whether `profile: protect` has supplied a threshold. Being below it is then not enough: the profile's rule says when to evict. */
+export function isProtectThreshold<T extends Pick<Threshold, 'basis'>>(
+  threshold: T | undefined,
+): threshold is T & { readonly basis: ThresholdBasis } {
+  return threshold?.basis !== undefined;
+}
+
 /** What a threshold of the profile is made of: the larger of `kubeletBytes` and `kernelBytes`, plus `marginBytes`. */
 export interface ThresholdBasis {
   /** Absent: not known, so the threshold is that of no node in particular. */

@@ -2,7 +2,7 @@ import type {
   LadderEvent,
   LadderOutcome,
   ReclaimEvent,
-  StallCause,
+  StallKind,
   StuckAction,
   StuckEvent,
 } from '../model/mitigation-events.ts';
@@ -30,7 +30,7 @@ const STUCK: Readonly<Record<StuckAction, string>> = {
   release: 'it is no longer throttled, and the eviction thresholds apply',
 };
 
-const CAUSES: Readonly<Record<StallCause, string>> = {
+const STALLS: Readonly<Record<StallKind, string>> = {
   'no-cache': 'has no page cache left to give up',
   thrashing: 'reads back what is reclaimed',
   'no-progress': 'makes no progress',
@@ -77,6 +77,6 @@ export function stuckLine({
   const lasted = stalledMs < 1000 ? '' : `, and has been stuck for ${humanDuration(stalledMs)}`;
   return {
     level: action === 'relax' ? 'notice' : 'warning',
-    text: `${name} ${CAUSES[cause]}, ${usage}${lasted}: ${STUCK[action]}`,
+    text: `${name} ${STALLS[cause]}, ${usage}${lasted}: ${STUCK[action]}`,
   };
 }

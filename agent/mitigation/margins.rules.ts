@@ -12,7 +12,7 @@ const RESERVE_BYTES = 100n * MIB;
  * What pods can take before nodeqos or the kubelet beside it would evict for memory, each by its own number. Without a
  * reading of memory.available there is none.
  */
-export function roomBytes(
+export function headroomBytes(
   readings: Readings,
   thresholds: { readonly own: readonly Threshold[]; readonly kubelet: readonly Threshold[] },
 ): bigint {

@@ -21,7 +21,7 @@ import type { Observation } from '../model/observation.ts';
 import type { NodeReader } from '../ports.ts';
 import { growthBytesPerMs } from './ladder.rules.ts';
 import { Ladder, type LadderPorts } from './ladder.ts';
-import { isForMemory, roomBytes } from './margins.rules.ts';
+import { headroomBytes, isForMemory } from './margins.rules.ts';
 import { Relief } from './relief.ts';
 import { TemporaryLimits } from './temporary-limits.ts';
 
@@ -87,11 +87,14 @@ export class Mitigations {
   }
 
   /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
-  reclaimFirst({ pod, cause, evidence, roomFor }: PressureOrder, tick: EvictingTick): SkipReason | undefined {
+  reclaimFirst(
+    { pod, trigger, evidence, roomFor }: PressureOrder,
+    tick: EvictingTick,
+  ): SkipReason | undefined {
     // A pod that is evicted early leaks too fast for the ladder.
-    if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
+    if (trigger.kind !== 'threshold' || isEarly(trigger)) return undefined;
     return this.#round(
-      cause.threshold,
+      trigger.threshold,
       { ...tick, memAvailableBytes: evidence?.memAvailableBytes },
       { pod, roomFor },
     );
@@ -140,7 +143,11 @@ export class Mitigations {
     const { reclaim, kubeletThresholds } = this.#settings;
     const { atMs, pods, readings } = observation;
     this.#ladder.review(decision, readings, reclaim);
-    this.relief.tick(atMs, pods, roomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }));
+    this.relief.tick(
+      atMs,
+      pods,
+      headroomBytes(readings, { own: policy.thresholds, kubelet: kubeletThresholds }),
+    );
   }
 
   /** Restores what the ladder has lowered, lifts the throttles if that is the rule, and resolves when all is written. */

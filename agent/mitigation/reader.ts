@@ -91,7 +91,10 @@ export class MitigationReader {
     };
     if (!isComplete(values)) return undefined;
     return {
-      ...{ owner, cgroup, isThrottled, ...values },
+      owner,
+      cgroup,
+      isThrottled,
+      ...values,
       max: this.#lowestMax(cgroup, values.max),
       refaultedPages: REFAULT_KEYS.reduce((sum, key) => sum + (flatKeyedValue(stat, key) ?? 0n), 0n),
       stalledUs: parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs,

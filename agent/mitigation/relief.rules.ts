@@ -5,7 +5,7 @@ import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-file
 import type { CgroupOwner } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
-import type { StallCause, StuckAction } from '../model/mitigation-events.ts';
+import type { StallKind, StuckAction } from '../model/mitigation-events.ts';
 
 /** A container is held at its memory.high for this long at most. Then the thresholds decide. */
 const MAX_HOLD_MS = 10_000;
@@ -45,7 +45,7 @@ export interface ThrottleSample {
 }
 
 interface Stall {
-  readonly cause: StallCause;
+  readonly cause: StallKind;
   readonly sinceMs: number;
   readonly seenAtMs: number;
   /** The last verdict on it, and when that was first given. */
@@ -59,7 +59,7 @@ export interface ThrottleHistory {
   readonly throttledAtMs: number;
   readonly stall?: Stall;
   /** When it was first held for want of room. That outlasts the stall and a raise, so that the next one does not begin the hold anew. */
-  readonly heldSinceMs?: number;
+  readonly waitingSinceMs?: number;
   /** While it is relieved: since when it would fit under the original value. */
   readonly fitsSinceMs?: number;
 }
@@ -69,14 +69,14 @@ export interface StuckObservation {
   readonly samples: readonly ThrottleSample[];
   /** The original memory.high of each relieved cgroup. */
   readonly relieved: ReadonlyMap<string, bigint>;
-  readonly roomBytes: bigint;
+  readonly headroomBytes: bigint;
   readonly pageSizeBytes: number;
 }
 
 /** A new verdict on a stalled cgroup; `raiseTo` comes with `relax` and `release`. */
 export interface StuckVerdict {
   readonly sample: ThrottleSample;
-  readonly cause: StallCause;
+  readonly cause: StallKind;
   readonly stalledMs: number;
   readonly action: StuckAction;
   readonly raiseTo?: Limit;
@@ -91,7 +91,7 @@ interface StuckDecision {
   /** The relieved cgroups that get their original value back. */
   readonly restore: readonly string[];
   /** What is left of the room. */
-  readonly roomBytes: bigint;
+  readonly headroomBytes: bigint;
 }
 
 /** Compares each cgroup with its earlier samples. A verdict is given once, and again when it or memory.high changes. */
@@ -104,28 +104,29 @@ export function decideStuck(
   const histories = new Map<string, ThrottleHistory>();
   const verdicts: StuckVerdict[] = [];
   const restore: string[] = [];
-  let { roomBytes } = node;
+  let { headroomBytes } = node;
   for (const sample of samples) {
     const { cgroup } = sample;
     const history = nextHistory(before.get(cgroup), sample, node);
-    const { stall, fitsSinceMs, throttledAtMs, heldSinceMs } = history;
-    const keptMs = heldSinceMs === undefined ? LONGEST_SLEEP_MS : HOLD_REMEMBERED_MS;
+    const { stall, fitsSinceMs, throttledAtMs, waitingSinceMs } = history;
+    const keptMs = waitingSinceMs === undefined ? LONGEST_SLEEP_MS : HOLD_REMEMBERED_MS;
     if (relieved.has(cgroup) || atMs - throttledAtMs <= keptMs) histories.set(cgroup, history);
     if (fitsSinceMs !== undefined && atMs - fitsSinceMs >= settings.restoreAfterMs) restore.push(cgroup);
     // One that has been stuck before does not have to prove it again for each step.
-    const proofMs = relieved.has(cgroup) || heldSinceMs !== undefined ? 0 : settings.afterMs;
+    const proofMs = relieved.has(cgroup) || waitingSinceMs !== undefined ? 0 : settings.afterMs;
     if (stall === undefined || stall.seenAtMs - stall.sinceMs < proofMs) continue;
-    const remedy = remedyFor(sample, history, { ...node, roomBytes }, settings);
+    const remedy = remedyFor(sample, history, { ...node, headroomBytes }, settings);
     if (isRepeated(remedy, stall, atMs, settings)) continue;
-    if (typeof remedy.raiseTo === 'bigint') roomBytes -= greatest(0n, remedy.raiseTo - sample.currentBytes);
+    if (typeof remedy.raiseTo === 'bigint')
+      headroomBytes -= greatest(0n, remedy.raiseTo - sample.currentBytes);
     verdicts.push({ sample, cause: stall.cause, stalledMs: atMs - stall.sinceMs, ...remedy });
     histories.set(cgroup, {
       ...history,
       stall: { ...stall, verdict: { action: remedy.action, atMs } },
-      heldSinceMs: heldSinceMs ?? (isHold(remedy) ? atMs : undefined),
+      waitingSinceMs: waitingSinceMs ?? (isHold(remedy) ? atMs : undefined),
     });
   }
-  return { histories, verdicts, restore, roomBytes };
+  return { histories, verdicts, restore, headroomBytes };
 }
 
 /**
@@ -143,8 +144,8 @@ export function relievedStart(
 }
 
 /** Whether the node can afford a step. */
-export function canRaise(roomBytes: bigint): boolean {
-  return roomBytes / 2n >= MIN_STEP_BYTES;
+export function canRaise(headroomBytes: bigint): boolean {
+  return headroomBytes / 2n >= MIN_STEP_BYTES;
 }
 
 function nextHistory(
@@ -157,7 +158,7 @@ function nextHistory(
   const known: ThrottleHistory = last?.baseline.inode === sample.inode ? last : fresh;
   // The events that it has counted may be those of the former value.
   const change = compareLimits(sample.high, known.baseline.high);
-  if (change !== 0) return { ...fresh, heldSinceMs: change > 0 ? known.heldSinceMs : undefined };
+  if (change !== 0) return { ...fresh, waitingSinceMs: change > 0 ? known.waitingSinceMs : undefined };
   const original = node.relieved.get(sample.cgroup);
   const stall = nextStall(known, sample, node);
   const fits =
@@ -171,7 +172,7 @@ function nextHistory(
     baselineAtMs,
     throttledAtMs: sample.isThrottled ? atMs : known.throttledAtMs,
     stall,
-    heldSinceMs: known.heldSinceMs,
+    waitingSinceMs: known.waitingSinceMs,
     fitsSinceMs: fits ? (known.fitsSinceMs ?? atMs) : undefined,
   };
 }
@@ -184,17 +185,17 @@ function nextStall(
 ): Stall | undefined {
   const { stall } = history;
   const { atMs } = node;
-  const cause = sample.isThrottled ? stallCause(history, sample, node) : undefined;
+  const cause = sample.isThrottled ? stallKind(history, sample, node) : undefined;
   if (cause !== undefined) return { sinceMs: atMs, ...stall, cause, seenAtMs: atMs };
   return stall !== undefined && atMs - stall.seenAtMs <= LONGEST_SLEEP_MS ? stall : undefined;
 }
 
 /** Events alone mean nothing: a container that streams files collects them by the thousand, and is fine. */
-function stallCause(
+function stallKind(
   { baseline: then, baselineAtMs }: ThrottleHistory,
   now: ThrottleSample,
   { atMs, pageSizeBytes }: StuckObservation,
-): StallCause | undefined {
+): StallKind | undefined {
   if (now.high === 'max') return undefined;
   if (wouldStall(now.neededBytes, now.high)) return 'no-cache';
   if (isThrashing(then, now)) return 'thrashing';
@@ -216,14 +217,14 @@ function isThrashing(then: ThrottleSample, now: ThrottleSample): boolean {
 /** One step takes at most half of the node's room, so that a step alone never causes an eviction. */
 function remedyFor(
   { high, currentBytes, max }: ThrottleSample,
-  { heldSinceMs }: ThrottleHistory,
-  { atMs, roomBytes, pageSizeBytes }: StuckObservation,
+  { waitingSinceMs }: ThrottleHistory,
+  { atMs, headroomBytes, pageSizeBytes }: StuckObservation,
   { step, withoutRoom, mode }: StuckSettings,
 ): Remedy {
   if (high === 'max' || compareLimits(high, max) >= 0) return { action: 'at-limit' };
-  const mostBytes = roomBytes / 2n;
-  if (!canRaise(roomBytes)) {
-    if (heldSinceMs !== undefined && atMs - heldSinceMs >= MAX_HOLD_MS)
+  const mostBytes = headroomBytes / 2n;
+  if (!canRaise(headroomBytes)) {
+    if (waitingSinceMs !== undefined && atMs - waitingSinceMs >= MAX_HOLD_MS)
       return { action: 'release', raiseTo: max };
     return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };
   }

@@ -36,7 +36,7 @@ export class Relief {
   #sampledAtMs = Number.NEGATIVE_INFINITY;
   #timer: AbortController | undefined;
   /** As of the last tick, less what has been granted since; undefined before the first. */
-  #node: { readonly pods: readonly Pod[]; roomBytes: bigint } | undefined;
+  #node: { readonly pods: readonly Pod[]; headroomBytes: bigint } | undefined;
   /** The pods that `evict-first` has moved up the ranking, by cgroup. They stay there until the node has room. */
   readonly #marked = new Map<string, string>();
 
@@ -59,8 +59,8 @@ export class Relief {
     this.#timer?.abort();
   }
 
-  tick(atMs: number, pods: readonly Pod[], roomBytes: bigint): void {
-    this.#node = { pods, roomBytes };
+  tick(atMs: number, pods: readonly Pod[], headroomBytes: bigint): void {
+    this.#node = { pods, headroomBytes };
     if (atMs - this.#sampledAtMs >= TICK_INTERVAL_MS) this.#sample();
   }
 
@@ -135,16 +135,20 @@ export class Relief {
       .filter(({ cgroup }) => !temporary.lowered.has(cgroup))
       .filter((sample) => settings.scope === 'all' || temporary.isOwn(sample));
     const relieved = new Map(raised.map(({ cgroup, originalBytes }) => [cgroup, originalBytes]));
-    const observation = { atMs, samples, relieved, roomBytes: node.roomBytes, pageSizeBytes };
-    const { histories, verdicts, restore, roomBytes } = decideStuck(this.#histories, observation, settings);
+    const observation = { atMs, samples, relieved, headroomBytes: node.headroomBytes, pageSizeBytes };
+    const { histories, verdicts, restore, headroomBytes } = decideStuck(
+      this.#histories,
+      observation,
+      settings,
+    );
     this.#histories = histories;
-    node.roomBytes = roomBytes;
+    node.headroomBytes = headroomBytes;
     if (settings.mode === 'enforce')
       for (const cgroup of restore) temporary.release(cgroup, 'the higher value is no longer needed');
     for (const verdict of verdicts) this.#act(verdict);
     for (const cgroup of this.#marked.keys()) {
       const isStuck = relieved.has(cgroup) || histories.get(cgroup)?.stall !== undefined;
-      if (!isStuck || canRaise(roomBytes)) this.#marked.delete(cgroup);
+      if (!isStuck || canRaise(headroomBytes)) this.#marked.delete(cgroup);
     }
   }
 
@@ -162,8 +166,15 @@ export class Relief {
     const pod = ownerName(owner);
     if (action === 'evict-first') this.#marked.set(cgroup, pod);
     void reporter.event({
-      ...{ kind: 'stuck', pod, container: owner.container, cgroup },
-      ...{ highBytes: high, currentBytes, stalledMs: Math.round(stalledMs), action, cause },
+      kind: 'stuck',
+      pod,
+      container: owner.container,
+      cgroup,
+      highBytes: high,
+      currentBytes,
+      stalledMs: Math.round(stalledMs),
+      action,
+      cause,
     });
     if (raiseTo === undefined) return;
     const why = action === 'release' ? 'held for long enough' : 'the node has room';

@@ -339,7 +339,11 @@ function namesOf(owner: CgroupOwner | undefined): Pick<RequestedWrite, 'pod' | '
 
 function requestedWrite({ owner, cgroup, inode, from, to, restoreTo, reason }: TemporaryLimit) {
   return {
-    ...{ cgroup, inode, owner, reason, ...namesOf(owner) },
+    cgroup,
+    inode,
+    owner,
+    reason,
+    ...namesOf(owner),
     file: 'memory.high',
     from: formatLimit(from),
     desired: formatLimit(to),

@@ -19,7 +19,7 @@ export const STUCK_ACTIONS = ['relax', 'no-room', 'evict-first', 'at-limit', 're
 export type StuckAction = (typeof STUCK_ACTIONS)[number];
 
 /** How a stall shows: no page cache is left to reclaim, what is reclaimed is read back, or neither and yet nothing moves. */
-export type StallCause = 'no-cache' | 'thrashing' | 'no-progress';
+export type StallKind = 'no-cache' | 'thrashing' | 'no-progress';
 
 /** One step of the ladder on one pod. */
 export interface ReclaimEvent {
@@ -58,7 +58,7 @@ export interface StuckEvent {
   readonly currentBytes: bigint;
   readonly stalledMs: number;
   readonly action: StuckAction;
-  readonly cause: StallCause;
+  readonly cause: StallKind;
 }
 
 export type MitigationEvent = ReclaimEvent | LadderEvent | StuckEvent;

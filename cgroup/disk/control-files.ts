@@ -42,7 +42,7 @@ function hold(mount: Mount, cgroup: string, inode: bigint): CgroupOpenResult {
       mount.calls.close(opened.fd);
       return { kind: 'vanished', remade: true, error: `${name} was removed and recreated` };
     }
-    return { kind: 'held', held: new OpenCgroup(mount, cgroup, opened) };
+    return { kind: 'opened', handle: new OpenCgroup(mount, cgroup, opened) };
   } catch (error) {
     return openFailure(name, error);
   }
@@ -116,7 +116,7 @@ class OpenCgroup implements CgroupHandle {
       return failed('EXDEV', `${this.#nameOf(name)} is not a cgroup in this one: it is left alone`);
     }
     try {
-      return { kind: 'held', held: new OpenCgroup(this.#mount, cgroup, this.#openChild(name)) };
+      return { kind: 'opened', handle: new OpenCgroup(this.#mount, cgroup, this.#openChild(name)) };
     } catch (error) {
       return openFailure(this.#nameOf(name), error);
     }

@@ -23,7 +23,7 @@ import { errorCode, isFullOrReadOnly } from './system-error.ts';
 
 export type Lock =
   /** `isOurs` rechecks ownership, since the state directory can be removed at any time. */
-  | { readonly kind: 'held'; isOurs(): boolean; release(): void }
+  | { readonly kind: 'taken'; isOurs(): boolean; release(): void }
   /** Another process owns the lock; the message names its PID, its command and since when. */
   | { readonly kind: 'busy'; readonly message: string }
   | ({ readonly kind: 'failed' } & StateFailure);
@@ -51,7 +51,7 @@ export function acquireLock(
   if (lock.kind !== 'failed' || !isFullOrReadOnly(lock.code)) return lock;
   let other: Lock | undefined;
   const unread = stateFailure(path, () => {
-    other = heldByOther(path);
+    other = takenByOther(path);
   });
   return unread === undefined ? (other ?? lock) : { kind: 'failed', ...unread };
 }
@@ -70,7 +70,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, options?: A
     try {
       writeDurably(own, `${JSON.stringify(owner)}\n`);
       lock = acquireAs({ path, own, token: owner.token }, 0);
-      if (lock.kind === 'held') removeLeftovers(path);
+      if (lock.kind === 'taken') removeLeftovers(path);
     } finally {
       rmSync(own, { force: true });
     }
@@ -79,7 +79,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, options?: A
 }
 
 /** Checks, without acquiring, for a lock whose owner may be alive; undefined if there is none. */
-function heldByOther(path: string): Lock | undefined {
+function takenByOther(path: string): Lock | undefined {
   const current = readLockOwner(path);
   if (current === 'missing') return undefined;
   if (current === 'damaged') return { kind: 'busy', message: damagedMessage(path) };
@@ -96,7 +96,7 @@ interface Contender {
 
 function acquireAs(contender: Contender, depth: number): Lock {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    if (linkOnce(contender)) return heldBy(contender);
+    if (linkOnce(contender)) return takenBy(contender);
     const current = readLockOwner(contender.path);
     if (current === 'damaged') return { kind: 'busy', message: damagedMessage(contender.path) };
     if (current !== 'missing') {
@@ -118,14 +118,14 @@ function acquireAs(contender: Contender, depth: number): Lock {
  */
 function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | undefined {
   const guard = acquireAs({ ...contender, path: `${contender.path}.takeover` }, depth + 1);
-  if (guard.kind !== 'held') return guard;
+  if (guard.kind !== 'taken') return guard;
   try {
     const current = readLockOwner(contender.path);
     if (typeof current !== 'string' && current.token === dead.token) {
       const copy = `${contender.own}.over`;
       linkSync(contender.own, copy);
       renameSync(copy, contender.path);
-      return heldBy(contender);
+      return takenBy(contender);
     }
     return undefined;
   } finally {
@@ -133,9 +133,9 @@ function takeOver(contender: Contender, dead: LockOwner, depth: number): Lock | 
   }
 }
 
-function heldBy(contender: Contender): Lock {
+function takenBy(contender: Contender): Lock {
   return {
-    kind: 'held',
+    kind: 'taken',
     isOurs: () => isOwner(contender),
     release: () => {
       release(contender);

@@ -40,7 +40,7 @@ export function lockPath(stateDirectory: string): string {
 /** The status of a state directory's lock; `unknown` if it is unreadable. */
 export type LockStatus =
   | { readonly kind: 'free' | 'unknown' }
-  | ({ readonly kind: 'held' } & Pick<LockOwner, 'pid' | 'command' | 'since'> & AgentOptions);
+  | ({ readonly kind: 'taken' } & Pick<LockOwner, 'pid' | 'command' | 'since'> & AgentOptions);
 
 /** Reads the lock status without acquiring it. A stale lock counts as free. */
 export function readLockStatus(stateDirectory: string): LockStatus {
@@ -54,7 +54,7 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
   const { pid, command, since, listen, profile } = current;
-  return { kind: 'held', pid, command, since, listen, profile };
+  return { kind: 'taken', pid, command, since, listen, profile };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */

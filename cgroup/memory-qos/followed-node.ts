@@ -27,7 +27,7 @@ export interface ProtectedPod {
 /** A protected pod with its current usage. */
 export interface PodReading extends ProtectedPod {
   /** The pod's usage, capped at its planned protection. */
-  readonly heldBytes: bigint;
+  readonly coveredBytes: bigint;
   /** The pod's page cache statistics; read only if it has a memory.min. */
   readonly use: CacheUse | undefined;
 }
@@ -149,12 +149,12 @@ export function followNode(
 type Share = Pick<FollowedSum, 'claimedBytes' | 'mostBytes' | 'plannedBytes'>;
 
 function shareOf(
-  { file, plannedBytes, heldBytes }: PodReading,
+  { file, plannedBytes, coveredBytes }: PodReading,
   pod: FollowedPod | undefined,
   ofSum: ProtectedPod['file'],
 ): Share | undefined {
   if (file !== ofSum) return undefined;
-  if (pod === undefined) return { claimedBytes: heldBytes, mostBytes: plannedBytes, plannedBytes };
+  if (pod === undefined) return { claimedBytes: coveredBytes, mostBytes: plannedBytes, plannedBytes };
   // A pod adds at most its own memory.min to its parent's, since any surplus would protect other pods.
   const mostBytes = pod.minBytes;
   return {
@@ -216,7 +216,7 @@ function protectionInForce(
   const rootBytes = written.ofKubepods();
   if (rootBytes === 0n) return () => 0n;
   const claims = new Map(
-    pods.map(({ cgroup, heldBytes }) => [cgroup, least(heldBytes, written.ofPod(cgroup))]),
+    pods.map(({ cgroup, coveredBytes }) => [cgroup, least(coveredBytes, written.ofPod(cgroup))]),
   );
   const claimedBytes = sumOf([...claims.values()], (bytes) => bytes);
   return (cgroup) => ((claims.get(cgroup) ?? 0n) * rootBytes) / greatest(claimedBytes, rootBytes);
@@ -230,8 +230,8 @@ function isRunningOut(then: NodeReading, now: NodeReading, cacheBytes: bigint): 
   const elapsedMs = now.atMs - then.atMs;
   if (then.spareBytes === undefined || now.spareBytes === undefined || elapsedMs <= 0) return false;
   const entitled = (reading: NodeReading): bigint =>
-    sumOf(reading.pods, ({ use, heldBytes }) =>
-      use === undefined ? heldBytes : least(unreclaimableBytes(use), heldBytes),
+    sumOf(reading.pods, ({ use, coveredBytes }) =>
+      use === undefined ? coveredBytes : least(unreclaimableBytes(use), coveredBytes),
     );
   // Ignore what pods allocate within their own protection, since they are entitled to it.
   const fallBytes = then.spareBytes - now.spareBytes - greatest(entitled(now) - entitled(then), 0n);

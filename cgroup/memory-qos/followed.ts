@@ -63,8 +63,8 @@ export function followPod(before: Followed, need: Need, plannedBytes: bigint, mo
   const { currentBytes } = need.use;
   const wantedBytes = inUseBytes(need);
   if (wantedBytes >= least(currentBytes, plannedBytes)) return { bytes: plannedBytes, wantedBytes };
-  const heldBytes = before.bytes < plannedBytes ? before.bytes : least(currentBytes, plannedBytes);
-  const excessBytes = heldBytes - wantedBytes;
+  const keptBytes = before.bytes < plannedBytes ? before.bytes : least(currentBytes, plannedBytes);
+  const excessBytes = keptBytes - wantedBytes;
   const grownBytes = wantedBytes - before.wantedBytes;
   const aim = {
     wantedBytes,

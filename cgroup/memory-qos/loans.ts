@@ -47,9 +47,9 @@ export function grantedMins(borrowers: readonly Borrower[], spareBytes: bigint):
   return borrowers.map(({ wantedBytes, unreclaimableBytes, grantedBytes }, at) => {
     const share = shares[at] ?? 0n;
     if (unreclaimableBytes + share >= wantedBytes) return wantedBytes;
-    const heldBytes = lentBytes(grantedBytes, unreclaimableBytes);
+    const pinnedBytes = lentBytes(grantedBytes, unreclaimableBytes);
     // Keep the current value if it is close enough, to avoid a write.
-    const isNear = heldBytes * 10n >= share * 9n && heldBytes * 4n <= share * 5n;
+    const isNear = pinnedBytes * 10n >= share * 9n && pinnedBytes * 4n <= share * 5n;
     return isNear && share > 0n && grantedBytes <= wantedBytes ? grantedBytes : unreclaimableBytes + share;
   });
 }

@@ -13,8 +13,8 @@ import type { DesiredValue, QosInputs } from './model.ts';
 import { parseCacheUse, unreclaimableBytes } from './need.ts';
 import { type Demand, withSlack } from './slack.ts';
 
-const GROUP_ROOM_BYTES = 32n * MIB;
-const SERVICE_ROOM_BYTES = 8n * MIB;
+const GROUP_SLACK_BYTES = 32n * MIB;
+const SERVICE_SLACK_BYTES = 8n * MIB;
 /**
  * A growing service's memory.low includes three times its growth since the last reading, because its code is reclaimed as soon as
  * it outgrows its memory.low.
@@ -190,8 +190,8 @@ function demandOf(
       greatest(unreclaimableBytes + mappedBytes, claimedBytes),
       unreclaimableBytes + cacheCapBytes(inputs.node.capacityBytes) + sumOf(children, 'foreignBytes'),
     ),
-    roomBytes: greatest(
-      cgroup.includes('/') ? SERVICE_ROOM_BYTES : GROUP_ROOM_BYTES,
+    slackBytes: greatest(
+      cgroup.includes('/') ? SERVICE_SLACK_BYTES : GROUP_SLACK_BYTES,
       grownBytes * READINGS_AHEAD,
     ),
   };

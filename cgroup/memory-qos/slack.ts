@@ -8,7 +8,7 @@ const TOLERATED_EXCESS_BYTES = 64n * MIB;
 export interface Demand {
   readonly neededBytes: bigint;
   /** The room for growth until the next reading. */
-  readonly roomBytes: bigint;
+  readonly slackBytes: bigint;
   readonly maxBytes?: bigint;
 }
 
@@ -16,10 +16,10 @@ export interface Demand {
  * A memory.low that covers the needed memory plus room to grow. To keep writes rare, the current value stays until half of the
  * room is used up, or it is far too high.
  */
-export function withSlack({ neededBytes, roomBytes, maxBytes }: Demand, currentBytes: bigint): bigint {
+export function withSlack({ neededBytes, slackBytes, maxBytes }: Demand, currentBytes: bigint): bigint {
   const marginBytes = neededBytes / MARGIN_DIVISOR;
   const bounded = (bytes: bigint): bigint => least(bytes, maxBytes ?? bytes);
-  const targetBytes = bounded(neededBytes + greatest(roomBytes, marginBytes));
+  const targetBytes = bounded(neededBytes + greatest(slackBytes, marginBytes));
   const lowestBytes = (neededBytes + targetBytes) / 2n;
   const highestBytes = bounded(targetBytes + greatest(TOLERATED_EXCESS_BYTES, marginBytes));
   return currentBytes >= lowestBytes && currentBytes <= highestBytes ? currentBytes : targetBytes;

@@ -19,7 +19,7 @@ export function tierSumKeys({
 /** The remaining writes, and the postponed targets by `targetKey`. */
 export interface PostponedLowerings {
   readonly differences: Differences;
-  readonly held: ReadonlySet<string>;
+  readonly postponed: ReadonlySet<string>;
 }
 
 /**
@@ -33,18 +33,18 @@ export function postponeLowerings(
   const lowerings = differences.differing.filter(
     (entry) => entry.loan === undefined && notLowered.has(entryKey(entry)) && mayLower(entry),
   );
-  const held = new Set(lowerings.map(entryKey));
-  return { differences: withoutWrites(differences, held), held };
+  const postponed = new Set(lowerings.map(entryKey));
+  return { differences: withoutWrites(differences, postponed), postponed };
 }
 
 /** Drops the writes to these targets, which must all differ, and counts them as kept. */
-export function withoutWrites(differences: Differences, held: ReadonlySet<string>): Differences {
-  if (held.size === 0) return differences;
+export function withoutWrites(differences: Differences, postponed: ReadonlySet<string>): Differences {
+  if (postponed.size === 0) return differences;
   const { differing, summary } = differences;
   return {
     ...differences,
-    differing: differing.filter((entry) => !held.has(entryKey(entry))),
-    summary: { ...summary, write: summary.write - held.size, keep: summary.keep + held.size },
+    differing: differing.filter((entry) => !postponed.has(entryKey(entry))),
+    summary: { ...summary, write: summary.write - postponed.size, keep: summary.keep + postponed.size },
   };
 }
 

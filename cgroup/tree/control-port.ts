@@ -44,7 +44,7 @@ export interface CgroupHandle {
 
 /** `remade` is true if the cgroup was recreated under the same name. */
 export type CgroupOpenResult =
-  | { readonly kind: 'held'; readonly held: CgroupHandle }
+  | { readonly kind: 'opened'; readonly handle: CgroupHandle }
   | (LimitVanished & { readonly remade: boolean })
   | LimitFailure;
 

@@ -62,16 +62,16 @@ export class ReclaimableScan {
   swappableBytes(top: string, target: string): bigint {
     const mins = new Map(this.#protectedLeaves(target).map(({ cgroup, min }) => [cgroup, min]));
     const below = (cgroup: string): bigint => {
-      const room = this.#limit(cgroup, 'memory.swap.max') - this.#counter(cgroup, 'memory.swap.current');
-      if (room <= 0n) return 0n;
+      const headroom = this.#limit(cgroup, 'memory.swap.max') - this.#counter(cgroup, 'memory.swap.current');
+      if (headroom <= 0n) return 0n;
       const children = this.#children(cgroup);
       if (children.length > 0)
         return within(
           children.reduce((sum, child) => sum + below(child), 0n),
-          room,
+          headroom,
         );
       const unprotected = this.#usage(cgroup) - (mins.get(cgroup) ?? 0n);
-      return within(within(unprotected, this.#onLists(cgroup, 'anon')), room);
+      return within(within(unprotected, this.#onLists(cgroup, 'anon')), headroom);
     };
     return below(top);
   }

@@ -4,7 +4,7 @@ import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/
 import type { WriteResult } from './apply.ts';
 import { type Journal } from './journal.ts';
 import { type JournalRecord } from './journal-record.ts';
-import { activeTally, isUnprotected, type ResetTally, tallyReset } from './resets.ts';
+import { activeTally, isUnprotected, tallyZeroing, type ZeroingTally } from './zeroings.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -29,7 +29,7 @@ interface DriftHistory {
   readonly repairsAtMs: readonly number[];
   /** The latest pause of repairs, if there was one. */
   readonly pause: { readonly untilMs: number; readonly forMs: number } | undefined;
-  readonly resets: ResetTally | undefined;
+  readonly zeroings: ZeroingTally | undefined;
 }
 
 /** Another writer changed a value that nodeqos wrote. */
@@ -115,7 +115,7 @@ function isPaused(entry: PlanEntry, history: DriftHistory | undefined, nowMs: nu
 }
 
 function isUnreported(entry: PlanEntry, history: DriftHistory | undefined): boolean {
-  return isUnprotected(entry) && (history?.resets?.unreported ?? 0) > 0;
+  return isUnprotected(entry) && (history?.zeroings?.unreported ?? 0) > 0;
 }
 
 /** What another writer left in a file. */
@@ -159,9 +159,9 @@ function activeHistories(
     const entry = differing.get(key);
     const isSame = entry === undefined || observation.inodeOf(entry.cgroup ?? '') === history.inode;
     const found = entry === undefined && !observation.inFlight.has(key) ? undefined : history.found;
-    const resets = activeTally(history.resets, nowMs);
-    if (isSame && ((found ?? pause ?? resets) !== undefined || repairsAtMs.length > 0)) {
-      open.set(key, { inode: history.inode, found, repairsAtMs, pause, resets });
+    const zeroings = activeTally(history.zeroings, nowMs);
+    if (isSame && ((found ?? pause ?? zeroings) !== undefined || repairsAtMs.length > 0)) {
+      open.set(key, { inode: history.inode, found, repairsAtMs, pause, zeroings });
     }
   }
   return open;
@@ -185,8 +185,8 @@ function recordChange(
 ): RecordedDrift | undefined {
   const { inode, file, found } = change;
   if (history?.found === found) return undefined;
-  const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, resets: undefined };
-  return (isUnprotected({ file, current: found }) ? recordReset : recordDrift)(before, change, nowMs);
+  const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, zeroings: undefined };
+  return (isUnprotected({ file, current: found }) ? recordZeroing : recordDrift)(before, change, nowMs);
 }
 
 function recordDrift(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
@@ -203,11 +203,11 @@ function recordDrift(before: DriftHistory, change: Change, nowMs: number): Recor
   };
 }
 
-function recordReset(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
+function recordZeroing(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
   const { cgroup, file, wrote, found, likelyWriter } = change;
-  const { tally, count } = tallyReset(before.resets, nowMs, change.isOfPod);
+  const { tally, count } = tallyZeroing(before.zeroings, nowMs, change.isOfPod);
   const reset = { likelyWriter: likelyWriter(), count };
-  return { next: { ...before, found, resets: tally }, drift: { cgroup, file, wrote, found, reset } };
+  return { next: { ...before, found, zeroings: tally }, drift: { cgroup, file, wrote, found, reset } };
 }
 
 /** A write is confirmed once the file has its value. Targets no longer in the journal are dropped. */

@@ -24,7 +24,7 @@ const TAINT = { key: 'maintenance', value: 'now', effect: 'NoExecute' } as const
 const FOR_PRESSURE: EvictionOrder = {
   ...evictionOrder(),
   pod: podOf({ spec: { containers: [{ name: 'app', resources: { limits: { memory: '1Gi' } } }] } }),
-  cause: {
+  trigger: {
     kind: 'threshold',
     threshold: MEMORY_HARD,
     available: 0n,
@@ -47,7 +47,7 @@ const FOR_PRESSURE: EvictionOrder = {
   evidence: { memAvailableBytes: 0n, psi: null, metSinceMs: 0, confirmedBy: 'stall', growing: [] },
   retry: { attempt: 2, lastError: '' },
 };
-const FOR_TAINT: EvictionOrder = { ...FOR_PRESSURE, cause: { kind: 'taint', taint: TAINT, message: '' } };
+const FOR_TAINT: EvictionOrder = { ...FOR_PRESSURE, trigger: { kind: 'taint', taint: TAINT, message: '' } };
 const ENDED = {
   kind: 'eviction',
   evictor: '',
@@ -56,7 +56,7 @@ const ENDED = {
   graceGrantedMs: 0,
   isHandedOver: true,
   isFallback: true,
-  enforced: {
+  hastened: {
     frozenMs: 0,
     killed: { because: 'running-out', graceMs: 0 },
     alsoFrozen: [{ pod: FOR_PRESSURE.pod, frozenMs: 0 }],

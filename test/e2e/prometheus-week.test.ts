@@ -74,8 +74,8 @@ async function evict(metrics: Metrics, name: string, wallMs: number): Promise<vo
     controller: true,
   };
   const pod = podOf({ name, metadata: { namespace: 'shop', uid: name, ownerReferences: [owner] } });
-  const cause = { kind: 'threshold', threshold: { signal: 'memory.available' } };
-  const order = { pod, cause, candidates: [{ ...pod, firstBy: 'growth' }] } as unknown as EvictionOrder;
+  const trigger = { kind: 'threshold', threshold: { signal: 'memory.available' } };
+  const order = { pod, trigger, candidates: [{ ...pod, firstBy: 'growth' }] } as unknown as EvictionOrder;
   const outcome = { kind: 'dry-run' } as const;
   const event = { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: 0, tookMs: 0 } as const;
   await metrics.event({ event, wallMs, mode: 'dry-run' });

@@ -213,7 +213,7 @@ describe.skipIf(!canMount)(
         ['one that cannot be read', ': > "$STATE/lock";', /lock: this lock cannot be read; remove it/],
       ])('gives way to a lock that is there, %s: 75', (_, damage, sentence) => {
         const lock = acquireLock(node.state, 'run', Date.now());
-        if (lock.kind !== 'held') throw new Error(lock.message);
+        if (lock.kind !== 'taken') throw new Error(lock.message);
         const { status, stdout, stderr } = afterMounting(`${damage} ${full}`, undo());
         expect([status, stdout]).toEqual([75, '']);
         expect(stderr).toMatch(sentence);

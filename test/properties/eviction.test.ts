@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
 import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { isInBackoff, pendingEvictions, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import { isCritical } from '#agent/decide/pods/pod.ts';
 import { measuredUsage } from '#agent/decide/signals/usage.ts';
@@ -211,7 +212,10 @@ describe('evictions over a day', () => {
             expect(pod.namespace).not.toBe('vital');
             expect(pod.priority ?? 0).toBeLessThan(100);
             expect(known !== undefined || policy.unmeasured === 'evict').toBe(true);
-            expect([...state.pending.map(podKey), ...state.backOffUntilMs.keys()]).not.toContain(podKey(pod));
+            expect([pendingOf(podKey(pod), state), isInBackoff(podKey(pod), state)]).toEqual([
+              undefined,
+              false,
+            ]);
             expect(observation.pods).toContain(pod);
             expect(observation.podsAgeMs).toBeLessThanOrEqual(policy.maxPodListAgeMs);
           }
@@ -223,17 +227,18 @@ describe('evictions over a day', () => {
     fc.assert(
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, state, observation } of play(days, list, policy)) {
-          for (const { cause } of decision.evictions) {
-            if (cause.kind === 'storage-limit') continue;
-            const { signal: name, value, minReclaim } = cause.threshold;
-            expect(observation.readings.get(name)?.available).toBe(cause.available);
+          for (const { trigger } of decision.evictions) {
+            if (trigger.kind === 'storage-limit') continue;
+            const { signal: name, value, minReclaim } = trigger.threshold;
+            expect(observation.readings.get(name)?.available).toBe(trigger.available);
             const rules = { signal: name, layout: 'single', compat: 'nodeqos' } as const;
-            const comingBack = state.pending.reduce(
+            const comingBack = pendingEvictions(state).reduce(
               (sum, one) => sum + (measuredUsage(one.usage, rules) ?? 0n),
               0n,
             );
-            const reclaim = minReclaim === null || state.pending.length > 0 ? 0n : amountIn(minReclaim, 100n);
-            expect(cause.available + comingBack).toBeLessThan(amountIn(value, 100n) + reclaim);
+            const reclaim =
+              minReclaim === null || pendingEvictions(state).length > 0 ? 0n : amountIn(minReclaim, 100n);
+            expect(trigger.available + comingBack).toBeLessThan(amountIn(value, 100n) + reclaim);
           }
         }
       }),
@@ -244,7 +249,8 @@ describe('evictions over a day', () => {
       fc.property(policies, pods, looks, (policy, list, days) => {
         for (const { decision, state, failed } of play(days, list, { ...policy, compat: 'kubelet' })) {
           expect(decision.evictions.filter(({ pod }) => isCritical(pod))).toEqual([]);
-          expect([state.pending.length, state.backOffUntilMs.size, failed.length]).toEqual([0, 0, 0]);
+          const backOffs = [...state.evictions.keys()].filter((key) => isInBackoff(key, state));
+          expect([pendingEvictions(state), backOffs, failed]).toEqual([[], [], []]);
         }
       }),
     );
@@ -263,7 +269,7 @@ describe('evictions over a day', () => {
             expect(status.metSinceMs ?? 0).toBeLessThanOrEqual(observation.atMs);
           }
           const served = new Set<unknown>(
-            decision.evictions.map(({ cause }) => cause.kind === 'threshold' && cause.threshold.signal),
+            decision.evictions.map(({ trigger }) => trigger.kind === 'threshold' && trigger.threshold.signal),
           );
           expect(decision.withheld.filter(({ signal: name }) => served.has(name))).toEqual([]);
         }

@@ -82,7 +82,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     ...{ namespace: 'shop', name: 'web', uid: 'uid-web', evictedAtMs: 1000, gracePeriodSeconds: 20 },
     usage: { memoryWorkingSetBytes: 300n * MI },
     unfinished: {
-      cause: { kind: 'threshold', threshold: THRESHOLD, available: 50n * MI, capacity: 1024n * MI },
+      trigger: { kind: 'threshold', threshold: THRESHOLD, available: 50n * MI, capacity: 1024n * MI },
     },
   };
 
@@ -221,7 +221,7 @@ describe('an eviction that begins', () => {
     node.pods = [pod('web')];
     node.used = new Map([['uid-web', 300n * MI]]);
     await node.look(0);
-    expect(node.saved).toMatchObject([{ name: 'web', unfinished: { cause: { kind: 'threshold' } } }]);
+    expect(node.saved).toMatchObject([{ name: 'web', unfinished: { trigger: { kind: 'threshold' } } }]);
     expect(node.saved[0]?.unfinished?.place).toBeUndefined();
   });
 });

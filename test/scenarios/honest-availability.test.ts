@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { usageWithPending } from '#agent/decide/eviction/pending/pending.ts';
+import { pendingEvictions } from '#agent/decide/eviction/state/record.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import {
   accountingRules,
@@ -132,7 +133,7 @@ describe('honest availability', () => {
       story.look(second, { [SIGNAL]: { available: mi(700), honestBytes: mi(honest) } }, { pods: [reader] });
     expect(later(1, 50).evict).toEqual([]);
     later(2, 550);
-    expect(story.state.pending).toEqual([]);
+    expect(pendingEvictions(story.state)).toEqual([]);
   });
 
   it.each([
@@ -157,16 +158,19 @@ describe('honest availability', () => {
   ])('counts the peak usage of an evicted pod that %s', (_name, accounting, now, expected) => {
     const story = new Story(policyOf([HARD], { accounting }));
     story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(20) } }, { pods: [reader] });
-    const [usage = {}] = usageWithPending(new Map([['uid-reader', now]]), story.state.pending).values();
+    const [usage = {}] = usageWithPending(
+      new Map([['uid-reader', now]]),
+      pendingEvictions(story.state),
+    ).values();
     expect(countedMemoryBytes(usage, accounting)).toBe(mi(expected));
   });
 
   it('counts no usage for an evicted pod whose cgroup is gone before its evictor returns', () => {
     const story = new Story(policyOf([HARD], { accounting: HONEST }));
     story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(20) } }, { pods: [reader] });
-    expect(story.state.pending).toHaveLength(1);
+    expect(pendingEvictions(story.state)).toHaveLength(1);
     const others = new Map([['uid-other', { memoryWorkingSetBytes: mi(100) }]]);
-    expect(usageWithPending(others, story.state.pending)).toEqual(others);
+    expect(usageWithPending(others, pendingEvictions(story.state))).toEqual(others);
   });
 
   it('does not take page cache for the memory of unlisted pods during an outage', () => {

@@ -84,7 +84,7 @@ describe('local storage limits, with no threshold met', () => {
     expect(story.orders).toEqual([
       {
         pod: podLimitPod.pod,
-        cause: { kind: 'storage-limit', limit: 'ephemeralpodfs.limit', message },
+        trigger: { kind: 'storage-limit', limit: 'ephemeralpodfs.limit', message },
         gracePeriodSeconds: 1,
         usage: { ephemeralStorageBytes: GI + 1n },
         candidates: [],

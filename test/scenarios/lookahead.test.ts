@@ -3,6 +3,7 @@ import { parsePending, printPending } from '#agent/act/eviction/pending-record.t
 import { planAttempt } from '#agent/decide/eviction/pending/retry.ts';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import { pendingEvictions } from '#agent/decide/eviction/state/record.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
@@ -252,8 +253,8 @@ describe('eviction.lookahead of 2 s', () => {
   });
 
   it('keeps the numbers of its cause across a restart', () => {
-    const stored = story.state.pending.map(printPending);
-    expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.cause).toEqual(order.cause);
+    const stored = pendingEvictions(story.state).map(printPending);
+    expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.trigger).toEqual(order.trigger);
   });
 
   it.each([

@@ -295,7 +295,7 @@ it('names the victim in its record when more than ten pods are skipped before it
 it('does not report a resumed eviction as failed while it is pending', async () => {
   const shop = new Shop().add('hog', 14_000);
   shop.node.pods = shop.node.pods.map((pod) => ({ ...pod, terminating: pod.name === 'hog' }));
-  const cause = {
+  const trigger = {
     kind: 'threshold',
     threshold: hard('memory.available', '100Mi'),
     available: 0n,
@@ -310,7 +310,7 @@ it('does not report a resumed eviction as failed while it is pending', async () 
         evictedAtMs: -20_000,
         gracePeriodSeconds: 1,
         usage: undefined,
-        unfinished: { cause },
+        unfinished: { trigger },
       },
     ],
   });

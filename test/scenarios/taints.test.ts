@@ -20,7 +20,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     const message = 'The node has the taint gone:NoExecute, which the pod does not tolerate.';
     const order = {
       pod: pod('web'),
-      cause: { kind: 'taint', taint: GONE, message },
+      trigger: { kind: 'taint', taint: GONE, message },
       gracePeriodSeconds: 7,
       usage: undefined,
       candidates: [],
@@ -53,7 +53,7 @@ describe('an agent on a node with a NoExecute taint', () => {
       {
         name: 'web',
         gracePeriodSeconds: 7,
-        unfinished: { place: { inode: 7n }, cause: { kind: 'taint', taint: GONE } },
+        unfinished: { place: { inode: 7n }, trigger: { kind: 'taint', taint: GONE } },
       },
     ]);
     await node.look(1000);

@@ -119,7 +119,7 @@ describe('which threshold is served', () => {
     expect(story.look(0, LOW, { pods }).evict).toEqual(['a imagefs.available hard 1']);
     const rest = new Story(policyOf(thresholds.slice(0, 3)));
     rest.look(0, LOW, { pods });
-    expect(rest.orders[0]?.cause).toEqual({
+    expect(rest.orders[0]?.trigger).toEqual({
       kind: 'threshold',
       threshold: thresholds[2],
       available: 50n * MI,

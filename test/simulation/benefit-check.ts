@@ -144,14 +144,14 @@ export class BenefitCheck {
     }
   }
 
-  #isOver({ cause }: EvictionOrder, moment: Moment): boolean {
+  #isOver({ trigger }: EvictionOrder, moment: Moment): boolean {
     if (moment.seen.isStopped || moment.settings.evictions !== 'on') return true;
-    if (cause.kind !== 'threshold' || cause.expectedGrowthBytes !== undefined) return false;
+    if (trigger.kind !== 'threshold' || trigger.expectedGrowthBytes !== undefined) return false;
     // Under `protect`, the page cache that pods are using counts as used, as it does for the kubelet.
-    const truth = moment.seen.signals.at(-1)?.truth.get(cause.threshold.signal);
-    if (cause.cacheInUseBytes !== undefined && truth !== undefined)
-      return truth.kubelet >= amountIn(cause.threshold.value, truth.capacity);
-    return this.#isShort(cause.threshold, moment) === false;
+    const truth = moment.seen.signals.at(-1)?.truth.get(trigger.threshold.signal);
+    if (trigger.cacheInUseBytes !== undefined && truth !== undefined)
+      return truth.kubelet >= amountIn(trigger.threshold.value, truth.capacity);
+    return this.#isShort(trigger.threshold, moment) === false;
   }
 
   /** Page cache is no shortage, unless the kubelet's rule was asked for; protected cache is one once the whole node stalls. */
@@ -170,11 +170,11 @@ export class BenefitCheck {
     return (spares ? truth.unprotected : truth.obtainable) < needed;
   }
 
-  #endedByNobody({ pod, cause }: EvictionOrder, evictor: string, { seen }: Moment): string | undefined {
+  #endedByNobody({ pod, trigger }: EvictionOrder, evictor: string, { seen }: Moment): string | undefined {
     const { kubelet, node, time } = this.#parts;
     if (evictor !== 'api' || !kubelet.isAway || pod.terminating) return undefined;
     // A pod that takes memory goes all the same.
-    if (cause.kind === 'threshold' && resourceOf(cause.threshold.signal) === 'memory.available')
+    if (trigger.kind === 'threshold' && resourceOf(trigger.threshold.signal) === 'memory.available')
       return undefined;
     const unended = seen.pods?.pods?.find((one) => {
       const deletion = kubelet.deletions.get(one.name);
@@ -189,15 +189,16 @@ export class BenefitCheck {
     return unended && `nobody has ended ${nameOf(unended)}`;
   }
 
-  #faultOfMemory({ pod, cause }: EvictionOrder, moment: Moment): string | undefined {
-    if (cause.kind !== 'threshold' || resourceOf(cause.threshold.signal) !== 'memory.available')
+  #faultOfMemory({ pod, trigger }: EvictionOrder, moment: Moment): string | undefined {
+    if (trigger.kind !== 'threshold' || resourceOf(trigger.threshold.signal) !== 'memory.available')
       return undefined;
     const victim = this.#parts.node.of(pod);
-    const truth = moment.seen.signals.at(-1)?.truth.get(cause.threshold.signal);
+    const truth = moment.seen.signals.at(-1)?.truth.get(trigger.threshold.signal);
     if (victim === undefined || truth === undefined) return undefined;
-    if (cause.expectedGrowthBytes !== undefined) return this.#stoppedByLimits(cause.threshold, truth, moment);
+    if (trigger.expectedGrowthBytes !== undefined)
+      return this.#stoppedByLimits(trigger.threshold, truth, moment);
     return (
-      this.#paysForAnother(victim, cause.threshold, moment) ?? this.#standsInForLeaker(victim, pod, moment)
+      this.#paysForAnother(victim, trigger.threshold, moment) ?? this.#standsInForLeaker(victim, pod, moment)
     );
   }
 

@@ -220,12 +220,12 @@ export class EvictionGuarantees {
   }
 
   #orderOnRecord(order: EvictionOrder): void {
-    const { pod, cause, candidates, message } = order;
+    const { pod, trigger, candidates, message } = order;
     const name = nameOf(pod);
     this.#ledger.recorded.set(name, { order, atMs: this.#parts.nowMs() });
     this.#recordedHere.add(name);
     if (message === '') this.#break(`the record of ${name} has no message`);
-    if (cause.kind !== 'threshold') return;
+    if (trigger.kind !== 'threshold') return;
     if (candidates.length === 0) this.#break(`the record of ${name} names no candidates`);
     const own = candidates.find((one) => one.uid === (pod.uid ?? null) && one.name === pod.name);
     if (own?.evictable !== true) this.#break(`the record does not say why ${name} is evicted`);

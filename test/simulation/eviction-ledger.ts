@@ -48,9 +48,9 @@ export class EvictionLedger {
   }
 
   /** The terminating pods that free enough to end the shortage behind an order; undefined if they do not. */
-  whoCovers({ cause }: EvictionOrder, seen: Seen, nowMs: number): string | undefined {
-    if (cause.kind !== 'threshold') return undefined;
-    const { value, signal } = cause.threshold;
+  whoCovers({ trigger }: EvictionOrder, seen: Seen, nowMs: number): string | undefined {
+    if (trigger.kind !== 'threshold') return undefined;
+    const { value, signal } = trigger.threshold;
     const reading = seen.signals.at(-1)?.look.readings.get(signal);
     // The memory that a pod has given back may have been taken by others already.
     const holds = ({ cgroupUid = '', usage }: PendingEviction): boolean => {
@@ -64,7 +64,7 @@ export class EvictionLedger {
       ([name, release]) =>
         this.isGoing(name, seen, nowMs) &&
         holds(release) &&
-        comesInTime(release, cause.threshold, nowMs) === true,
+        comesInTime(release, trigger.threshold, nowMs) === true,
     );
     if (going.length === 0 || reading === undefined) return undefined;
     const back = going.reduce((sum, [, { usage }]) => sum + (amountOf(signal, usage) ?? 0n), 0n);

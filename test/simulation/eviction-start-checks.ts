@@ -20,14 +20,14 @@ export function evictionStartViolations(call: Call, ledger: EvictionLedger): rea
   const name = nameOf(target.pod);
   const order = ledger.recorded.get(name)?.order;
   const isOnRecord = order?.pod === target.pod;
-  const mayCut = order?.cause.kind === 'threshold' && cutsGrace(order.cause.threshold, call.rules.policy);
+  const mayCut = order?.trigger.kind === 'threshold' && cutsGrace(order.trigger.threshold, call.rules.policy);
   const earlier = ledger.isGoing(name, seen, nowMs) ? ledger.told.get(name) : undefined;
   const other =
     isOnRecord && call.rules.policy.accounting === undefined
       ? ledger.whoCovers(order, seen, nowMs)
       : undefined;
   return [
-    ...faultsOfPod(call, order?.cause.kind === 'taint', mayCut),
+    ...faultsOfPod(call, order?.trigger.kind === 'taint', mayCut),
     ...(isOnRecord ? faultsOfNumbers(order, call) : ['that is not on record']),
     ...faultsOfStore(target, ledger),
     ...when(other !== undefined, `${other ?? ''} is about to end the shortage`),
@@ -82,9 +82,9 @@ function faultsOfPod(
 }
 
 /** Numbers that were not read again, or are too old. */
-function faultsOfNumbers({ cause }: EvictionOrder, { seen, rules }: Call): readonly string[] {
-  if (cause.kind !== 'threshold') return [];
-  const { signal } = cause.threshold;
+function faultsOfNumbers({ trigger }: EvictionOrder, { seen, rules }: Call): readonly string[] {
+  if (trigger.kind !== 'threshold') return [];
+  const { signal } = trigger.threshold;
   const last = seen.signals.at(-1);
   const reading = last?.look.readings.get(signal);
   if (last === undefined || reading === undefined) return [`${signal} could not be read`];

@@ -37,8 +37,8 @@ export function tickLine(record: TickRecord): string {
 
 /** What a decision comes to. */
 function decisionText({ thresholdsMet, conditions, evictions, withheld }: EvictionDecision): string {
-  const orders = evictions.map(({ pod, cause }) => {
-    const why = cause.kind === 'threshold' ? cause.threshold.id : cause.limit;
+  const orders = evictions.map(({ pod, trigger }) => {
+    const why = trigger.kind === 'threshold' ? trigger.threshold.id : trigger.limit;
     return `${pod.namespace}/${pod.name} for ${why}`;
   });
   const met = thresholdsMet.map(({ id }) => id).join(', ');

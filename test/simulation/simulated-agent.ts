@@ -416,7 +416,7 @@ export class SimulatedAgent {
 /** What a simulation counts, to show that it met what it is about. */
 function countedAs(event: TimedEvent['event']): string {
   if (event.kind === 'drift' && event.leftAlone !== undefined) return 'drift left alone';
-  if (event.kind === 'evicting' && event.order.cause.kind === 'taint') return 'evicting for a taint';
+  if (event.kind === 'evicting' && event.order.trigger.kind === 'taint') return 'evicting for a taint';
   if (event.kind === 'evicting' && event.insteadOf !== undefined) return 'fallback';
   if (event.kind === 'no-eviction' && event.limit !== undefined) return `limit ${event.limit}`;
   if (event.kind === 'no-eviction' && 'reason' in event) return `spared: ${event.reason}`;

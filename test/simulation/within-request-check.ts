@@ -8,13 +8,13 @@ import { countedUsage, isFinished, mayGo, nameOf, overRequest } from './pod-rule
  * a pod that exceeds its request could be ended or is terminating, none within its request is begun.
  */
 export function withinRequestViolation(
-  { pod, cause }: EvictionOrder,
+  { pod, trigger }: EvictionOrder,
   seen: Seen,
   policy: EvictionPolicy,
 ): string | undefined {
-  if (cause.kind !== 'threshold' || cause.threshold.signal === 'pid.available') return undefined;
+  if (trigger.kind !== 'threshold' || trigger.threshold.signal === 'pid.available') return undefined;
   const usage = countedUsage(seen, policy);
-  const over = (one: typeof pod) => overRequest(one, usage, cause.threshold.signal);
+  const over = (one: typeof pod) => overRequest(one, usage, trigger.threshold.signal);
   if ((over(pod) ?? 1n) > 0n) return undefined;
   const breach = `innocence: ${nameOf(pod)} is within its request and is evicted`;
   if (policy.withinRequests === 'never') return `${breach}, which the configuration forbids`;

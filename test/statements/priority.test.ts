@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { deletionGraceSeconds } from '#agent/decide/eviction/grace.ts';
 import { admitPriority, resolvePriority } from '#agent/decide/pods/priority.ts';
-import {
-  globalDefaultRefusal,
-  policyOf,
-  priorityClassRefusal,
-  SYSTEM_CLASSES,
-} from '#agent/decide/pods/priority-class.ts';
+import { policyOf, priorityClassRefusal, SYSTEM_CLASSES } from '#agent/decide/pods/priority-class.ts';
 import type { PriorityClass } from '#agent/model/cluster.ts';
 import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
@@ -62,10 +57,9 @@ describe('priority classes', () => {
     ]);
   });
 
-  it('a second global default is refused, and if two exist, the lower value applies', () => {
+  it('if two global defaults exist, the lower value applies', () => {
     const usual = classOf({ name: 'usual', value: 10, globalDefault: true });
     const second = classOf({ name: 'second', value: 4, globalDefault: true });
-    expect(globalDefaultRefusal(second, [usual])?.reason).toBe('Forbidden');
     expect([admitted([classOf()]), admitted([classOf(), usual]), admitted([usual, second])]).toEqual([
       0, 10, 4,
     ]);

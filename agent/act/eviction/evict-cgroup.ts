@@ -47,14 +47,14 @@ async function evict(
   if (signal.aborted) {
     return stillThere('the agent stopped before anything was done');
   }
-  const held = openPodCgroup(options.control, pod, place);
-  if (held.kind !== 'held') {
-    return held.kind === 'gone' ? { kind: 'gone' } : refused(held.why);
+  const opened = openPodCgroup(options.control, pod, place);
+  if (opened.kind !== 'opened') {
+    return opened.kind === 'gone' ? { kind: 'gone' } : refused(opened.why);
   }
   try {
-    return await evictOpened(options, held.podCgroup, target, signal);
+    return await evictOpened(options, opened.podCgroup, target, signal);
   } finally {
-    held.podCgroup.release();
+    opened.podCgroup.release();
   }
 }
 

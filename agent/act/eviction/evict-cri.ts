@@ -69,9 +69,9 @@ async function evict(
     return refused(`${place.cgroup} does not carry the UID of the pod; it is left alone`);
   }
   if (signal.aborted) return stillThere('the agent stopped before anything was done');
-  const held = place === undefined ? undefined : openPodCgroup(options.control, pod, place);
-  if (held?.kind === 'refused') return refused(held.why);
-  const podCgroup = held?.kind === 'held' ? held.podCgroup : undefined;
+  const opened = place === undefined ? undefined : openPodCgroup(options.control, pod, place);
+  if (opened?.kind === 'refused') return refused(opened.why);
+  const podCgroup = opened?.kind === 'opened' ? opened.podCgroup : undefined;
   const graceEndsMs = options.clock.nowMs() + gracePeriodSeconds * MS_PER_SECOND;
   const longestMs = gracePeriodSeconds * MS_PER_SECOND + TERMINATION_TIMEOUT_MS;
   const answerByMs = options.clock.nowMs() + (target.timeoutMs ?? longestMs);

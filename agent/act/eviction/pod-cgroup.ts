@@ -18,7 +18,7 @@ export interface PodCgroup {
 }
 
 export type PodCgroupOpenResult =
-  | { readonly kind: 'held'; readonly podCgroup: PodCgroup }
+  | { readonly kind: 'opened'; readonly podCgroup: PodCgroup }
   | { readonly kind: 'gone' }
   | { readonly kind: 'refused'; readonly why: string };
 
@@ -35,11 +35,11 @@ export function isCgroupOf(cgroup: string, { cgroupUid }: Pod): boolean {
 /** Opens the cgroup with that inode, and its containers' cgroups. */
 export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIdentity): PodCgroupOpenResult {
   const opened = control.hold(place.cgroup, place.inode);
-  if (opened.kind !== 'held') {
+  if (opened.kind !== 'opened') {
     const isGone = opened.kind === 'vanished' && !opened.remade;
     return isGone ? { kind: 'gone' } : { kind: 'refused', why: opened.error };
   }
-  const whole = opened.held;
+  const whole = opened.handle;
   const children = whole.children();
   if (children.kind !== 'read') {
     whole.release();
@@ -47,14 +47,14 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
   }
   const containers = containerNames(children.names, pod).flatMap((name) => {
     const child = whole.child(name);
-    return child.kind === 'held' ? [child.held] : [];
+    return child.kind === 'opened' ? [child.handle] : [];
   });
   const release = (): void => {
-    for (const held of [...containers, whole]) {
-      held.release();
+    for (const handle of [...containers, whole]) {
+      handle.release();
     }
   };
-  return { kind: 'held', podCgroup: { whole, containers, release } };
+  return { kind: 'opened', podCgroup: { whole, containers, release } };
 }
 
 /** Picks the container cgroups among the pod's children: their names end in the container ID. The sandbox's ID is not in the pod status. */
@@ -70,9 +70,9 @@ export function isMonitored(whole: CgroupHandle, containers: readonly CgroupHand
   const ids = containers.map(({ cgroup }) => baseName(cgroup).replace(/^.*-/, ''));
   return (children.kind === 'read' ? children.names : []).some((name) => {
     const child = isMonitor(name) && ids.some((id) => name.endsWith(id)) ? whole.child(name) : undefined;
-    if (child?.kind !== 'held') return false;
-    const isRunning = !isEmpty(child.held);
-    child.held.release();
+    if (child?.kind !== 'opened') return false;
+    const isRunning = !isEmpty(child.handle);
+    child.handle.release();
     return isRunning;
   });
 }
@@ -94,9 +94,9 @@ export function containersToKill(whole: CgroupHandle, pod: Pod): readonly Cgroup
   const children = whole.children();
   return (children.kind === 'read' ? children.names : []).flatMap((name) => {
     const child = isMonitor(name) ? undefined : whole.child(name);
-    if (child?.kind !== 'held') return [];
-    if (!isEmpty(child.held) && (hasContainerId(name, pod) || isLarge(child.held))) return [child.held];
-    child.held.release();
+    if (child?.kind !== 'opened') return [];
+    if (!isEmpty(child.handle) && (hasContainerId(name, pod) || isLarge(child.handle))) return [child.handle];
+    child.handle.release();
     return [];
   });
 }
@@ -128,11 +128,11 @@ export function processesIn(cgroup: CgroupHandle, depth = 0): readonly number[] 
   const children = depth < MAX_CONTAINER_DEPTH ? cgroup.children() : undefined;
   for (const name of children?.kind === 'read' ? children.names : []) {
     const child = cgroup.child(name);
-    if (child.kind === 'held') {
-      for (const pid of processesIn(child.held, depth + 1)) {
+    if (child.kind === 'opened') {
+      for (const pid of processesIn(child.handle, depth + 1)) {
         pids.add(pid);
       }
-      child.held.release();
+      child.handle.release();
     }
   }
   return [...pids].sort((a, b) => a - b);

@@ -13,15 +13,15 @@ export function terminateContainers({ whole, containers }: PodCgroup, processes:
 
 function terminateMainProcess(container: CgroupHandle, processes: Processes): boolean {
   const pid = mainProcess(processesIn(container), processes);
-  const held = pid === undefined ? undefined : processes.hold(pid);
-  if (held === undefined) {
+  const handle = pid === undefined ? undefined : processes.hold(pid);
+  if (handle === undefined) {
     return false;
   }
   try {
     // Recheck membership with the handle open: only then is it certain that the PID was not reused.
-    return processesIn(container).includes(held.pid) && held.signal('SIGTERM').kind === 'sent';
+    return processesIn(container).includes(handle.pid) && handle.signal('SIGTERM').kind === 'sent';
   } finally {
-    held.release();
+    handle.release();
   }
 }
 
@@ -114,11 +114,11 @@ function signalEach(whole: CgroupHandle, processes: Processes): string | undefin
   let failure: string | undefined;
   let sent = 0;
   for (const pid of processesIn(whole)) {
-    const held = processes.hold(pid);
-    if (held !== undefined) {
+    const handle = processes.hold(pid);
+    if (handle !== undefined) {
       // Recheck membership with the handle open, against PID reuse.
-      const signalled = processesIn(whole).includes(pid) ? held.signal('SIGKILL') : undefined;
-      held.release();
+      const signalled = processesIn(whole).includes(pid) ? handle.signal('SIGKILL') : undefined;
+      handle.release();
       sent += signalled?.kind === 'sent' ? 1 : 0;
       failure =
         signalled?.kind === 'failed' ? `process ${pid} could not be killed (${signalled.code})` : failure;
@@ -148,17 +148,17 @@ export async function thawLeftBehind(
 
 async function thawOnce(control: ControlFiles, place: CgroupIdentity): Promise<string | undefined> {
   const opened = control.hold(place.cgroup, place.inode);
-  if (opened.kind !== 'held') {
+  if (opened.kind !== 'opened') {
     return opened.kind === 'failed' ? opened.error : undefined;
   }
   try {
-    const frozen = opened.held.read('cgroup.freeze');
+    const frozen = opened.handle.read('cgroup.freeze');
     if (frozen.kind !== 'read' || frozen.text.trim() === '0') {
       return undefined;
     }
-    const thawed = await opened.held.write('cgroup.freeze', '0');
+    const thawed = await opened.handle.write('cgroup.freeze', '0');
     return thawed.kind === 'failed' ? thawed.error : undefined;
   } finally {
-    opened.held.release();
+    opened.handle.release();
   }
 }

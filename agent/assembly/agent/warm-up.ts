@@ -66,7 +66,7 @@ function inspectPodCgroup(
   place: CgroupIdentity | undefined,
 ): void {
   const opened = control && place && openPodCgroup(control, pod, place);
-  if (opened?.kind !== 'held') return;
+  if (opened?.kind !== 'opened') return;
   processesIn(opened.podCgroup.whole);
   opened.podCgroup.release();
 }
@@ -151,9 +151,9 @@ function pretendCgroups(): ControlFiles {
         return Promise.resolve({ kind: 'written' });
       },
       children: () => ({ kind: 'read', names: container === undefined ? [] : ['app'] }),
-      child: () => ({ kind: 'held', held: container ?? cgroup() }),
+      child: () => ({ kind: 'opened', handle: container ?? cgroup() }),
       release: () => undefined,
     };
   };
-  return { isCgroup2: true, hold: () => ({ kind: 'held', held: cgroup(cgroup()) }) };
+  return { isCgroup2: true, hold: () => ({ kind: 'opened', handle: cgroup(cgroup()) }) };
 }

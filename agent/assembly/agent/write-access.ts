@@ -42,7 +42,7 @@ export interface WriteAccessDependencies {
  */
 export class NodeWriteAccess {
   readonly #deps: WriteAccessDependencies;
-  #lock: Extract<Lock, { kind: 'held' }> | undefined;
+  #lock: Extract<Lock, { kind: 'taken' }> | undefined;
   #mount: Mount | undefined;
   #control: ControlFiles | undefined;
   #limits: LockedLimits | undefined;
@@ -88,7 +88,7 @@ export class NodeWriteAccess {
   acquire(): void {
     const lock = this.#acquireLock();
     if (lock.kind === 'busy') throw new Failure(EXIT.tryAgain, lock.message);
-    if (lock.kind === 'held') this.#lock = lock;
+    if (lock.kind === 'taken') this.#lock = lock;
   }
 
   /** Acquires whatever is missing and due for a retry. Dry-run needs only the lock. */
@@ -144,10 +144,10 @@ export class NodeWriteAccess {
 
   async #retryLock(): Promise<void> {
     const lock = this.#acquireLock();
-    if (lock.kind === 'held') this.#lock = lock;
+    if (lock.kind === 'taken') this.#lock = lock;
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     this.#lockFailure =
-      lock.kind === 'held' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;
+      lock.kind === 'taken' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;
     await this.#deps.reporter.reportFailure('lock', this.#lockFailure);
   }
 

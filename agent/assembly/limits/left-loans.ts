@@ -25,7 +25,7 @@ export async function takeBackLeftLoans(
     if (read.kind !== 'read' || read.reading.journal.bootId !== (readBootId(root.files) ?? null)) return;
     const left = openLoans(read.reading.journal, root.cgroups);
     isLeft = left.length > 0;
-    if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'held') return;
+    if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'taken') return;
     if (settings.mode !== 'enforce') {
       io.warn(`${LEFT}, and ${DANGER}; enforce again, or run nodeqos reset`);
       return;

@@ -109,7 +109,7 @@ export async function withWriteSession<T>(
 /** Returns the function that releases the lock. Throws Failure if it was not acquired and the writer requires it. */
 function lockFor({ withoutLock }: Writer, lock: Lock): () => void {
   switch (lock.kind) {
-    case 'held':
+    case 'taken':
       return () => {
         lock.release();
       };

@@ -43,8 +43,9 @@ export class OverviewSeries {
     );
     const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
     if (own.length > 0) this.#lastForecast = { own, atMs: observation.atMs };
-    const held = observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];
-    const forecasts = [...(inputs.forecasts ?? []), ...held];
+    const lingering =
+      observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];
+    const forecasts = [...(inputs.forecasts ?? []), ...lingering];
     await pause();
     return nodeOverview({
       ...inputs,

@@ -33,7 +33,7 @@ const KILL_MARGIN_MS = 500;
 
 /** A grace period that is running or about to start. */
 export interface RunningGrace {
-  readonly cause: EvictionTrigger;
+  readonly trigger: EvictionTrigger;
   readonly remainingMs: number;
   /** The recent samples of available memory when the grace period started. */
   readonly atStart: MemoryTrend;
@@ -43,9 +43,9 @@ export interface RunningGrace {
  * Whether to end a grace period now, ahead of the OOM killer. This applies only to evictions for a hard memory threshold, and
  * only if available memory has dropped since the grace period began, or would run out before the pod is killed.
  */
-export function mustCutGrace({ cause, remainingMs, atStart }: RunningGrace, trend: MemoryTrend): boolean {
-  if (cause.kind !== 'threshold' || cause.threshold.type !== 'hard') return false;
-  const { signal } = cause.threshold;
+export function mustCutGrace({ trigger, remainingMs, atStart }: RunningGrace, trend: MemoryTrend): boolean {
+  if (trigger.kind !== 'threshold' || trigger.threshold.type !== 'hard') return false;
+  const { signal } = trigger.threshold;
   const [before, now] = [bytesLeft(atStart, signal), bytesLeft(trend, signal)];
   const hasFallen = before !== undefined && now !== undefined && before - now > NOISE_BYTES;
   return hasFallen || timeLeftMs(trend, signal) < remainingMs + KILL_MARGIN_MS;

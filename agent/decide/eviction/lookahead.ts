@@ -143,9 +143,9 @@ function leakOfFirstInLine(
   const expectedOf = (pod: Pod): bigint => {
     const { bytesPerMs = 0, takenBytes = 0n } = pods.get(pod.cgroupUid ?? '') ?? {};
     const usage = observation.usage && usageOf(pod, observation.usage);
-    const roomBytes = untilLimitBytes(pod, usage, state.history.samples, RISE_WINDOW_MS);
+    const headroomBytes = untilLimitBytes(pod, usage, state.history.samples, RISE_WINDOW_MS);
     // Be cautious: a pod that has grown by 200Mi so far is expected to add at most another 200Mi.
-    return least(withinLookahead(bytesPerMs), takenBytes, roomBytes ?? takenBytes);
+    return least(withinLookahead(bytesPerMs), takenBytes, headroomBytes ?? takenBytes);
   };
   if (next?.exceeds !== true || expectedOf(next.roomFor?.pod ?? next.pod) === 0n) return undefined;
   const ofPodsBytes = queue

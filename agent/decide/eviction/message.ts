@@ -60,10 +60,10 @@ export function withContainerUsage(
   full: PodUsage | undefined,
   compat: Compatibility,
 ): PressureOrder {
-  const { pod, cause } = order;
-  if (cause.kind !== 'threshold' || order.usage === undefined || full === undefined) return order;
+  const { pod, trigger } = order;
+  if (trigger.kind !== 'threshold' || order.usage === undefined || full === undefined) return order;
   const usage = { ...full, ...order.usage };
-  return { ...order, usage, message: evictionMessage(cause.threshold, cause, { pod, usage }, compat) };
+  return { ...order, usage, message: evictionMessage(trigger.threshold, trigger, { pod, usage }, compat) };
 }
 
 /** The name of a signal's resource in the kubelet's messages and Events. */

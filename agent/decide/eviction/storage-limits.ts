@@ -76,7 +76,7 @@ function breachOf(
 function storageOrder({ pod, usage, limit, message }: BrokenLimit): PressureOrder {
   return {
     pod,
-    cause: { kind: 'storage-limit', limit, message },
+    trigger: { kind: 'storage-limit', limit, message },
     gracePeriodSeconds: IMMEDIATE_GRACE_SECONDS,
     usage,
     candidates: [],

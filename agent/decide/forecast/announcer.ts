@@ -51,7 +51,7 @@ export class Announcer {
   #isDue({ threshold: { id }, timeLeftMs, growing }: Forecast, atMs: number, horizonMs: number): boolean {
     const before = this.#announced.get(id)?.forecast;
     if (before !== undefined) return before.growing?.[0] === undefined && growing?.[0] !== undefined;
-    const isHeldOff = atMs - (this.#withdrawnAtMs.get(id) ?? -Infinity) < HOLD_OFF_MS;
-    return timeLeftMs <= (isHeldOff || growing?.[0] === undefined ? horizonMs / 2 : horizonMs);
+    const isTooSoon = atMs - (this.#withdrawnAtMs.get(id) ?? -Infinity) < HOLD_OFF_MS;
+    return timeLeftMs <= (isTooSoon || growing?.[0] === undefined ? horizonMs / 2 : horizonMs);
   }
 }

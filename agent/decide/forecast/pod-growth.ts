@@ -32,7 +32,7 @@ interface Followed {
 /** Growth that a limit will stop. */
 interface LimitedGrowth {
   readonly perMs: number;
-  readonly roomBytes: number;
+  readonly headroomBytes: number;
 }
 
 /** Follows each pod's usage of one resource. */
@@ -116,9 +116,9 @@ function limitedGrowth({ pod, trend, residentBytes }: Followed, decline: Decline
   const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
   return limitBytes === null
     ? undefined
-    : { perMs, roomBytes: Math.max(0, Number(limitBytes - residentBytes)) };
+    : { perMs, headroomBytes: Math.max(0, Number(limitBytes - residentBytes)) };
 }
 
-function timeToLimitMs({ perMs, roomBytes }: LimitedGrowth): number {
-  return roomBytes / perMs;
+function timeToLimitMs({ perMs, headroomBytes }: LimitedGrowth): number {
+  return headroomBytes / perMs;
 }

@@ -38,9 +38,9 @@ function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigin
   return ofNode === undefined ? undefined : least(ofNode, ofPods ?? ofNode);
 }
 
-const ROOM_BYTES = 2048n * MIB;
+const FAR_BYTES = 2048n * MIB;
 
 /** Whether the node is far enough from every memory threshold for its pods to be read less often. */
 export function isFarFromThresholds(spare: bigint | undefined): boolean {
-  return spare !== undefined && spare >= ROOM_BYTES;
+  return spare !== undefined && spare >= FAR_BYTES;
 }

@@ -2,7 +2,7 @@ import type { Readings } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { whereFirst } from '#agent/text/ordered-by.ts';
-import type { Signal } from '#config/signal.ts';
+import { isProtectThreshold, type Signal } from '#config/signal.ts';
 import { type Headroom, kubeletThresholdBytes } from '../eviction/protect/headroom.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
@@ -103,7 +103,7 @@ export function kubeletCaveat(
   { isLastResort, thresholds }: EvictionPolicy,
 ): string | null {
   // Without an agent, a kubelet is searched for only to derive thresholds.
-  const isDerived = thresholds.some(({ basis }) => basis !== undefined);
+  const isDerived = thresholds.some(isProtectThreshold);
   if (node?.hasKubelet === false || (isDerived && isLastResort === true)) return null;
   for (const { threshold, type, amount, severity } of outlooks.toSorted(
     whereFirst((one) => one.type === 'hard'),
@@ -111,7 +111,7 @@ export function kubeletCaveat(
     const { signal, gracePeriodMs } = threshold;
     const reading = readings.get(signal);
     if (severity === 'met' || reading === undefined) continue;
-    const knownBytes = threshold.basis && kubeletThresholdBytes(threshold.basis);
+    const knownBytes = isProtectThreshold(threshold) ? kubeletThresholdBytes(threshold.basis) : undefined;
     if (availableToKubelet(reading) >= (knownBytes ?? amount)) continue;
     const counts = `the kubelet counts only ${amountText(signal, availableToKubelet(reading))} of ${signal}`;
     if (knownBytes !== undefined)

@@ -54,11 +54,11 @@ export function* simulateShortage(
       continue;
     }
     if (count === MAX_EVICTIONS) return ending(`More pods would follow these ${count}.`);
-    const { pod, cause, usage } = order;
+    const { pod, trigger, usage } = order;
     const freed = usage && countedMemoryBytes(usage, residentOnly(policy.accounting));
     yield {
       pod: podName(pod),
-      cause: cause.kind === 'threshold' ? `${cause.threshold.type} threshold` : cause.limit,
+      cause: trigger.kind === 'threshold' ? `${trigger.threshold.type} threshold` : trigger.limit,
       afterMs: atMs - observation.atMs,
       freedBytes: freed === undefined ? null : Number(freed),
     };

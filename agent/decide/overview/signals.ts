@@ -5,7 +5,7 @@ import type { OverviewSignal, OverviewThreshold, Severity } from '#agent/model/o
 import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import type { Signal, Threshold } from '#config/signal.ts';
+import { isProtectThreshold, type Signal, type Threshold } from '#config/signal.ts';
 import type { GrowthSample } from '../eviction/history/history.ts';
 import { type Headroom, headroomOf } from '../eviction/protect/headroom.ts';
 import { untilDue } from '../eviction/protect/rule.ts';
@@ -63,7 +63,9 @@ export function thresholdOutlooks(
       const amount = Number(amountIn(value, reading.capacity));
       const distance = Number(usable(reading)) - amount;
       const ratePerMinute = shownRatePerMinute(signal, reading, thresholds, trends, growthSamples);
-      const headroom = threshold.basis && headroomOf(threshold, reading, growthSamples);
+      const headroom = isProtectThreshold(threshold)
+        ? headroomOf(threshold, reading, growthSamples)
+        : undefined;
       const reserve = Number(reading.reserveBytes ?? 0n);
       const known = { threshold, type, amount, distance, headroom, reserve, confirmedBy, ratePerMinute };
       if (metSinceMs !== undefined) {
@@ -120,8 +122,9 @@ function shownRatePerMinute(
   const isImminent = thresholds.some((one) => {
     if (one.signal !== signal) return false;
     const distance = Number(usable(reading) - amountIn(one.value, reading.capacity));
-    const { toOomBytes = distance, cacheInUseBytes = 0n } =
-      (one.basis && headroomOf(one, reading, growthSamples)) ?? {};
+    const { toOomBytes = distance, cacheInUseBytes = 0n } = isProtectThreshold(one)
+      ? headroomOf(one, reading, growthSamples)
+      : {};
     return toOomBytes >= 0 && timeAtRateMs(distance - Number(cacheInUseBytes), latest) < IMMINENT_MS;
   });
   return isImminent ? Math.min(latest, lasting ?? 0) : lasting;

@@ -20,7 +20,7 @@ export function systemClass(name: string | undefined): PriorityClass | undefined
 
 /** An API validation error for a PriorityClass. */
 export interface PriorityClassRefusal {
-  readonly field: 'metadata.name' | 'value' | 'globalDefault' | 'preemptionPolicy';
+  readonly field: 'metadata.name' | 'value' | 'preemptionPolicy';
   readonly reason: 'Invalid' | 'Forbidden' | 'NotSupported';
   readonly message: string;
 }
@@ -31,41 +31,6 @@ export interface PriorityClassRefusal {
  */
 export function priorityClassRefusal(candidate: PriorityClass): PriorityClassRefusal | undefined {
   return nameRefusal(candidate) ?? valueRefusal(candidate) ?? policyRefusal(candidate);
-}
-
-/** Validates an update: value and preemption policy are immutable. */
-export function priorityClassUpdateRefusal(
-  before: PriorityClass,
-  after: PriorityClass,
-): PriorityClassRefusal | undefined {
-  if (before.value !== after.value) {
-    return refusal(
-      'value',
-      'Forbidden',
-      'the value of a PriorityClass cannot be changed; make another class',
-    );
-  }
-  return policyOf(before) === policyOf(after)
-    ? priorityClassRefusal(after)
-    : refusal(
-        'preemptionPolicy',
-        'Forbidden',
-        'the preemption policy of a PriorityClass cannot be changed; make another class',
-      );
-}
-
-/**
- * Admission allows only one global default; updating that class is not a conflict. Concurrent creation can still
- * produce two.
- */
-export function globalDefaultRefusal(
-  candidate: PriorityClass,
-  existing: readonly PriorityClass[],
-): PriorityClassRefusal | undefined {
-  const other = existing.find(({ name, globalDefault }) => globalDefault && name !== candidate.name);
-  return !candidate.globalDefault || other === undefined
-    ? undefined
-    : refusal('globalDefault', 'Forbidden', `${other.name} is the global default already`);
 }
 
 /** A class's preemption policy; the default is PreemptLowerPriority. */

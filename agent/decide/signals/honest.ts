@@ -13,7 +13,7 @@ export interface ScannedSignal
   extends ProtectedCache,
     Pick<MemoryDetails, 'newlyProtectedBytes' | 'servicesCacheBytes'> {
   /** How much more the pods could swap out (`roomBytes`), and SwapFree at the time of the scan (`freeBytes`). */
-  readonly swap?: { readonly roomBytes: bigint; readonly freeBytes: bigint };
+  readonly swap?: { readonly headroomBytes: bigint; readonly freeBytes: bigint };
 }
 
 export type MemoryScan = ReadonlyMap<Signal, ScannedSignal>;
@@ -135,8 +135,8 @@ function detailsOf(
     ...defined({ slabInUseBytes, newlyProtectedBytes, servicesCacheBytes, stallUs: psi?.full?.totalUs }),
   };
   if (swap === undefined || swapFreeBytes === undefined) return details;
-  const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.roomBytes);
-  return { ...details, swappableBytes: within(swap.roomBytes - swappedSince, swapFreeBytes) };
+  const swappedSince = within(swap.freeBytes - swapFreeBytes, swap.headroomBytes);
+  return { ...details, swappableBytes: within(swap.headroomBytes - swappedSince, swapFreeBytes) };
 }
 
 const MIN_SCAN_AGE_MS = 1000;

@@ -135,7 +135,7 @@ export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): T
     const skipReason = skipReasonOf(pod, 'taint', rules.context);
     if (skipReason === undefined) orders.push(order);
     else if (!SILENT.includes(skipReason.kind))
-      withheld.push({ pod, taint: order.cause.taint, ...withheldFor(skipReason) });
+      withheld.push({ pod, taint: order.trigger.taint, ...withheldFor(skipReason) });
   }
   return { order: orders[0], withheld, isMoreDue: orders.length > 1 };
 }
@@ -152,7 +152,7 @@ function taintOrder(pod: Pod, taints: readonly Taint[]): EvictionOrder<TaintTrig
       : `${whose}, and the toleration of the pod has expired.`;
   return {
     pod,
-    cause: { kind: 'taint', taint, message },
+    trigger: { kind: 'taint', taint, message },
     gracePeriodSeconds: deletionGraceSeconds(pod),
     usage: undefined,
     candidates: [],

@@ -71,7 +71,7 @@ export class MinReader implements UsageReader {
     const read = this.#tree.readFile(`${cgroup}/memory.current`);
     const current = read.kind === 'read' ? read.text : '';
     const currentBytes = parseCounter(current);
-    const heldBytes = read.kind === 'missing' ? 0n : least(currentBytes ?? plannedBytes, plannedBytes);
+    const coveredBytes = read.kind === 'missing' ? 0n : least(currentBytes ?? plannedBytes, plannedBytes);
     let use: CacheUse | undefined;
     if (currentBytes !== undefined && file === 'memory.min') {
       const need = last?.pods.get(cgroup)?.need;
@@ -79,7 +79,7 @@ export class MinReader implements UsageReader {
       use = isKept ? stat.use : this.#useOf(cgroup, current);
       if (use !== undefined) this.#stats.set(cgroup, isKept ? stat : { use, atMs });
     }
-    return { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache, heldBytes, use };
+    return { cgroup, isGuaranteed, file, plannedBytes, yieldsIdleCache, coveredBytes, use };
   }
 
   #useOf(cgroup: string, current: string): CacheUse | undefined {

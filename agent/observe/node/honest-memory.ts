@@ -70,8 +70,8 @@ export function scanMemory(
     const known = swapOf?.get(signal)?.swap;
     if (known !== undefined) return { ...cache, swap: known };
     const maySwap = target === '' || swapsAtLimits(root);
-    const roomBytes = maySwap ? scan.swappableBytes(layout.kubepods, target) : 0n;
-    return { ...cache, swap: { roomBytes, freeBytes: swapFreeBytes } };
+    const headroomBytes = maySwap ? scan.swappableBytes(layout.kubepods, target) : 0n;
+    return { ...cache, swap: { headroomBytes, freeBytes: swapFreeBytes } };
   };
   const services = kubelet === undefined ? [] : serviceCgroups(root.cgroups, layout, kubelet);
   const inUseBytes = servicesCacheBytes(root.cgroups, services, machine.memoryCapacityBytes);

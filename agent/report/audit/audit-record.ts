@@ -2,7 +2,7 @@ import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { amountsOf } from '#agent/decide/signals/accounting.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
-import type { Enforced, EvictionEvidence, EvictionOrder, EvictionOutcome } from '#agent/model/eviction.ts';
+import type { EvictionEvidence, EvictionOrder, EvictionOutcome, Hastened } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 
 /**
@@ -105,7 +105,12 @@ function oomFields(event: EventOf<'oom-kill'>): object {
 function driftFields(event: EventOf<'drift'>): object {
   const { pod, container, cgroup, file, wrote, found, leftAlone, reset } = event;
   return {
-    ...{ pod, container, cgroup, file, wrote, found },
+    pod,
+    container,
+    cgroup,
+    file,
+    wrote,
+    found,
     leftAlone,
     reset,
   };
@@ -139,7 +144,7 @@ function evictionFields({
   graceGrantedMs,
   tookMs,
   isHandedOver,
-  enforced,
+  hastened,
   isOomKilled,
   warnings,
 }: EventOf<'eviction'>): object {
@@ -152,13 +157,13 @@ function evictionFields({
     reactionMs: reactionMs === undefined ? undefined : Math.round(reactionMs),
     tookMs: Math.round(tookMs),
     graceGrantedMs: graceGrantedMs === undefined ? undefined : Math.round(graceGrantedMs),
-    ...(enforced === undefined ? {} : enforcedFields(enforced)),
+    ...(hastened === undefined ? {} : hastenedFields(hastened)),
     oomKilled: isOomKilled === true ? true : undefined,
     warnings,
   };
 }
 
-function enforcedFields({ frozenMs, killed, alsoFrozen }: Enforced): object {
+function hastenedFields({ frozenMs, killed, alsoFrozen }: Hastened): object {
   const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
   return {
     frozenMs: frozenMs === undefined ? undefined : Math.round(frozenMs),
@@ -181,26 +186,27 @@ function whyOf(outcome: EvictionOutcome): object {
 }
 
 function orderFields(order: EvictionOrder): object {
-  const { pod, cause, gracePeriodSeconds, candidates, message, evidence } = order;
+  const { pod, trigger, gracePeriodSeconds, candidates, message, evidence } = order;
   // null: the pod has no controller to recreate it.
   const name = {
     ...nameFields(pod),
     controller: pod.controllerKind ?? null,
     attempt: order.retry && order.retry.attempt,
   };
-  if (cause.kind !== 'threshold') {
-    const what = cause.kind === 'taint' ? { signal: null, taint: cause.taint } : { signal: cause.limit };
+  if (trigger.kind !== 'threshold') {
+    const what =
+      trigger.kind === 'taint' ? { signal: null, taint: trigger.taint } : { signal: trigger.limit };
     const limit = { ...name, ...what, threshold: null, available: null };
     return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
   }
-  const { signal, type, value } = cause.threshold;
+  const { signal, type, value } = trigger.threshold;
   const memoryLimitBytes = podMemoryLimitBytes(pod);
   return {
     ...name,
     memoryLimitBytes: memoryLimitBytes ?? undefined,
     signal,
     threshold: { signal, type, value },
-    ...amountsOf(cause),
+    ...amountsOf(trigger),
     ...evidenceFields(evidence),
     gracePeriodSeconds,
     rank: candidates,

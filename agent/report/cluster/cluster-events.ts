@@ -15,13 +15,13 @@ import type { Clock, EventSink } from '#agent/ports.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   CONTAINER_ANNOTATION,
-  causeEvents,
   evictingEvents,
   evictionEvents,
   forecastEvents,
   type KubernetesEvent,
   oomKillEvent,
   thresholdEvents,
+  withheldEvents,
 } from './event-content.ts';
 import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
 import { ownerOfReplicaSet } from './replica-set-owner.ts';
@@ -92,7 +92,7 @@ class ClusterEvents implements ClosableSink {
     for (const content of [
       ...ended,
       ...(kill === undefined ? [] : [kill]),
-      ...causeEvents(event, nodeName),
+      ...withheldEvents(event, nodeName),
       ...forecastEvents(event, nodeName),
     ])
       this.#add(content);

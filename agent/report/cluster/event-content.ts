@@ -126,7 +126,7 @@ export function oomKillEvent(
 const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth', 'stepped-back'];
 
 /** The Event about the Node that says why a shortage is left to the kubelet; none in dry-run. A refusal has an Event of its own. */
-export function causeEvents(
+export function withheldEvents(
   { event, mode, wallMs }: TimedEvent,
   nodeName: string,
 ): readonly KubernetesEvent[] {
@@ -209,7 +209,7 @@ function reasonAndMessage({
   order,
   outcome,
   isOomKilled,
-  enforced,
+  hastened,
 }: Ended): readonly [reason: string, message: string] {
   switch (outcome.kind) {
     case 'refused':
@@ -235,7 +235,7 @@ function reasonAndMessage({
           `The kernel's OOM killer killed this pod before its eviction completed. ${order.message}`,
         ];
       }
-      return ['Evicted', evictedMessage(order, enforced?.killed)];
+      return ['Evicted', evictedMessage(order, hastened?.killed)];
   }
 }
 
@@ -257,8 +257,8 @@ type Eviction = Extract<AgentEvent, { kind: 'evicting' | 'eviction' }>;
 /** Annotations with what the kubelet's message leaves out; `starved_resource` is the kubelet's own. */
 function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
   const { order, evictor } = event;
-  const { frozenMs, killed } = (event.kind === 'eviction' ? event.enforced : undefined) ?? {};
-  const { pod, cause, candidates, evidence } = order;
+  const { frozenMs, killed } = (event.kind === 'eviction' ? event.hastened : undefined) ?? {};
+  const { pod, trigger, candidates, evidence } = order;
   const { memAvailableBytes } = evidence ?? {};
   const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
   return {
@@ -271,13 +271,13 @@ function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
     ...(frozenMs === undefined ? {} : { 'nodeqos.dev/frozen': `${Math.round(frozenMs)}ms` }),
     ...defined({ 'nodeqos.dev/killed': killed && killed.because }),
     ...thresholdOf(order),
-    ...(cause.kind === 'storage-limit' ? { 'nodeqos.dev/limit': cause.limit } : {}),
+    ...(trigger.kind === 'storage-limit' ? { 'nodeqos.dev/limit': trigger.limit } : {}),
   };
 }
 
-function thresholdOf({ cause }: EvictionOrder): Readonly<Record<string, string>> {
-  if (cause.kind !== 'threshold') return {};
-  const { threshold, available, honestBytes } = cause;
+function thresholdOf({ trigger }: EvictionOrder): Readonly<Record<string, string>> {
+  if (trigger.kind !== 'threshold') return {};
+  const { threshold, available, honestBytes } = trigger;
   const { signal, type, value } = threshold;
   return {
     'nodeqos.dev/signal': signal,

@@ -12,7 +12,7 @@ import {
   type ReportedEvictionMode,
   type TimedEvent,
 } from '#agent/model/agent-event.ts';
-import type { Enforced, EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import type { EvictionOrder, Hastened, Kill } from '#agent/model/eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
@@ -237,9 +237,9 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
 }
 
 function evictionLine(event: EventOf<'eviction'>): Line {
-  const { enforced, warnings = [] } = event;
+  const { hastened, warnings = [] } = event;
   const { level, text } = outcomeLine(event);
-  const clauses = [...(enforced === undefined ? [] : enforcedClauses(enforced, event.order)), ...warnings];
+  const clauses = [...(hastened === undefined ? [] : hastenedClauses(hastened, event.order)), ...warnings];
   const isRaised = clauses.length > 0 && (level === 'debug' || (level === 'notice' && warnings.length > 0));
   return { level: isRaised ? 'warning' : level, text: [text, ...clauses].join('; ') };
 }
@@ -250,8 +250,8 @@ const KILLS: Readonly<Record<Kill['because'], string>> = {
   overdue: 'because the kubelet had not terminated it',
 };
 
-function enforcedClauses(
-  { frozenMs, killed, alsoFrozen }: Enforced,
+function hastenedClauses(
+  { frozenMs, killed, alsoFrozen }: Hastened,
   { roomFor }: EvictionOrder,
 ): readonly string[] {
   return [
@@ -273,7 +273,7 @@ function outcomeLine({
   isHandedOver,
   isFallback,
   isOomKilled,
-  enforced,
+  hastened,
 }: EventOf<'eviction'>): Line {
   const name = podName(order.pod);
   if (isHandedOver === true) {
@@ -284,7 +284,7 @@ function outcomeLine({
   }
   switch (outcome.kind) {
     case 'gone': {
-      const grace = enforced === undefined ? graceText(order, graceGrantedMs) : '';
+      const grace = hastened === undefined ? graceText(order, graceGrantedMs) : '';
       const gone = `gone after ${humanDuration(tookMs)}${grace} (evictor ${evictor})`;
       return isOomKilled === true
         ? {
@@ -319,9 +319,9 @@ function outcomeLine({
   }
 }
 
-function graceText({ cause, gracePeriodSeconds, candidates }: EvictionOrder, grantedMs = Infinity): string {
+function graceText({ trigger, gracePeriodSeconds, candidates }: EvictionOrder, grantedMs = Infinity): string {
   // A resumed eviction has no candidates, and spent part of its grace period under the earlier run.
-  if (cause.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
+  if (trigger.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
     return '';
   return grantedMs === 0
     ? ', with no grace period because memory was running out'

@@ -8,14 +8,15 @@ import { humanBytes } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
+import { isProtectThreshold } from '#config/signal.ts';
 
 type Shortage = Extract<EvictionTrigger, { kind: 'threshold' }>;
 
-export function orderText({ pod, cause, candidates, gracePeriodSeconds, evidence }: EvictionOrder): string {
+export function orderText({ pod, trigger, candidates, gracePeriodSeconds, evidence }: EvictionOrder): string {
   const own = candidates.find((one) => podName(one) === podName(pod) && one.uid === (pod.uid ?? null));
   const sentences = [
     own && victimText(own),
-    cause.kind === 'threshold' ? shortageText(cause) : cause.message,
+    trigger.kind === 'threshold' ? shortageText(trigger) : trigger.message,
     evidence?.confirmedBy === 'stall' ? 'The node keeps stalling' : undefined,
     gracePeriodSeconds > 1 ? `The pod has ${gracePeriodSeconds} s to shut down` : undefined,
     pod.controllerKind === undefined ? 'No controller will recreate the pod' : undefined,
@@ -34,7 +35,7 @@ function victimText({ firstBy, firstBecause, request, overRequest, why }: Evicti
 /** The threshold of `profile: protect` is not what makes an eviction due, so only a configured one is named. */
 function shortageText(shortage: Shortage): string {
   const { threshold, capacity, expectedGrowthBytes } = shortage;
-  const { signal, type, value, basis } = threshold;
+  const { signal, type, value } = threshold;
   const left = usable({ ...shortage, expectedGrowthBytes: 0n });
   const [leftText, limit] = [
     amountText(signal, left),
@@ -45,7 +46,7 @@ function shortageText(shortage: Shortage): string {
   const subject = `The node's ${signal} is ${leftText}${own}`;
   if (expectedGrowthBytes !== undefined)
     return `${subject}, and expected growth of ${humanBytes(expectedGrowthBytes)} (eviction.lookahead) would take it below ${limit}`;
-  if (basis !== undefined)
+  if (isProtectThreshold(threshold))
     return `${signal === 'memory.available' ? 'The node has' : 'The pods together have'} only ${humanBytes(greatest(0n, left))} of memory to spare`;
   const amount = amountIn(value, capacity);
   if (left >= amount) return `${subject}, not yet above ${limit} by the minimum reclaim`;

@@ -52,7 +52,7 @@ function evictionMetrics(metrics: MetricSet): void {
     }
   });
   metrics.on('eviction', ({ order, outcome, reactionMs, tookMs }) => {
-    evictions.inc({ signal: signalOf(order.cause), outcome: outcome.kind });
+    evictions.inc({ signal: signalOf(order.trigger), outcome: outcome.kind });
     if (reactionMs !== undefined) reaction.observe(reactionMs / 1000);
     if (outcome.kind !== 'dry-run') duration.observe(tookMs / 1000);
   });

@@ -160,7 +160,7 @@ export function trialMetrics(metrics: MetricSet): void {
     if (isSame) return;
     const labels = {
       ...workloadLabels(workloadContainer(order.pod, '')),
-      signal: signalOf(order.cause),
+      signal: signalOf(order.trigger),
       reason: reasonOf(order),
       ...(order.roomFor && { room_for: workloadText(workloadContainer(order.roomFor.pod, '')) }),
     };
@@ -175,8 +175,8 @@ function workloadText({ kind, namespace, workload }: WorkloadContainer): string 
   return `${kind} ${namespace}/${workload}`;
 }
 
-function reasonOf({ pod, cause, roomFor, candidates }: EvictionOrder): TrialReason {
-  if (cause.kind !== 'threshold') return cause.kind;
+function reasonOf({ pod, trigger, roomFor, candidates }: EvictionOrder): TrialReason {
+  if (trigger.kind !== 'threshold') return trigger.kind;
   if (roomFor !== undefined) return roomFor.reason;
   const own = candidates.find(({ namespace, name }) => namespace === pod.namespace && name === pod.name);
   if (own?.firstBy === undefined) return (own?.overRequest ?? 0n) > 0n ? 'over-request' : 'ranking';

@@ -30,7 +30,7 @@ export class DecisionRecorder {
   add(timed: TimedEvent): void {
     const { event, wallMs } = timed;
     if (event.kind === 'evicting' || event.kind === 'eviction') {
-      const { pod, cause } = event.order;
+      const { pod, trigger } = event.order;
       this.evictions.delete(podKey(pod));
       this.evictions.set(podKey(pod), {
         ...(event.kind === 'eviction'
@@ -38,7 +38,7 @@ export class DecisionRecorder {
           : { atMs: wallMs, outcome: 'evicting' }),
         pod: podName(pod),
         uid: pod.uid ?? null,
-        cause: causeName(cause),
+        cause: triggerName(trigger),
         record: auditRecord(timed),
         insteadOf: this.#replaceChoice(event),
       });
@@ -52,9 +52,9 @@ export class DecisionRecorder {
   /** Dry-run removes no pod, so a second victim is a change of the first choice. Returns the pod that it replaces. */
   #replaceChoice(event: AgentEvent): string | undefined {
     if (event.kind !== 'eviction' || event.outcome.kind !== 'dry-run') return undefined;
-    const { pod, cause } = event.order;
-    if (cause.kind !== 'threshold' || isEarly(cause)) return undefined;
-    const condition = conditionOf(cause.threshold.signal);
+    const { pod, trigger } = event.order;
+    if (trigger.kind !== 'threshold' || isEarly(trigger)) return undefined;
+    const condition = conditionOf(trigger.threshold.signal);
     const before = this.#chosen.get(condition);
     this.#chosen.set(condition, podName(pod));
     return before === podName(pod) ? undefined : before;
@@ -73,7 +73,7 @@ export class DecisionRecorder {
   }
 }
 
-function causeName(cause: EvictionTrigger): string {
+function triggerName(cause: EvictionTrigger): string {
   if (cause.kind === 'threshold') return cause.threshold.signal;
   return cause.kind === 'taint' ? `taint ${cause.taint.key}` : cause.limit;
 }

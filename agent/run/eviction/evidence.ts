@@ -28,16 +28,16 @@ export function withEvidence(
 }
 
 function evidenceOf(
-  { cause }: PressureOrder,
+  { trigger }: PressureOrder,
   { thresholds }: EvictionDecision,
   { signals: { psi, memAvailableBytes }, grownPods }: TickReadings,
   clock: Clock,
 ): EvictionEvidence {
   const status =
-    cause.kind === 'threshold'
-      ? thresholds.find(({ threshold }) => threshold.id === cause.threshold.id)
+    trigger.kind === 'threshold'
+      ? thresholds.find(({ threshold }) => threshold.id === trigger.threshold.id)
       : undefined;
-  const isMemory = cause.kind === 'threshold' && starvedResource(cause.threshold.signal) === 'memory';
+  const isMemory = trigger.kind === 'threshold' && starvedResource(trigger.threshold.signal) === 'memory';
   const growing = isMemory ? grownPods?.() : undefined;
   return {
     growing: growing?.length === 0 ? undefined : growing,
@@ -57,7 +57,7 @@ export function withVictimInFull(
   reader: NodeReader,
   { compat }: EvictionPolicy,
 ): PressureOrder {
-  return order.cause.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
+  return order.trigger.kind === 'threshold' && order.usage?.containerMemoryBytes === undefined
     ? withContainerUsage(order, usageOf(order.pod, reader.usage([order.pod], 'full')), compat)
     : order;
 }

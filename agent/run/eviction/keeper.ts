@@ -1,10 +1,10 @@
-// Freezes, thaws and kills pods as decide/eviction/enforcement/enforce.ts says, and keeps a record of what was really done.
+// Freezes, thaws and kills pods as decide/eviction/hastening/hasten.ts says, and keeps a record of what was really done.
 
 import { childController, finishesWithin } from '#agent/deadline.ts';
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
-import type { Victim } from '#agent/model/enforcement.ts';
-import type { Enforced, EvictionOrder, Kill } from '#agent/model/eviction.ts';
+import type { EvictionOrder, Hastened, Kill } from '#agent/model/eviction.ts';
+import type { Victim } from '#agent/model/hastening.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Clock, Freezer, NodeReader, PlacedPod } from '#agent/ports.ts';
 
@@ -88,7 +88,7 @@ export class Keeper {
   }
 
   /** What was frozen and killed for this eviction so far; undefined if it never had a victim here. */
-  report(order: EvictionOrder): Enforced | undefined {
+  report(order: EvictionOrder): Hastened | undefined {
     const deeds = this.#deeds.get(order);
     if (deeds === undefined) return undefined;
     const nowMs = this.#deps.clock.nowMs();

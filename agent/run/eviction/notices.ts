@@ -7,9 +7,9 @@ import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type {
-  Enforced,
   EvictionDecision,
   EvictionOrder,
+  Hastened,
   PendingEviction,
   PressureOrder,
   Withheld,
@@ -113,7 +113,7 @@ export class EvictionNotices {
   }
 
   async #wouldEvict(order: PressureOrder | undefined, because: string | undefined): Promise<void> {
-    const key = order === undefined ? undefined : `${podKey(order.pod)} ${causeKey(order)}`;
+    const key = order === undefined ? undefined : `${podKey(order.pod)} ${triggerKey(order)}`;
     const isNew = key !== this.#dryRun;
     this.#dryRun = key;
     if (order !== undefined && isNew) await this.#reporter.event(dryRunEvent(order, because));
@@ -159,18 +159,23 @@ export class EvictionNotices {
 /** The record of an eviction that has ended, or that a stopping agent hands over to the next one. */
 export function outcomeEvent(
   ended: EndedEviction,
-  enforced: Enforced | undefined,
+  hastened: Hastened | undefined,
   isStopping: boolean,
 ): AgentEvent {
   const { order, outcome, evictor, reactionMs, gracePeriodSeconds } = ended;
-  const warnings = [...(ended.warnings ?? []), ...(enforced?.failures ?? [])];
+  const warnings = [...(ended.warnings ?? []), ...(hastened?.failures ?? [])];
   const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
   const grantedMs =
     evictor.name === 'api'
-      ? apiGraceMs(order.pod, gracePeriodSeconds, enforced?.killed)
+      ? apiGraceMs(order.pod, gracePeriodSeconds, hastened?.killed)
       : ended.graceGrantedMs;
   return {
-    ...{ kind: 'eviction', order, evictor: evictor.name, outcome, reactionMs, enforced },
+    kind: 'eviction',
+    order,
+    evictor: evictor.name,
+    outcome,
+    reactionMs,
+    hastened,
     tookMs: ended.endedAtMs - ended.startedAtMs,
     graceGrantedMs: wasAsked ? grantedMs : undefined,
     isOomKilled: ended.isOomKilled || undefined,
@@ -185,6 +190,6 @@ export function dryRunEvent(order: EvictionOrder, because: string | undefined): 
   return { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: undefined, tookMs: 0 };
 }
 
-function causeKey({ cause }: PressureOrder): string {
-  return cause.kind === 'threshold' ? cause.threshold.id : `${cause.limit} ${cause.message}`;
+function triggerKey({ trigger }: PressureOrder): string {
+  return trigger.kind === 'threshold' ? trigger.threshold.id : `${trigger.limit} ${trigger.message}`;
 }

@@ -123,7 +123,7 @@ export class TaintEvictionStep {
       isWanted: (order) =>
         input.reader.isRunning(order.pod) &&
         (rules.taints?.evictions === 'on' ||
-          this.#reported.get(podKey(order.pod)) !== taintText(order.cause.taint)),
+          this.#reported.get(podKey(order.pod)) !== taintText(order.trigger.taint)),
     });
   }
 
@@ -149,13 +149,13 @@ export class TaintEvictionStep {
     const cancelled =
       skipReason === undefined
         ? []
-        : [{ pod: order.pod, taint: order.cause.taint, ...withheldFor(skipReason) }];
+        : [{ pod: order.pod, taint: order.trigger.taint, ...withheldFor(skipReason) }];
     await this.#reportWithheld([...withheld, ...cancelled]);
     return skipReason === undefined ? order : undefined;
   }
 
   async #wouldEvict(order: TaintOrder, because: string | undefined): Promise<void> {
-    this.#reported = new Map([...this.#reported, [podKey(order.pod), taintText(order.cause.taint)]]);
+    this.#reported = new Map([...this.#reported, [podKey(order.pod), taintText(order.trigger.taint)]]);
     await this.#deps.reporter.event(dryRunEvent(order, because));
   }
 

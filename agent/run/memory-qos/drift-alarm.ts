@@ -3,7 +3,7 @@ import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
-import { isUnprotected } from '#cgroup/write/resets.ts';
+import { isUnprotected } from '#cgroup/write/zeroings.ts';
 
 /**
  * After another writer has changed a value, the agent asks for at most this many extra ticks. The first tick may not repair the

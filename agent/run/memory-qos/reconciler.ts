@@ -162,7 +162,7 @@ export class MemoryQosReconciler {
     const recorded = this.#recordResults(atMs);
     const writes = this.#opened();
     const wanted = this.#desiredFor(pods, atMs, left);
-    const { lasting, differences, held } = this.#compare(wanted, atMs);
+    const { lasting, differences, postponed } = this.#compare(wanted, atMs);
     // Start lowering any memory.min that the node cannot spare before the first await, since reporting can block on the disk.
     const others = this.#recall(differences.differing, wanted, atMs);
     const inFlight = this.#inFlight();
@@ -181,7 +181,7 @@ export class MemoryQosReconciler {
     }
     const { paused, routine } = await this.#reportDrift(
       differences.differing,
-      { wanted, held, inFlight },
+      { wanted, postponed, inFlight },
       atMs,
     );
     if (writes !== undefined) {
@@ -259,8 +259,8 @@ export class MemoryQosReconciler {
     const lasting = keepTemporaryValues(endFormerThrottles(due, values, journal), journal, tree);
     // Writes that merely wait go last: `lasting` keeps them, so that the drift alarm does not take them for another writer's.
     const outdated = outdatedThrottles(lasting.differing, wanted, journal, tree);
-    const { differences, held } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
-    return { lasting, differences, held: new Set([...held, ...outdated]) };
+    const { differences, postponed } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
+    return { lasting, differences, postponed: new Set([...postponed, ...outdated]) };
   }
 
   #inFlight(): ReadonlySet<string> {
@@ -326,9 +326,9 @@ export class MemoryQosReconciler {
     differing: readonly PlanEntry[],
     {
       wanted,
-      held,
+      postponed,
       inFlight,
-    }: { wanted: CachedDesired; held: ReadonlySet<string>; inFlight: ReadonlySet<string> },
+    }: { wanted: CachedDesired; postponed: ReadonlySet<string>; inFlight: ReadonlySet<string> },
     atMs: number,
   ): Promise<DriftResult> {
     const records = this.#limits?.journal.journal.records ?? new Map();
@@ -341,7 +341,7 @@ export class MemoryQosReconciler {
         records,
         inFlight,
         // Return undefined for a postponed write, or `observeDrift` would assume that the file already has its desired value.
-        desiredAt: (key) => (held.has(key) ? undefined : wanted.valueAt(key)),
+        desiredAt: (key) => (postponed.has(key) ? undefined : wanted.valueAt(key)),
         inodeOf: (cgroup) => this.#deps.tree.inodeOf(cgroup),
         isExpected: (record, found) => isKubeletsWrite(record, found, wanted, this.#deps.tree),
         likelyWriter: (cgroup, isDefault) =>
@@ -392,14 +392,14 @@ export class MemoryQosReconciler {
   #start(
     writes: LimitWrites,
     differing: readonly PlanEntry[],
-    held: {
+    postponed: {
       readonly paused: ReadonlySet<string>;
       readonly routine: ReadonlySet<string>;
       readonly inFlight: ReadonlySet<string>;
       readonly atMs: number;
     },
   ): void {
-    const { paused, routine, inFlight, atMs } = held;
+    const { paused, routine, inFlight, atMs } = postponed;
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
     const isTakenOver = (entry: PlanEntry): boolean =>

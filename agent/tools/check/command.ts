@@ -9,6 +9,7 @@ import { visible } from '#agent/text/visible.ts';
 import { formatFinding } from '#config/finding.ts';
 import { rulesMinor } from '#config/kubelet/version.ts';
 import { formatDuration } from '#config/numbers/duration.ts';
+import { isProtectThreshold } from '#config/signal.ts';
 import { watchFiles } from '#config/watch.ts';
 import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
@@ -161,7 +162,7 @@ function effectiveText(configuration: EffectiveConfiguration): string {
     thresholdAmountText(threshold.value, threshold.signal),
     threshold.type === 'soft' ? formatDuration(threshold.gracePeriodMs) : '-',
     threshold.minReclaim === null ? '-' : thresholdAmountText(threshold.minReclaim, threshold.signal),
-    threshold.derived ? 'copy of memory.available' : threshold.basis === undefined ? '' : 'from the profile',
+    threshold.derived ? 'copy of memory.available' : isProtectThreshold(threshold) ? 'from the profile' : '',
   ]);
   const thresholds =
     rows.length === 0

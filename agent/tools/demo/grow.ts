@@ -45,8 +45,8 @@ export async function growUntilEviction(
     io.out(`${visible(line)}\n`);
   };
   const before = kernel.usageOf(container);
-  const room = kernel.roomOf(container);
-  const bytesPerSecond = greatest(room.bytes / BigInt(GROWTH_SECONDS) / MIB, 1n) * MIB;
+  const headroom = kernel.headroomOf(container);
+  const bytesPerSecond = greatest(headroom.bytes / BigInt(GROWTH_SECONDS) / MIB, 1n) * MIB;
   say(
     `${container} uses ${humanBytes(before.currentBytes)}, and grows by ${humanBytes(bytesPerSecond)} a second.`,
   );
@@ -62,7 +62,7 @@ export async function growUntilEviction(
     await clock.sleep(1000 / STEPS_PER_SECOND, io.signal);
   }
   if (hasEvicted) return;
-  if (!io.signal.aborted) say(whyNotEvicted(room.isOwnLimit, kernel.availableBytes));
+  if (!io.signal.aborted) say(whyNotEvicted(headroom.isOwnLimit, kernel.availableBytes));
   kernel.setUsage(container, before);
   say(`No pod was evicted, and ${container} is back at ${humanBytes(before.currentBytes)}.`);
 }

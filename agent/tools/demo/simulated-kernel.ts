@@ -52,24 +52,24 @@ export class SimulatedKernel {
   }
 
   /** How far a container can grow, and whether its own limit or its pod's ends that, rather than the node. */
-  roomOf(container: string): { readonly bytes: bigint; readonly isOwnLimit: boolean } {
+  headroomOf(container: string): { readonly bytes: bigint; readonly isOwnLimit: boolean } {
     const cgroups = cgroupsOf(this.#node);
     const paths = withParents(this.#containers.get(container) ?? '');
-    const roomUnder = (wanted: readonly string[]): readonly bigint[] =>
+    const headroomUnder = (wanted: readonly string[]): readonly bigint[] =>
       cgroups.flatMap(({ cgroup, maxBytes, usage }) =>
         maxBytes !== null && wanted.includes(cgroup)
           ? [maxBytes - usage.currentBytes + usage.inactiveFileBytes]
           : [],
       );
-    const sharedBytes = least(this.availableBytes, ...roomUnder([this.#node.layout.kubepods]));
-    const bytes = least(sharedBytes, ...roomUnder(paths));
+    const sharedBytes = least(this.availableBytes, ...headroomUnder([this.#node.layout.kubepods]));
+    const bytes = least(sharedBytes, ...headroomUnder(paths));
     return { bytes: wholePages(greatest(bytes, 0n)), isOwnLimit: bytes < sharedBytes };
   }
 
   /** Adds anonymous memory, as far as there is room and the container is not frozen. Returns whether it grew. */
   grow(container: string, wantedBytes: bigint): boolean {
     const path = this.#containers.get(container);
-    const bytes = wholePages(least(wantedBytes, this.roomOf(container).bytes));
+    const bytes = wholePages(least(wantedBytes, this.headroomOf(container).bytes));
     if (path === undefined || bytes === 0n) return false;
     if (withParents(path).some((cgroup) => this.#isSet(cgroup, 'cgroup.freeze'))) return false;
     this.setUsage(container, addUsage(this.usageOf(container), usageOf(bytes, 0n, 0n)));

@@ -37,7 +37,7 @@ async function othersOf(
   list: ProcessList,
   { lock }: Pick<NodeqosFacts, 'lock'>,
 ): Promise<readonly number[] | undefined> {
-  const owner = lock?.kind === 'held' ? lock.pid : undefined;
+  const owner = lock?.kind === 'taken' ? lock.pid : undefined;
   const others = await runningNodeqos(
     list.processes.filter(({ pid }) => pid !== process.pid && pid !== owner),
   );

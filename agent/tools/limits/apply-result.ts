@@ -50,7 +50,9 @@ export function applyResult(
     kind: 'ApplyResult',
     dryRun: false,
     entries: results.map(({ write, outcome, error, writer, because }) => ({
-      ...{ ...write, outcome, error },
+      ...write,
+      outcome,
+      error,
       writer,
       ...defined({ because }),
     })),

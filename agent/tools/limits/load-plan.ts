@@ -69,7 +69,7 @@ export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): 
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
   if (directory === undefined || policy.protection !== 'safe') return false;
   const lock = readLockStatus(directory);
-  if (lock.kind !== 'held') return false;
+  if (lock.kind !== 'taken') return false;
   const { findRunningAgent } = await import('../shared/running-agent.ts');
   const found = await findRunningAgent(directory, lock.listen ?? nodeqos.listen);
   return found.kind === 'answers' && found.memory.view.mode === 'enforce';

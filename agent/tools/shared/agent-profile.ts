@@ -7,7 +7,7 @@ import type { Profile } from '#config/nodeqos/profile-names.ts';
 /** The `--profile` that the running agent was started with, unless nodeqos.yaml has the same one. */
 export function differingAgentProfile(node: NodeSetup): Profile | undefined {
   const lock = lockOf(node);
-  return lock?.kind === 'held' && lock.profile !== node.nodeqos.profile ? lock.profile : undefined;
+  return lock?.kind === 'taken' && lock.profile !== node.nodeqos.profile ? lock.profile : undefined;
 }
 
 function lockOf({ root, nodeqos }: NodeSetup): LockStatus | undefined {

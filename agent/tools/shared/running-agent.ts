@@ -30,7 +30,7 @@ const NO_ADDRESS = 'listen is set to none';
 export async function findRunningAgent(stateDirectory: string, listen: string): Promise<RunningAgent> {
   const answer = await fetchState(listen);
   const lock = readLockStatus(stateDirectory);
-  if (lock.kind === 'held' && lock.command === AGENT_COMMAND) {
+  if (lock.kind === 'taken' && lock.command === AGENT_COMMAND) {
     return responseOfOwner(answer, lock, { stateDirectory, listen });
   }
   if (typeof answer !== 'string' && answer.stateDir === stateDirectory) {
@@ -47,12 +47,12 @@ export async function findRunningAgent(stateDirectory: string, listen: string): 
 /** The address that the running agent was started with, as its lock says; undefined if none does. */
 export function addressInLock(stateDirectory: string): string | undefined {
   const lock = readLockStatus(stateDirectory);
-  return lock.kind === 'held' ? lock.listen : undefined;
+  return lock.kind === 'taken' ? lock.listen : undefined;
 }
 
 function responseOfOwner(
   answer: AgentStateResponse | string,
-  { pid, since }: Extract<LockStatus, { kind: 'held' }>,
+  { pid, since }: Extract<LockStatus, { kind: 'taken' }>,
   { stateDirectory, listen }: { readonly stateDirectory: string; readonly listen: string },
 ): RunningAgent {
   if (typeof answer !== 'string' && answer.pid === pid && answer.stateDir === stateDirectory) {

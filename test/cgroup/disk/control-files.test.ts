@@ -63,8 +63,8 @@ function mountWith(calls: Partial<SystemCalls> = {}): Mount {
 
 function hold(mount: Mount = mountWith()): CgroupHandle {
   const opened = controlFiles(mount).hold(POD, inode);
-  if (opened.kind !== 'held') throw new Error(opened.error);
-  return opened.held;
+  if (opened.kind !== 'opened') throw new Error(opened.error);
+  return opened.handle;
 }
 
 function throwing(code: string): () => never {
@@ -122,14 +122,14 @@ describe('a held cgroup', () => {
   it('opens those inside it, which are held by themselves', async () => {
     const held = hold();
     const child = held.child('app');
-    if (child.kind !== 'held') throw new Error(child.error);
+    if (child.kind !== 'opened') throw new Error(child.error);
     held.release();
     writeFileSync(name(`${POD}/app/cgroup.kill`), '');
-    expect(child.held.cgroup).toBe(`${POD}/app`);
-    expect(child.held.inode).toBe(statSync(name(`${POD}/app`), { bigint: true }).ino);
-    expect(await child.held.write('cgroup.kill', '1')).toEqual({ kind: 'written' });
+    expect(child.handle.cgroup).toBe(`${POD}/app`);
+    expect(child.handle.inode).toBe(statSync(name(`${POD}/app`), { bigint: true }).ino);
+    expect(await child.handle.write('cgroup.kill', '1')).toEqual({ kind: 'written' });
     expect(readFileSync(name(`${POD}/app/cgroup.kill`), 'utf8')).toBe('1\n');
-    child.held.release();
+    child.handle.release();
   });
 
   it('distinguishes a file that is missing from a cgroup that is gone', async () => {

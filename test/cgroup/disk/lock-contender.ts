@@ -7,7 +7,7 @@ const [, , state = '', log = ''] = process.argv;
 
 for (let round = 0; round < 60; round += 1) {
   const lock = acquireLock(state, 'contend', Date.now());
-  if (lock.kind === 'held') {
+  if (lock.kind === 'taken') {
     appendFileSync(log, `in ${process.pid} ${round}\n`);
     appendFileSync(log, `out ${process.pid} ${round}\n`);
     if (round % 2 === 0) {

@@ -26,8 +26,8 @@ afterEach(() => {
   rmSync(top, { recursive: true, force: true });
 });
 
-function held(lock: Lock): Lock & { kind: 'held' } {
-  if (lock.kind !== 'held') {
+function held(lock: Lock): Lock & { kind: 'taken' } {
+  if (lock.kind !== 'taken') {
     throw new Error(lock.message);
   }
   return lock;
@@ -264,7 +264,7 @@ describe('taking over', () => {
 describe('reading the lock status', () => {
   it('names the holder and takes nothing', () => {
     const lock = held(acquireLock(state, 'run', NOW));
-    expect(readLockStatus(state)).toEqual({ kind: 'held', pid: process.pid, command: 'run', since: SINCE });
+    expect(readLockStatus(state)).toEqual({ kind: 'taken', pid: process.pid, command: 'run', since: SINCE });
     lock.release();
     expect(readLockStatus(state)).toEqual({ kind: 'free' });
   });
@@ -274,7 +274,7 @@ describe('reading the lock status', () => {
   });
   it('counts a holder that cannot be seen from here', () => {
     lockedBy({ pid: 7, pidNamespace: 'pid:[1]' });
-    expect(readLockStatus(state)).toEqual({ kind: 'held', pid: 7, command: 'run', since: SINCE });
+    expect(readLockStatus(state)).toEqual({ kind: 'taken', pid: 7, command: 'run', since: SINCE });
   });
   it('knows nothing of one that cannot be read', () => {
     mkdirSync(state);

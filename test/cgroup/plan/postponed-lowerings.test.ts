@@ -27,13 +27,13 @@ const differences = (min: string, low: string, tierLow: string) =>
 
 it('holds up lowerings of sums, and nothing else', () => {
   const found = differences('8192\n', '4096\n', 'max\n');
-  const { differences: left, held } = postponeLowerings(found, SUMS);
+  const { differences: left, postponed } = postponeLowerings(found, SUMS);
   expect(left.differing.map(({ cgroup, file }) => `${cgroup}/${file}`)).toEqual([
     'pods/memory.low',
     'pods/a/memory.min',
   ]);
   expect(left.summary).toEqual({ write: 2, keep: 2, missing: 1 });
-  expect(held).toEqual(
+  expect(postponed).toEqual(
     new Set([
       targetKey({ cgroup: 'pods', file: 'memory.min' }),
       targetKey({ cgroup: 'pods/burstable', file: 'memory.low' }),

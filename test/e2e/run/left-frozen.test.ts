@@ -53,7 +53,7 @@ async function nodeWithFrozenPod() {
 /** To the program, this process is then an agent that runs. */
 function holdLock(node) {
   const lock = acquireLock(node.state, 'run', 0);
-  if (lock.kind !== 'held') throw new Error(lock.message);
+  if (lock.kind !== 'taken') throw new Error(lock.message);
   return lock;
 }
 

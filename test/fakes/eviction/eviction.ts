@@ -132,8 +132,9 @@ export class Story {
   }
 }
 
-function orderText({ pod, cause, gracePeriodSeconds }: PressureOrder): string {
-  const why = cause.kind === 'threshold' ? `${cause.threshold.signal} ${cause.threshold.type}` : cause.limit;
+function orderText({ pod, trigger, gracePeriodSeconds }: PressureOrder): string {
+  const why =
+    trigger.kind === 'threshold' ? `${trigger.threshold.signal} ${trigger.threshold.type}` : trigger.limit;
   return `${pod.name} ${why} ${gracePeriodSeconds}`;
 }
 

@@ -1,10 +1,14 @@
 // The context of a decision under `profile: protect`, after a second in which pods have grown.
+
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
+import type { EvictionRecord, EvictionRecords } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import type { Context } from '#agent/decide/eviction/verdict/context.ts';
-import type { EvictionOrder } from '#agent/model/eviction.ts';
+import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
+import type { Victim } from '#agent/model/hastening.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { Room } from '#agent/model/room.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import type { Threshold } from '#config/signal.ts';
 import { hard, observationOf } from './eviction.ts';
@@ -66,16 +70,58 @@ export function orderFor(
   threshold = OWN_THRESHOLD,
 ): EvictionOrder {
   return {
-    ...{ pod: podNamed(name), gracePeriodSeconds: 1, candidates: [], message: '' },
-    cause: { kind: 'threshold', threshold, available: mi(130), capacity: mi(8192) },
+    pod: podNamed(name),
+    gracePeriodSeconds: 1,
+    candidates: [],
+    message: '',
+    trigger: { kind: 'threshold', threshold, available: mi(130), capacity: mi(8192) },
     roomFor: cause === undefined ? undefined : { pod: podNamed(cause), reason: 'lower-priority' },
     usage: { memoryWorkingSetBytes: mi(1000) },
     ...more,
   };
 }
 
-export function failureOf(name: string, kind: 'refused' | 'unreachable' = 'refused') {
-  return new Map([[name, { kind, pod: name, why: '', atMs: NOW_MS, attempts: 1 }]]);
+/** The records of pods whose last attempts have failed. */
+export function failed(
+  name: string,
+  kind: 'refused' | 'unreachable' | 'still-there',
+  more = {},
+): EvictionRecords {
+  const failure = { kind, pod: name, why: '', atMs: NOW_MS, attempts: 1, ...more };
+  return new Map([[name, { stage: kind === 'refused' ? 'refused' : 'failed', failure }]]);
+}
+
+/** The records of these victims, and of these pending evictions. One of those that is no victim is only decided. */
+export function recordsOf(
+  victims: readonly Victim[],
+  pending: readonly PendingEviction[] = [],
+): EvictionRecords {
+  const records = new Map<string, EvictionRecord>(
+    pending.map((one) => [one.name, { stage: 'decided', pending: one }]),
+  );
+  for (const { stage, ...hastening } of victims) {
+    const { order, place } = hastening;
+    const known = records.get(order.pod.name)?.pending;
+    const call = { order, place, evictedAtMs: NOW_MS, startedAtMs: NOW_MS, isThroughApi: true };
+    const gone = known && { ...known, goneAtMs: NOW_MS };
+    const ended: EvictionRecord = gone
+      ? { stage: 'gone', pending: gone, hastening }
+      : { stage: 'settled', hastening };
+    records.set(order.pod.name, stage === 'ended' ? ended : { stage, call, pending: known, hastening });
+  }
+  return records;
+}
+
+/** A victim whose request is open, unless `more` says otherwise. */
+export function victimOf(order: EvictionOrder, more: Partial<Victim> = {}): Victim {
+  const place = { cgroup: order.pod.name, inode: 1n };
+  return { order, place, signal: SIGNAL, cutsGrace: false, stage: 'asked', ...more };
+}
+
+/** The room of a cause that held this much a minute ago. */
+export function roomOf(cause: string, heldMi = 0, more: Partial<Room> = {}): Room {
+  const since = { atMs: NOW_MS - 60_000, bytes: mi(heldMi) };
+  return { cause, since, lastEvictionAtMs: NOW_MS, bytesPerMs: 0, victims: [], refusals: [], ...more };
 }
 
 export function pendingOf(name: string, backMi = 0) {

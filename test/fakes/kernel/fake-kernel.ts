@@ -139,7 +139,7 @@ export class FakeKernel implements Clock {
         const cgroup = this.#cgroups.get(path);
         if (cgroup === undefined) return { kind: 'vanished', remade: false, error: `${path} is gone` };
         return cgroup.inode === inode
-          ? { kind: 'held', held: this.#hold(path, cgroup) }
+          ? { kind: 'opened', handle: this.#hold(path, cgroup) }
           : { kind: 'vanished', remade: true, error: `${path} was removed and recreated` };
       },
     };
@@ -171,7 +171,7 @@ export class FakeKernel implements Clock {
         const child = this.#cgroups.get(`${path}/${name}`);
         return child === undefined
           ? { kind: 'vanished', remade: false, error: `${path}/${name} is gone` }
-          : { kind: 'held', held: this.#hold(`${path}/${name}`, child) };
+          : { kind: 'opened', handle: this.#hold(`${path}/${name}`, child) };
       },
       release: () => {
         this.held -= 1;

@@ -117,7 +117,7 @@ export class FakeRuntime {
         if (this.cgroup.inode !== inode)
           return { kind: 'vanished', remade: true, error: `${path} was made anew` };
         this.held += 1;
-        return { kind: 'held', held: this.#hold(path) };
+        return { kind: 'opened', handle: this.#hold(path) };
       },
     };
   }

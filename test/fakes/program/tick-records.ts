@@ -61,7 +61,7 @@ export function tickRecord(parts: Partial<TickRecord> = {}): TickRecord {
       thresholdsMet: [MEMORY_HARD],
       conditions: ['DiskPressure', 'MemoryPressure'],
       evictions: [],
-      withheld: [{ signal: 'memory.available', why: 'a pod is on its way out' }],
+      withheld: [{ signal: 'memory.available', reason: 'rate-limit', why: 'a pod is on its way out' }],
     },
     pending: [
       {
@@ -99,7 +99,7 @@ export function evictionOrder(names: { namespace?: string; name?: string } = {})
   const own = { namespace, name, uid: 'uid-cache' };
   return {
     pod: podOf({ metadata: { ...own, ownerReferences: [{ kind: 'ReplicaSet', controller: true }] } }),
-    cause: { kind: 'threshold', threshold: MEMORY_HARD, available: 48n * MI, capacity: 2048n * MI },
+    trigger: { kind: 'threshold', threshold: MEMORY_HARD, available: 48n * MI, capacity: 2048n * MI },
     gracePeriodSeconds: 1,
     usage: { memoryWorkingSetBytes: 70n * MI },
     candidates: [

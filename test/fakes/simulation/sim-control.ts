@@ -47,7 +47,7 @@ export class SimControl implements ControlFiles {
   hold(cgroup: string, inode: bigint): CgroupOpenResult {
     return this.#parts.lifeline.read('holding a cgroup', () => {
       const there = this.#parts.node.at(cgroup);
-      if (there?.inode === inode) return { kind: 'held', held: this.#held(there, 'whole') };
+      if (there?.inode === inode) return { kind: 'opened', handle: this.#held(there, 'whole') };
       return { ...GONE, remade: there !== undefined };
     });
   }
@@ -86,7 +86,7 @@ export class SimControl implements ControlFiles {
       },
       child: (name) => {
         if (cgroup.isRemoved) return { ...GONE, remade: false };
-        return { kind: 'held', held: this.#held(cgroup, name === SANDBOX ? 'sandbox' : 'container') };
+        return { kind: 'opened', handle: this.#held(cgroup, name === SANDBOX ? 'sandbox' : 'container') };
       },
       release: () => undefined,
     };

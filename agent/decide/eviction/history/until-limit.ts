@@ -48,10 +48,10 @@ function untilContainerLimitsBytes(
     const [then = 0n, bytes = 0n] = [before, now].map((one) =>
       one?.containerBytes.get(cgroupUid)?.get(container.name),
     );
-    const roomBytes = until(memoryLimitBytes(container), bytes);
-    if (roomBytes === undefined || (bytes - then) * GROWING_PARTS < grownBytes) continue;
+    const headroomBytes = until(memoryLimitBytes(container), bytes);
+    if (headroomBytes === undefined || (bytes - then) * GROWING_PARTS < grownBytes) continue;
     restBytes -= bytes - then;
-    leftBytes += roomBytes;
+    leftBytes += headroomBytes;
   }
   return restBytes * GROWING_PARTS < grownBytes ? leftBytes : undefined;
 }

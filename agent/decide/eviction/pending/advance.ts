@@ -5,8 +5,8 @@
 // From any of these, `ended` leads to gone, refused or failed, by the evictor's outcome. `observed` then leads to settled, and ends
 // the record with its backoff.
 
-import type { Hastening } from '#agent/model/enforcement.ts';
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
+import type { Hastening } from '#agent/model/hastening.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import {
@@ -126,7 +126,7 @@ function anew(
   // Evicting a terminating pod again does not clear the fact that it has outlived its first eviction.
   const hasOutlived = order.pod.terminating && record?.failure?.outlived !== undefined;
   return {
-    pending: { ...pendingEviction(order, atMs), unfinished: { cause: order.cause, place } },
+    pending: { ...pendingEviction(order, atMs), unfinished: { trigger: order.trigger, place } },
     failure: hasOutlived ? record.failure : undefined,
   };
 }

@@ -1,8 +1,8 @@
 // When a threshold of `profile: protect` counts as met, so that the pods are ranked and rule.ts is asked.
 
 import type { Readings } from '#agent/model/node.ts';
-import type { Signal } from '#config/signal.ts';
-import { unfrozenBytesPerMs } from '../enforcement/ledger.ts';
+import { isProtectThreshold, type Signal } from '#config/signal.ts';
+import { unfrozenBytesPerMs } from '../hastening/ledger.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { cacheInUseBytes } from '../history/samples.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
@@ -35,6 +35,6 @@ export function withinMargin(
 ): readonly HardMemoryThreshold[] {
   return hardMemoryThresholds(thresholds, readings).filter(
     ({ threshold, reading, headroomBytes }) =>
-      threshold.basis !== undefined && headroomBytes < cacheInUseBytes(samples, reading),
+      isProtectThreshold(threshold) && headroomBytes < cacheInUseBytes(samples, reading),
   );
 }

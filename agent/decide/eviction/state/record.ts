@@ -1,12 +1,12 @@
 // All that the agent remembers of one pod's eviction, and what the rules ask of it. pending/advance.ts moves it from stage to stage.
 
-import type { Hastening, Victim } from '#agent/model/enforcement.ts';
 import type {
   EvictionFailure,
   EvictionOrder,
   PendingEviction,
   UnfinishedEviction,
 } from '#agent/model/eviction.ts';
+import type { Hastening, Victim } from '#agent/model/hastening.ts';
 
 export type EvictionRecord = AtRest | UnderWay;
 

@@ -4,7 +4,7 @@ import type { Confirmation } from '#agent/model/eviction.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { atRest } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import type { Threshold } from '#config/signal.ts';
+import { isProtectThreshold, type Threshold } from '#config/signal.ts';
 import type { History } from '../history/history.ts';
 
 /**
@@ -16,7 +16,7 @@ export const RUNNING_OUT_MS = 30_000;
 /** Whether a crossed threshold needs more evidence before a pod is evicted. A soft threshold has its grace period instead. */
 export function needsConfirmation(threshold: Threshold, reading: SignalReading): boolean {
   if (threshold.type !== 'hard') return false;
-  if (threshold.basis === undefined) return reading.reserveBytes !== undefined;
+  if (!isProtectThreshold(threshold)) return reading.reserveBytes !== undefined;
   return reading.isHonest === true || usableWithReserve(reading) >= threshold.basis.restingBytes;
 }
 

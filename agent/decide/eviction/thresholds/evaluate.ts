@@ -2,7 +2,13 @@ import type { EvictionOrder, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import { conditionOf, type NodeCondition, type Signal, type Threshold } from '#config/signal.ts';
+import {
+  conditionOf,
+  isProtectThreshold,
+  type NodeCondition,
+  type Signal,
+  type Threshold,
+} from '#config/signal.ts';
 import { withReadings } from '../history/history.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import type { EvictionState } from '../state/state.ts';
@@ -90,7 +96,7 @@ function statusOf(
     const metSinceMs = policy.compat === 'kubelet' ? undefined : firstSeenMs;
     return { threshold, met: undefined, metSinceMs, inGrace: false };
   }
-  if (threshold.basis !== undefined && state.overruns.includes(threshold.signal))
+  if (isProtectThreshold(threshold) && state.overruns.includes(threshold.signal))
     return {
       threshold,
       met: true,
@@ -152,13 +158,13 @@ function evaluateConditions(
 
 /** The time from the end of the threshold's grace period to `nowMs`; undefined if the eviction has no threshold. */
 export function reactionMs(
-  { cause }: EvictionOrder,
+  { trigger }: EvictionOrder,
   thresholds: readonly ThresholdStatus[],
   nowMs: number,
 ): number | undefined {
-  if (cause.kind !== 'threshold') return undefined;
-  const status = thresholds.find(({ threshold }) => threshold.id === cause.threshold.id);
+  if (trigger.kind !== 'threshold') return undefined;
+  const status = thresholds.find(({ threshold }) => threshold.id === trigger.threshold.id);
   return status?.metSinceMs === undefined
     ? undefined
-    : nowMs - (status.metSinceMs + cause.threshold.gracePeriodMs);
+    : nowMs - (status.metSinceMs + trigger.threshold.gracePeriodMs);
 }

@@ -122,13 +122,13 @@ function isOutgrown(
   context: RankingContext,
 ): boolean {
   if (timeToFallMs(context.state.history.trend, context.signal, Number(usage)) >= USEFUL_MS) return false;
-  const roomBytes = untilLimitBytes(
+  const headroomBytes = untilLimitBytes(
     pod,
     usageIn(context, pod),
     context.state.history.samples,
     RISE_WINDOW_MS,
   );
-  return roomBytes === undefined || roomBytes > usage;
+  return headroomBytes === undefined || headroomBytes > usage;
 }
 
 /**

@@ -171,7 +171,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     LEAVING_REASONS.includes(behind.kind)
       ? { why: `${pod} caused the shortage and is already terminating`, waitsFor: 'release' }
       : {
-          why: `${pod} is using up the memory, but cannot be evicted: ${causeOf(behind)}`,
+          why: `${pod} is using up the memory, but cannot be evicted: ${whyOf(behind)}`,
         },
   'all-spared': (skipReason) => ({ why: allSkipped(skipReason) }),
 
@@ -217,7 +217,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why:
       behind.kind === 'evicted' || behind.kind === 'terminating'
         ? `waiting for ${pod} to terminate; the pods after it are too small to help`
-        : `${pod} cannot be evicted now, and the pods after it are too small to help: ${causeOf(behind)}`,
+        : `${pod} cannot be evicted now, and the pods after it are too small to help: ${whyOf(behind)}`,
     waitsFor: behind.kind === 'evicted' ? 'release' : undefined,
     ofPod: `it is too small to make up for ${pod}`,
     label: 'too small to help',
@@ -309,7 +309,7 @@ function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
   };
 }
 
-function causeOf(skipReason: SkipReason): string {
+function whyOf(skipReason: SkipReason): string {
   return 'why' in skipReason ? withoutFullStop(skipReason.why) : wordingOf(skipReason).why;
 }
 

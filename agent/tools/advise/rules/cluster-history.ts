@@ -148,14 +148,23 @@ function newestPodOn(
   };
   return {
     ...container,
-    ...{ pod: '', podStartMs, requestBytes: bytesOf(size('request')), limitBytes, ownerGroup, template },
+    pod: '',
+    podStartMs,
+    requestBytes: bytesOf(size('request')),
+    limitBytes,
+    ownerGroup,
+    template,
     isFromHelm: helm !== undefined || undefined,
     isGuaranteed: guaranteed !== undefined,
     isCritical: critical !== undefined || undefined,
     isInit: init !== undefined || undefined,
     isOnlyReplica: standalone !== undefined || undefined,
-    ...{ firstSeenMs: podStartMs, lastSeenMs: podStartMs, watchedMs: 0 },
-    ...{ heldBytes: 0n, neededBytes: 0n, oomKills: 0 },
+    firstSeenMs: podStartMs,
+    lastSeenMs: podStartMs,
+    watchedMs: 0,
+    heldBytes: 0n,
+    neededBytes: 0n,
+    oomKills: 0,
     ...(replicas > 0 ? { listed } : { isGone: true }),
   };
 }

@@ -178,19 +178,19 @@ function explained(
   };
 }
 
-function eviction({ pod, cause, gracePeriodSeconds }: PressureOrder): ReplayedEviction {
+function eviction({ pod, trigger, gracePeriodSeconds }: PressureOrder): ReplayedEviction {
   const { namespace, name, uid = null } = pod;
-  return cause.kind === 'threshold'
+  return trigger.kind === 'threshold'
     ? {
         namespace,
         name,
         uid,
-        signal: cause.threshold.signal,
-        type: cause.threshold.type,
+        signal: trigger.threshold.signal,
+        type: trigger.threshold.type,
         gracePeriodSeconds,
-        expectedGrowthBytes: cause.expectedGrowthBytes,
+        expectedGrowthBytes: trigger.expectedGrowthBytes,
       }
-    : { namespace, name, uid, signal: cause.limit, type: 'hard', gracePeriodSeconds };
+    : { namespace, name, uid, signal: trigger.limit, type: 'hard', gracePeriodSeconds };
 }
 
 /** All evictions of a tick. */

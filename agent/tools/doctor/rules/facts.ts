@@ -234,7 +234,7 @@ export interface NodeqosFacts {
   readonly stateDirectory?: StateDirectoryFacts;
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
-    | { readonly kind: 'held'; readonly pid: number; readonly command: string; readonly since: string };
+    | { readonly kind: 'taken'; readonly pid: number; readonly command: string; readonly since: string };
   /** Of the doctor's own process; absent on a node that is not this machine. */
   readonly user?: OwnUser;
   readonly confinement?: Confinement;

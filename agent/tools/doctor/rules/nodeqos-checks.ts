@@ -117,7 +117,7 @@ function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
       return onlyOnNode(LOCK, 'whether an agent runs there is not known', 'not part of a capture');
     case 'free':
       return ok(LOCK, 'free: no writer is running');
-    case 'held':
+    case 'taken':
       return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) has held it since ${lock.since}`);
     case 'unknown':
       return problem(LOCK, 'not-known', 'it cannot be read', {
@@ -187,7 +187,7 @@ function listenCheck({ settings, listen, lock }: NodeqosFacts, isHost: boolean):
       `${address}: ${isHost ? 'sockets cannot be seen' : 'can only be checked on the node'}`,
     );
   }
-  const isAgent = lock?.kind === 'held' && lock.command === 'run';
+  const isAgent = lock?.kind === 'taken' && lock.command === 'run';
   if (listen.isTaken && !isAgent) {
     return problem(LISTEN, 'warning', `another process listens at ${address} already`, {
       consequence,

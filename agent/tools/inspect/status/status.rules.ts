@@ -11,7 +11,13 @@ import type { AgentView, ReportedAgentState, ReportedThreshold } from '#agent/mo
 import type { ForecastEntry } from '#agent/model/forecast.ts';
 import type { Pressure, Readings, Taint } from '#agent/model/node.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
-import { type Amount, conditionOf, type NodeCondition, type Threshold } from '#config/signal.ts';
+import {
+  type Amount,
+  conditionOf,
+  isProtectThreshold,
+  type NodeCondition,
+  type Threshold,
+} from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
 
 /** NodeStatus without its envelope, in output order. */
@@ -101,7 +107,7 @@ function withReportedState(entry: ThresholdEntry, memory: readonly ReportedThres
     (other) =>
       other.signal === signal &&
       other.type === type &&
-      (entry.basis !== undefined || isSameValue(value, other.value)),
+      (isProtectThreshold(entry) || isSameValue(value, other.value)),
   );
   return !met || own === undefined || own.metSinceMs === null
     ? entry

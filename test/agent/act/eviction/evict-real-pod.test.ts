@@ -95,16 +95,16 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
   it('is killed although it was already frozen', async () => {
     await cgroups.run(`${pod}/${APP}`, 'exec sleep 300');
     const held = control.hold(pod, inode);
-    if (held.kind !== 'held') throw new Error(held.error);
-    await held.held.write('cgroup.freeze', '1');
-    held.held.release();
+    if (held.kind !== 'opened') throw new Error(held.error);
+    await held.handle.write('cgroup.freeze', '1');
+    held.handle.release();
     expect(await evict(1, true)).toEqual({ kind: 'gone' });
   });
 
   it('is killed process by process where there is no cgroup.kill', async () => {
     await cgroups.run(`${pod}/${APP}`, 'sleep 300 & sleep 301 & exec sleep 302');
     const held = openPodCgroup(withoutKill(control), thePod(), { cgroup: pod, inode });
-    if (held.kind !== 'held') throw new Error(held.kind);
+    if (held.kind !== 'opened') throw new Error(held.kind);
     const processes = hostProcesses(await loadNative());
     expect(await killPod(held.podCgroup, processes, systemClock)).toBeUndefined();
     held.podCgroup.release();
@@ -114,9 +114,9 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
   it('runs again after an agent that was killed had frozen it', async () => {
     await cgroups.run(`${pod}/${APP}`, 'exec sleep 300');
     const held = control.hold(pod, inode);
-    if (held.kind !== 'held') throw new Error(held.error);
-    await held.held.write('cgroup.freeze', '1');
-    held.held.release();
+    if (held.kind !== 'opened') throw new Error(held.error);
+    await held.handle.write('cgroup.freeze', '1');
+    held.handle.release();
     expect(await thawLeftBehind(control, { cgroup: pod, inode: inode + 1n }, systemClock)).toBeUndefined();
     expect(cgroups.read(pod, 'cgroup.freeze')).toBe('1\n');
     expect(await thawLeftBehind(control, { cgroup: pod, inode }, systemClock)).toBeUndefined();
@@ -126,28 +126,28 @@ describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
 
   it('that is recreated is not the one that was held', async () => {
     const held = control.hold(pod, inode);
-    if (held.kind !== 'held') throw new Error(held.error);
-    const child = held.held.child(APP);
-    if (child.kind !== 'held') throw new Error(child.error);
+    if (held.kind !== 'opened') throw new Error(held.error);
+    const child = held.handle.child(APP);
+    if (child.kind !== 'opened') throw new Error(child.error);
     for (const cgroup of [`${pod}/${APP}`, `${pod}/${SANDBOX}`, pod]) rmdirSync(cgroups.path(cgroup));
     const gone = { kind: 'vanished', error: `${cgroups.path(pod)}/cgroup.events is gone` };
-    expect(held.held.read('cgroup.events')).toEqual(gone);
+    expect(held.handle.read('cgroup.events')).toEqual(gone);
     const remade = cgroups.make(pod);
     cgroups.make(`${pod}/${APP}`);
     expect(remade).not.toBe(inode);
-    expect(held.held.read('cgroup.events')).toEqual(gone);
-    expect(await child.held.write('cgroup.kill', '1')).toEqual({
+    expect(held.handle.read('cgroup.events')).toEqual(gone);
+    expect(await child.handle.write('cgroup.kill', '1')).toEqual({
       kind: 'vanished',
       error: `${cgroups.path(pod)}/${APP}/cgroup.kill is gone`,
     });
-    expect(held.held.child(APP).kind).toBe('vanished');
+    expect(held.handle.child(APP).kind).toBe('vanished');
     expect(control.hold(pod, inode)).toEqual({
       kind: 'vanished',
       remade: true,
       error: `${cgroups.path(pod)} was removed and recreated`,
     });
-    child.held.release();
-    held.held.release();
+    child.handle.release();
+    held.handle.release();
   });
 });
 
@@ -156,11 +156,11 @@ function withoutKill(control: ControlFiles): ControlFiles {
 }
 
 function heldWithoutKill(opened: CgroupOpenResult): CgroupOpenResult {
-  if (opened.kind !== 'held') return opened;
-  const real = opened.held;
+  if (opened.kind !== 'opened') return opened;
+  const real = opened.handle;
   return {
-    kind: 'held',
-    held: {
+    kind: 'opened',
+    handle: {
       cgroup: real.cgroup,
       inode: real.inode,
       read: (file) => real.read(file),

@@ -42,7 +42,7 @@ const WEB: PendingEviction = {
   evictedAtMs: 123.456,
   gracePeriodSeconds: 30,
   usage: { memoryWorkingSetBytes: 9_007_199_254_740_993n, processCount: 0n },
-  unfinished: { cause: CAUSE, place: { cgroup: 'kubepods/podu1', inode: 9_007_199_254_740_995n } },
+  unfinished: { trigger: CAUSE, place: { cgroup: 'kubepods/podu1', inode: 9_007_199_254_740_995n } },
 };
 
 const BARE: PendingEviction = {
@@ -101,7 +101,7 @@ describe('pending evictions on disk', () => {
 
   it('are saved for a threshold that the profile has derived', async () => {
     const basis = { kubeletBytes: 100n, marginBytes: 200n, restingBytes: 100n };
-    const unfinished = { ...WEB.unfinished, cause: { ...CAUSE, threshold: { ...THRESHOLD, basis } } };
+    const unfinished = { ...WEB.unfinished, trigger: { ...CAUSE, threshold: { ...THRESHOLD, basis } } };
     expect(
       await new PendingFile(folder, 'boot-1').save({ pending: [{ ...WEB, unfinished }] }),
     ).toBeUndefined();
@@ -222,7 +222,7 @@ describe('a pending eviction as JSON', () => {
     back: whole,
   });
   const place = fc.record({ cgroup: name, inode: fc.bigInt({ min: 0n, max: 2n ** 64n }) });
-  const unfinished = fc.record({ cause, place }, { requiredKeys: ['cause'] });
+  const unfinished = fc.record({ trigger: cause, place }, { requiredKeys: ['trigger'] });
 
   it('reads back as what it was', () => {
     fc.assert(

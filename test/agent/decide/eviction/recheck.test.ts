@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { recheckEviction } from '#agent/decide/eviction/recheck.ts';
+import { pendingEvictions } from '#agent/decide/eviction/state/record.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { freshReadings } from '#agent/decide/signals/plausibility.ts';
@@ -40,7 +41,7 @@ describe('the recheck', () => {
   const decided = (minReclaim?: string): Story => {
     const story = new Story(policyOf([hard('memory.available', '1000Mi', minReclaim)]));
     story.look(0, { 'memory.available': '999Mi' }, { pods: [A, B] });
-    story.state = { ...story.state, pending: [] };
+    story.state = { ...story.state, evictions: new Map() };
     return story;
   };
 
@@ -63,7 +64,7 @@ describe('the recheck', () => {
     expect(story.look(1, { 'memory.available': '1200Mi' }, { pods: [B] }).evict).toEqual([
       'b memory.available hard 1',
     ]);
-    story.state = { ...story.state, pending: [] };
+    story.state = { ...story.state, evictions: new Map() };
     expect(again(story, '1499Mi')).toEqual(STANDS);
     expect(again(story, '1500Mi')).toEqual(NOT_MET);
   });
@@ -138,7 +139,7 @@ describe('whether statistics of pods are needed', () => {
     story.look(0, { 'memory.available': '99Mi' }, { pods: [A] });
     expect(needs(story, '16Gi', 1)).toBe(true);
     story.end(1, { kind: 'gone' });
-    expect([story.state.pending.length, needs(story, '16Gi', 2)]).toEqual([1, false]);
+    expect([pendingEvictions(story.state).length, needs(story, '16Gi', 2)]).toEqual([1, false]);
   });
   it('not before anything was seen', () => {
     expect(neededUsage(INITIAL_EVICTION_STATE, new Map(), policy, 0)).toBeUndefined();

@@ -1,7 +1,17 @@
 import { expect, it } from 'vitest';
 import { isStillDue } from '#agent/decide/eviction/recheck.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
-import { contextAfter, mi, NOW_MS, orderFor, pendingOf, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+import {
+  contextAfter,
+  mi,
+  NOW_MS,
+  orderFor,
+  pendingOf,
+  podNamed,
+  recordsOf,
+  SIGNAL,
+  victimOf,
+} from '#test/fakes/eviction/last-second.ts';
 
 const STATED = hard(SIGNAL, '200Mi');
 const [ROOM, OWN] = [orderFor('batch', 'db'), orderFor('db')];
@@ -14,28 +24,33 @@ const CRITICAL = [1000, 1000, { priority: 2_000_000_000 }];
 const at = (left, more = {}) => ({ left: [left, left], pods: STILL, ...more });
 const stated = (cause, more = {}, threshold = STATED) =>
   orderFor(cause ? 'batch' : 'db', cause, more, threshold);
-const early = (order) => ({ ...order, cause: { ...order.cause, expectedGrowthBytes: mi(500) } });
+const early = (order) => ({ ...order, trigger: { ...order.trigger, expectedGrowthBytes: mi(500) } });
 const shrunk = (withinRequests) =>
   at(100, { pods: { ...STILL, batch: [910, 890, { memory: '900Mi' }] }, policy: { withinRequests } });
 const going = (name) => ({
   pods: { ...GROWING, [name]: TERMINATING },
-  state: { pending: [{ ...pendingOf(name), isAccepted: true }] },
+  state: { evictions: recordsOf([victimOf(orderFor(name), { stage: 'terminating' })], [pendingOf(name)]) },
 });
+const decided = (name) => ({ state: { evictions: recordsOf([], [pendingOf(name)]) } });
+const freezing = (more = {}) => {
+  const freeze = {
+    pods: [podNamed('db')],
+    sinceMs: NOW_MS,
+    untilMs: NOW_MS + 5000,
+    bytesPerMs: Number(mi(500)) / 1000,
+  };
+  return { state: { evictions: recordsOf([victimOf(ROOM, { freeze, ...more })]) } };
+};
 
 it.each([
   ["within 32Mi of the kubelet's threshold, and noise", ROOM, at(139), true],
   ['above that', ROOM, at(140), false],
   ['while the OOM killer is near at the present pace', ROOM, at(157, { pods: GROWING }), true],
-  [
-    'at the pace before a freeze',
-    ROOM,
-    at(157, { state: { victims: [{ freeze: { bytesPerMs: Number(mi(500)) / 1000 } }] } }),
-    true,
-  ],
+  ['at the pace before a freeze', ROOM, at(157, freezing()), true],
   [
     'not once that freeze waits for an exit',
     ROOM,
-    at(157, { state: { victims: [{ acceptedAtMs: 1, freeze: { bytesPerMs: Number(mi(500)) / 1000 } }] } }),
+    at(157, freezing({ stage: 'terminating', acceptedAtMs: 1 })),
     false,
   ],
   ['below the threshold without a kubelet', OWN, at(307, { policy: { isLastResort: true } }), true],
@@ -44,16 +59,16 @@ it.each([
   ['above that one', stated(), at(208), false],
   ['short of its minimum reclaim', stated(undefined, {}, hard(SIGNAL, '200Mi', '100Mi')), at(290), true],
   ['without a reading', stated(undefined, {}, hard('pid.available', '100')), at(10), false],
-  ['for a storage limit', { cause: { kind: 'storage-limit' } }, at(900), true],
+  ['for a storage limit', { trigger: { kind: 'storage-limit' } }, at(900), true],
   ['for a cause that is terminating', ROOM, at(100, { pods: { ...STILL, db: TERMINATING } }), false],
-  ['for one that is being evicted', ROOM, at(100, { state: { pending: [pendingOf('db')] } }), false],
+  ['for one that is being evicted', ROOM, at(100, decided('db')), false],
   ['for one that has become exempt', ROOM, at(100, { pods: { ...STILL, db: CRITICAL } }), false],
   ['for a pod that has', ROOM, at(100, { pods: { ...STILL, batch: CRITICAL } }), false],
   ['for a pod that is back within its request', ROOM, shrunk('never'), false],
   ['unless that does not protect it', ROOM, shrunk('last-resort'), true],
   ['for a cause that is gone', ROOM, at(100, { pods: { batch: STILL.batch } }), false],
   ['once another pod makes the room', ROOM, at(100, going('report')), false],
-  ['while that is only asked', ROOM, at(100, { state: { pending: [pendingOf('report')] } }), true],
+  ['while that is only asked', ROOM, at(100, decided('report')), true],
   ['while only the pod itself is terminating', ROOM, at(100, going('batch')), true],
   ['for a second leak, once the first makes the room', OWN, at(100, going('report')), false],
   ['early, while the cause grows', early(ROOM), at(700, going('report')), true],
@@ -62,7 +77,7 @@ it.each([
   ['early, once memory is back', early(OWN), at(900, { pods: GROWING }), false],
 ])('a request is still due, or not, %s', (_, order, scene, expected) => {
   const { policy, ...context } = contextAfter(scene);
-  const thresholds = [order.cause.threshold];
+  const thresholds = [order.trigger.threshold];
   expect(isStillDue(order, { ...context, policy: { ...policy, thresholds } })).toBe(expected);
 });
 

@@ -46,8 +46,8 @@ function reportOf(
 
 function reportOfFirst(pods: readonly UsedPod[], signal: Signal): EvictionReport {
   const candidates = rankOf(pods, signal, { unmeasured: 'evict' }).slice(0, 10);
-  const cause = { kind: 'threshold', threshold: hard(signal, '10%'), available: MI, capacity: GI } as const;
-  return reportOf({ ...pods.find(({ pod }) => pod.name === candidates[0]?.name), cause, candidates });
+  const trigger = { kind: 'threshold', threshold: hard(signal, '10%'), available: MI, capacity: GI } as const;
+  return reportOf({ ...pods.find(({ pod }) => pod.name === candidates[0]?.name), trigger, candidates });
 }
 
 function limitedPod(memory: string): UsedPod {
@@ -134,7 +134,7 @@ describe('the advice of an eviction report', () => {
 
   it('is a toleration with which the pod stays', () => {
     const taint = { key: 'example.com/repair', value: 'now', effect: 'NoExecute' };
-    const [advice] = reportOf({ cause: { kind: 'taint', taint, message: '' }, candidates: [] }).advice;
+    const [advice] = reportOf({ trigger: { kind: 'taint', taint, message: '' }, candidates: [] }).advice;
     const tolerations = [
       parse(advice?.value ?? '') as PlainRecord,
       { operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 5 },
@@ -148,7 +148,7 @@ describe('the advice of an eviction report', () => {
     ['ephemeralcontainerfs.limit', 'ephemeral-storage of that container'],
   ] as const)('names the field behind %s', (limit, field) => {
     expect(
-      reportText(reportOf({ cause: { kind: 'storage-limit', limit, message: '' }, candidates: [] })),
+      reportText(reportOf({ trigger: { kind: 'storage-limit', limit, message: '' }, candidates: [] })),
     ).toContain(field);
   });
 });

@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
-  globalDefaultRefusal,
   type PriorityClassRefusal,
   policyOf,
   priorityClassRefusal,
-  priorityClassUpdateRefusal,
   SYSTEM_CLASSES,
 } from '#agent/decide/pods/priority-class.ts';
 import type { PriorityClass } from '#agent/model/cluster.ts';
@@ -81,55 +79,6 @@ describe('which classes the API takes', () => {
     ],
   ])('%s', (_, parts, refusal) => {
     expect(priorityClassRefusal(classOf(parts))).toEqual(refusal);
-  });
-});
-
-describe('which changes it takes', () => {
-  it('vA9: the value stays what it is', () => {
-    expect(priorityClassUpdateRefusal(classOf({ value: 5 }), classOf({ value: 6 }))).toEqual({
-      field: 'value',
-      reason: 'Forbidden',
-      message: 'the value of a PriorityClass cannot be changed; make another class',
-    });
-  });
-
-  it('so does the policy', () => {
-    expect(priorityClassUpdateRefusal(classOf(), classOf({ preemptionPolicy: 'Never' }))).toEqual({
-      field: 'preemptionPolicy',
-      reason: 'Forbidden',
-      message: 'the preemption policy of a PriorityClass cannot be changed; make another class',
-    });
-  });
-
-  it('to say the default policy is no change, and to become the default is one that it takes', () => {
-    const after = classOf({ preemptionPolicy: 'PreemptLowerPriority', globalDefault: true });
-    expect(priorityClassUpdateRefusal(classOf(), after)).toBeUndefined();
-  });
-
-  it('the rules for new classes hold for changed ones', () => {
-    const critical = classOf({ name: 'system-node-critical', value: 2_000_001_000 });
-    expect(priorityClassUpdateRefusal(critical, { ...critical, globalDefault: true })).toEqual(NODE_CRITICAL);
-  });
-});
-
-describe('the global default', () => {
-  const DEFAULT = classOf({ name: 'default', globalDefault: true });
-
-  it('cannot be a second class', () => {
-    expect(globalDefaultRefusal(classOf({ globalDefault: true }), [classOf(), DEFAULT])).toEqual({
-      field: 'globalDefault',
-      reason: 'Forbidden',
-      message: 'default is the global default already',
-    });
-  });
-
-  it('can be the class that it is', () => {
-    expect(globalDefaultRefusal(DEFAULT, [DEFAULT])).toBeUndefined();
-  });
-
-  it('can be any where there is none, and any can be no default', () => {
-    expect(globalDefaultRefusal(DEFAULT, [classOf()])).toBeUndefined();
-    expect(globalDefaultRefusal(classOf(), [DEFAULT])).toBeUndefined();
   });
 });
 

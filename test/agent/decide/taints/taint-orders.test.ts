@@ -66,7 +66,9 @@ describe('the pod that is evicted for a taint', () => {
     [
       'is not one that is held back, of which nothing is said',
       choose([pod('a'), pod('b')], {
-        context: contextOf({ backOffUntilMs: new Map([[podKey(pod('a')), 1000]]) }),
+        context: contextOf({
+          evictions: new Map([[podKey(pod('a')), { stage: 'settled', backOffUntilMs: 1000 }]]),
+        }),
       }),
       { order: 'b', withheld: [], isMoreDue: false },
     ],
@@ -97,7 +99,7 @@ describe('the pod that is evicted for a taint', () => {
     const message = 'The node has the taint maintenance=now:NoExecute, which the pod does not tolerate.';
     expect(choose([pod('a', [tolerates(5)])], { taints: [GONE, VALUED] }).order).toEqual({
       pod: pod('a', [tolerates(5)]),
-      cause: { kind: 'taint', taint: VALUED, message },
+      trigger: { kind: 'taint', taint: VALUED, message },
       gracePeriodSeconds: 7,
       usage: undefined,
       candidates: [],

@@ -252,7 +252,7 @@ describe('the audit record', () => {
         ...EVICTION,
         order: {
           ...ORDER,
-          cause: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'over' },
+          trigger: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'over' },
           candidates: [],
           evidence: { memAvailableBytes: 5n },
         },
@@ -304,7 +304,7 @@ describe('the audit record', () => {
         order: {
           ...evictionOrder(),
           candidates: [],
-          cause: { kind: 'storage-limit', limit: 'ephemeralpodfs.limit', message: 'over' },
+          trigger: { kind: 'storage-limit', limit: 'ephemeralpodfs.limit', message: 'over' },
         },
       },
       {
@@ -324,7 +324,11 @@ describe('the audit record', () => {
         ...EVICTION,
         order: {
           ...ORDER,
-          cause: { kind: 'taint', taint: { key: 'a', value: 'b', effect: 'NoExecute' }, message: 'tainted' },
+          trigger: {
+            kind: 'taint',
+            taint: { key: 'a', value: 'b', effect: 'NoExecute' },
+            message: 'tainted',
+          },
           candidates: [],
           gracePeriodSeconds: 30,
           message: 'tainted',

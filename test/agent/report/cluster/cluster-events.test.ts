@@ -153,7 +153,7 @@ describe('an eviction', () => {
     });
 
   it('says that nodeqos froze and killed the pod', async () => {
-    ended({ enforced: { frozenMs: 80.4, killed: { because: 'running-out', graceMs: 0 } } });
+    ended({ hastened: { frozenMs: 80.4, killed: { because: 'running-out', graceMs: 0 } } });
     const annotations = { 'nodeqos.dev/frozen': '80ms', 'nodeqos.dev/killed': 'running-out' };
     const message: unknown = expect.stringMatching(
       /^The node was low on resource: memory. nodeqos killed its containers/,
@@ -238,8 +238,8 @@ describe('an eviction', () => {
 
   it('of a pod that nothing controls says none, and a limit of the pod’s own its name', async () => {
     const pod = podOf({ metadata: { namespace: 'shop', name: 'cache' } });
-    const cause = { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'x' } as const;
-    tell({ order: { ...ORDER, pod, cause, candidates: [] } });
+    const trigger = { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'x' } as const;
+    tell({ order: { ...ORDER, pod, trigger, candidates: [] } });
     const annotations = {
       'nodeqos.dev/controller': 'none',
       'nodeqos.dev/evictor': 'api',

@@ -23,8 +23,8 @@ describe('a line that goes on after a whole sentence has no stray full stop', ()
   it.each([
     [TAINT, 'The node has the taint a:NoExecute, which the pod does not tolerate'],
     [STORAGE, 'Usage of EmptyDir volume "a" exceeds the limit "1Gi"'],
-  ])('about why a pod is evicted', (cause, why) => {
-    const order = { ...evictionOrder(), cause, candidates: [] };
+  ])('about why a pod is evicted', (trigger, why) => {
+    const order = { ...evictionOrder(), trigger, candidates: [] };
     const [evicting, evictor] = ['evicting', 'cgroup'] as const;
     const line = `evicting shop/cache: `;
     expect(told({ kind: evicting, evictor, order: { ...order, pod: ALONE } })).toBe(`${line}${why}. ${LOST}`);

@@ -242,7 +242,7 @@ describe('the line of an event', () => {
         evictor: 'cgroup',
         order: {
           ...ORDER,
-          cause: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'emptyDir "a" is over 1Gi' },
+          trigger: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'emptyDir "a" is over 1Gi' },
           candidates: [],
         },
       },
@@ -256,7 +256,7 @@ describe('the line of an event', () => {
         evictor: 'cgroup',
         order: {
           ...ORDER,
-          cause: { kind: 'threshold', threshold: MEMORY_HARD, available: 100n * MI, capacity: 2048n * MI },
+          trigger: { kind: 'threshold', threshold: MEMORY_HARD, available: 100n * MI, capacity: 2048n * MI },
           candidates: [],
         },
       },
@@ -271,7 +271,7 @@ describe('the line of an event', () => {
         order: {
           ...ORDER,
           gracePeriodSeconds: 30,
-          cause: { kind: 'threshold', threshold: NODEFS_SOFT, available: 90n, capacity: 1000n },
+          trigger: { kind: 'threshold', threshold: NODEFS_SOFT, available: 90n, capacity: 1000n },
           candidates: [],
         },
       },
@@ -285,7 +285,7 @@ describe('the line of an event', () => {
         evictor: 'cgroup',
         order: {
           ...ORDER,
-          cause: {
+          trigger: {
             kind: 'threshold',
             threshold: hard('memory.available', '1.3Gi'),
             available: 1320n << 20n,

@@ -51,11 +51,11 @@ const EVENTS: readonly AgentEvent[] = [
   eviction(ORDER, { kind: 'dry-run' }, undefined, 0),
   {
     ...eviction(ORDER, { kind: 'gone' }, undefined, 1000),
-    order: { ...ORDER, cause: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'too much' } },
+    order: { ...ORDER, trigger: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'too much' } },
   },
   {
     ...eviction(ORDER, { kind: 'gone' }, undefined, 1000),
-    order: { ...ORDER, cause: { kind: 'taint', taint: TAINT, message: 'tainted' } },
+    order: { ...ORDER, trigger: { kind: 'taint', taint: TAINT, message: 'tainted' } },
   },
   { kind: 'no-eviction', signal: 'memory.available', why: 'nobody may go' },
   { kind: 'no-eviction', pod: ORDER.pod, taint: TAINT, why: 'it is static' },

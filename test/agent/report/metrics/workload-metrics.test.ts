@@ -35,10 +35,10 @@ async function decide(
   kind = 'dry-run',
 ) {
   const pod = podOf({ name });
-  const cause = { kind: 'threshold', threshold: { signal: 'memory.available' } };
+  const trigger = { kind: 'threshold', threshold: { signal: 'memory.available' } };
   const order = {
     pod,
-    cause,
+    trigger,
     roomFor: candidate['roomFor'],
     candidates: [{ ...pod, ...candidate }],
   } as unknown as EvictionOrder;

@@ -10,7 +10,7 @@ const PSI = { some: averages };
 const FOR_MEMORY = evictionOrder();
 const FOR_A_LIMIT = {
   ...FOR_MEMORY,
-  cause: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'over' },
+  trigger: { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'over' },
 } as const;
 
 /** The clock began 5 s before, at 1,700,000,000,000 of the wall clock. */

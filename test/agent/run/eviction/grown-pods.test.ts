@@ -7,7 +7,7 @@ import { evictionOrder, NODEFS_SOFT, tickRecord } from '#test/fakes/program/tick
 it('records who grew before an eviction for memory, and for no other', () => {
   const growing = [{ namespace: 'a', name: 'leak', uid: null, grownBytes: 1n << 30n, overMs: 60_000 }];
   const forMemory = evictionOrder();
-  const forDisk = { ...forMemory, cause: { ...forMemory.cause, threshold: NODEFS_SOFT } };
+  const forDisk = { ...forMemory, trigger: { ...forMemory.trigger, threshold: NODEFS_SOFT } };
   const decision = { ...tickRecord().decision, evictions: [forMemory, forDisk] };
   const { evictions } = withEvidence(decision, { signals: {}, grownPods: () => growing }, systemClock);
   const records = evictions.map((order) =>

@@ -258,7 +258,7 @@ it('an unmeasured victim that has exited is not asked again while the pod list l
     listLagMs: 2000,
   });
   node.reader.usage = () => new Map([[node.pod('batch').uid, { taskCount: 1n }]]);
-  node.policy = { ...node.policy, unmeasured: 'first' };
+  node.policy = { ...node.policy, unmeasured: 'evict' };
   await node.runUntil(() => node.evicted.length > 0);
   node.kernel.remove(`${node.pod('batch').cgroup}/app`);
   await node.runFor(1400);

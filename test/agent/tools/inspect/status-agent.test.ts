@@ -35,7 +35,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
-  for (const lock of locks) if (lock.kind === 'held') lock.release();
+  for (const lock of locks) if (lock.kind === 'taken') lock.release();
   for (const server of servers) if (server.kind === 'listening') await server.close();
   for (const other of others) {
     other.closeAllConnections();

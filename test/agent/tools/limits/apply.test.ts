@@ -201,7 +201,7 @@ describe('what keeps apply from writing', () => {
       `nodeqos: ${join(node.state, 'lock')}: nodeqos run (PID ${process.pid}) has held the lock since 1970-01-01T00:00:00.000Z; only one may write, try again when it has ended\n`,
     );
     expect(node.cgroups()).toEqual(before);
-    if (lock.kind === 'held') lock.release();
+    if (lock.kind === 'taken') lock.release();
     expect((await run('apply')).status).toBe(0);
   });
 

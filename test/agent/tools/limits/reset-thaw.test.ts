@@ -115,7 +115,7 @@ describe('a pod that a killed agent left frozen', () => {
       () => {
         const lock = acquireLock(node.state, 'run', 0);
         onTestFinished(() => {
-          if (lock.kind === 'held') lock.release();
+          if (lock.kind === 'taken') lock.release();
         });
       },
     ],

@@ -3,11 +3,14 @@ import {
   adoptPending,
   evictionEnded,
   evictionStarted,
-  syncRunningEvictions,
+  evictionsAwaited,
+  evictionsObserved,
+  withEvent,
 } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { failureOf, isInBackoff, pendingEvictions, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
-import { hard, Story } from '#test/fakes/eviction/eviction.ts';
+import { hard, observationOf, Story } from '#test/fakes/eviction/eviction.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { MI, memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
@@ -37,7 +40,7 @@ const RELEASE: PendingEviction = {
 describe('an eviction that was begun', () => {
   it('has no UID where the pod has none', () => {
     const state = evictionStarted(INITIAL_EVICTION_STATE, orderFor(used('a', { uid: '' })), 7);
-    expect(state.pending).toEqual([
+    expect(pendingEvictions(state)).toEqual([
       {
         namespace: 'default',
         name: 'a',
@@ -45,7 +48,7 @@ describe('an eviction that was begun', () => {
         gracePeriodSeconds: 1,
         usage: undefined,
         shortage: RELEASE.shortage,
-        unfinished: { cause: expect.objectContaining({ kind: 'threshold' }) },
+        unfinished: { trigger: expect.objectContaining({ kind: 'threshold' }) },
       },
     ]);
   });
@@ -53,7 +56,7 @@ describe('an eviction that was begun', () => {
     const first = evictionStarted(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 1);
     const second = evictionStarted(first, orderFor(memoryPod('b', 500)), 2);
     const again = evictionStarted(second, orderFor(memoryPod('a', 500)), 7);
-    expect(again.pending.map(({ name, evictedAtMs }) => [name, evictedAtMs])).toEqual([
+    expect(pendingEvictions(again).map(({ name, evictedAtMs }) => [name, evictedAtMs])).toEqual([
       ['b', 2],
       ['a', 7],
     ]);
@@ -62,56 +65,51 @@ describe('an eviction that was begun', () => {
 
 describe('an eviction that has ended', () => {
   const order = orderFor(memoryPod('a', 500));
-  const begun = evictionStarted(
-    evictionStarted(INITIAL_EVICTION_STATE, orderFor(memoryPod('b', 1)), 1),
-    order,
-    7,
-  );
+  const begun = evictionStarted(INITIAL_EVICTION_STATE, order, 7);
+  const withRecord = (record) => ({ ...INITIAL_EVICTION_STATE, evictions: new Map([['uid-a', record]]) });
+  const ended = (state, outcome, its = order) =>
+    evictionEnded(state, its, { outcome, atMs: 1000 }, POLICY).evictions.get('uid-a');
 
   it('gone: counts on until what it used is back, and the pod is skipped for the backoff', () => {
-    const state = evictionEnded(begun, order, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
-    expect(state).toEqual({
-      ...INITIAL_EVICTION_STATE,
-      pending: [begun.pending[0], { ...RELEASE, unfinished: { cause: order.cause }, goneAtMs: 1000 }],
-      backOffUntilMs: new Map([['uid-a', 61_000]]),
+    expect(ended(begun, { kind: 'gone' })).toEqual({
+      stage: 'gone',
+      pending: { ...RELEASE, unfinished: { trigger: order.trigger }, goneAtMs: 1000 },
+      backOffUntilMs: 61_000,
     });
   });
   it('gone after its time was over: counts from what was known when it was ordered', () => {
-    const late = { ...INITIAL_EVICTION_STATE, backOffUntilMs: new Map([['uid-a', 900]]) };
-    const { pending } = evictionEnded(late, order, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
-    expect(pending).toEqual([{ ...RELEASE, evictedAtMs: 1000, goneAtMs: 1000 }]);
+    const late = withRecord({ stage: 'settled', backOffUntilMs: 900 });
+    expect(ended(late, { kind: 'gone' })?.pending).toEqual({ ...RELEASE, evictedAtMs: 1000, goneAtMs: 1000 });
   });
-  it.each([{ kind: 'gone' }, { kind: 'still-there', why: 'x' }, { kind: 'refused', why: 'x' }] as const)(
+  it.each([{ kind: 'gone' }, { kind: 'still-there', why: 'x' }, { kind: 'refused', why: 'x' }])(
     '$kind after it had left the list: counts as from then, no longer and no shorter',
     (outcome) => {
-      const settling = { ...RELEASE, goneAtMs: 500 };
-      const left = { ...INITIAL_EVICTION_STATE, pending: [settling] };
-      expect(evictionEnded(left, order, { outcome, atMs: 1000 }, POLICY)).toMatchObject({
-        pending: left.pending,
-        backOffUntilMs: new Map([['uid-a', 61_000]]),
+      const pending = { ...RELEASE, goneAtMs: 500 };
+      expect(ended(withRecord({ stage: 'gone', pending }), outcome)).toMatchObject({
+        pending,
+        backOffUntilMs: 61_000,
       });
     },
   );
   it('gone for a limit of its own: no shortage waits for it', () => {
-    const cause = { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'm' } as const;
-    const own = { ...order, cause };
+    const trigger = { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'm' } as const;
+    const own = { ...order, trigger };
     const started = evictionStarted(INITIAL_EVICTION_STATE, own, 7);
-    const { pending } = evictionEnded(started, own, { outcome: { kind: 'gone' }, atMs: 1000 }, POLICY);
-    expect([started.pending[0]?.shortage, pending]).toEqual([undefined, []]);
+    expect(ended(started, { kind: 'gone' }, own)).toEqual({ stage: 'settled', backOffUntilMs: 61_000 });
   });
 
   it.each([
-    { kind: 'still-there', why: 'x' },
-    { kind: 'refused', why: 'x' },
-  ] as const)('$kind: is not pending, and the pod is passed over for the back-off', (outcome) => {
-    const state = evictionEnded(begun, order, { outcome, atMs: 1000 }, POLICY);
-    const outlived = outcome.kind === 'refused' ? undefined : { sinceMs: 1000, usage: order.usage };
-    expect(state).toEqual({
-      ...INITIAL_EVICTION_STATE,
-      pending: begun.pending.slice(0, 1),
-      backOffUntilMs: new Map([['uid-a', 61_000]]),
-      failures: new Map([['uid-a', { ...outcome, pod: 'default/a', atMs: 1000, attempts: 1, outlived }]]),
+    ['still-there', 'failed', { sinceMs: 1000, usage: order.usage }],
+    ['refused', 'refused', undefined],
+  ])('%s: is not pending, and the pod is passed over for the backoff', (kind, stage, outlived) => {
+    expect(ended(begun, { kind, why: 'x' })).toEqual({
+      stage,
+      backOffUntilMs: 61_000,
+      failure: { kind, why: 'x', pod: 'default/a', atMs: 1000, attempts: 1, outlived },
     });
+  });
+  it('withdrawn: leaves no record', () => {
+    expect(ended(begun, { kind: 'refused', why: 'x', isWithdrawn: true })).toBeUndefined();
   });
   it('dry-run: changes nothing', () => {
     expect(evictionEnded(begun, order, { outcome: { kind: 'dry-run' }, atMs: 1000 }, POLICY)).toBe(begun);
@@ -119,11 +117,15 @@ describe('an eviction that has ended', () => {
 });
 
 describe('evictions of a former run', () => {
-  it('are pending, before those of this one, and never from the future', () => {
+  it('are pending, and never from the future', () => {
     const begun = evictionStarted(INITIAL_EVICTION_STATE, orderFor(memoryPod('b', 1)), 9);
     const late = { ...RELEASE, name: 'c', uid: 'uid-c', evictedAtMs: 11 };
     const state = adoptPending(begun, [RELEASE, late], 10);
-    expect(state.pending).toEqual([RELEASE, { ...late, evictedAtMs: 10 }, ...begun.pending]);
+    expect(pendingEvictions(state)).toEqual([
+      ...pendingEvictions(begun),
+      RELEASE,
+      { ...late, evictedAtMs: 10 },
+    ]);
   });
   it('that are known already are not taken over', () => {
     const begun = evictionStarted(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 9);
@@ -146,54 +148,96 @@ it('a pod is remembered by its UID, without one by its name', () => {
   expect(podKey({ namespace: 'n', name: 'a' })).toBe('n/a');
 });
 
-describe('running evictions', () => {
+describe('an eviction that is under way', () => {
   const order = orderFor(memoryPod('a', 500));
   const place = { cgroup: 'kubepods/poduid-a', inode: 7n };
-  const running = [{ order, place, evictedAtMs: 7 }];
-  const listed = { atMs: 1000, pods: [order.pod] };
-  const unlisted = { atMs: 1000, pods: [] };
-  const unfinished = { cause: order.cause, place };
-  const passedOver = { ...INITIAL_EVICTION_STATE, backOffUntilMs: new Map([['uid-a', 61_000]]) };
+  const call = { order, place, evictedAtMs: 7, startedAtMs: 7, isThroughApi: true };
+  const tell = (state, event) => withEvent(state, 'uid-a', { order, ...event });
+  const decided = evictionStarted(INITIAL_EVICTION_STATE, order, 7, place);
+  const asked = withEvent(decided, 'uid-a', { kind: 'called', call, isAnswered: false });
+  const accepted = tell(asked, { kind: 'answered' });
+  const pods = [order.pod];
+  const awaited = (state, now) =>
+    evictionsAwaited(state, { atMs: 1000, pods, hasExited: () => false, ...now }, POLICY);
+  const observed = (state, atMs, listed, available = '600Mi') =>
+    evictionsObserved(
+      state,
+      { ...observationOf(atMs / 1000, { 'memory.available': available }), pods: listed },
+      POLICY,
+    ).state;
+  const stageOf = (state) => state.evictions.get('uid-a')?.stage;
 
-  it('are pending and no more than that while they have time', () => {
-    const state = { ...INITIAL_EVICTION_STATE, pending: [RELEASE] };
-    expect(syncRunningEvictions(state, running, listed, POLICY)).toEqual(state);
-    expect(syncRunningEvictions(state, running, unlisted, POLICY)).toEqual(state);
-    expect(syncRunningEvictions(INITIAL_EVICTION_STATE, [], listed, POLICY)).toBe(INITIAL_EVICTION_STATE);
+  it('goes through its stages, and leaves no record', () => {
+    const terminating = tell(accepted, { kind: 'deleted' });
+    const exited = awaited(terminating, { hasExited: () => true });
+    const gone = evictionEnded(exited, order, { outcome: { kind: 'gone' }, atMs: 2000 }, POLICY);
+    const settled = observed(gone, 3000, pods, '1100Mi');
+    const states = [
+      decided,
+      asked,
+      accepted,
+      terminating,
+      exited,
+      gone,
+      settled,
+      observed(settled, 4000, []),
+    ];
+    expect(states.map(stageOf)).toEqual([
+      'decided',
+      'asked',
+      'accepted',
+      'terminating',
+      'exited',
+      'gone',
+      'settled',
+      undefined,
+    ]);
+    expect(pendingOf('uid-a', gone)?.goneAtMs).toBe(1000);
   });
-  it('are skipped for the backoff once their time is over, as others are already', () => {
-    const state = { ...INITIAL_EVICTION_STATE, backOffUntilMs: new Map([['uid-b', 5]]) };
-    const late = { atMs: 31_007, pods: [order.pod] };
-    expect(syncRunningEvictions(state, running, late, POLICY)).toEqual({
-      ...INITIAL_EVICTION_STATE,
-      backOffUntilMs: new Map([
-        ['uid-b', 5],
-        ['uid-a', 91_007],
-      ]),
-      failures: new Map([['uid-a', expect.objectContaining({ kind: 'still-there' })]]),
-    });
+  it('is terminating once the pod list shows that, whatever answer follows', () => {
+    const terminating = awaited(asked, { pods: [{ ...order.pod, terminating: true }] });
+    expect([terminating, tell(terminating, { kind: 'answered' })].map(stageOf)).toEqual([
+      'terminating',
+      'terminating',
+    ]);
+  });
+  it('gives the kubelet its time from the answer', () => {
+    expect([asked, accepted].map((state) => pendingOf('uid-a', awaited(state, {}))?.evictedAtMs)).toEqual([
+      1000, 7,
+    ]);
+  });
+  it('hears nothing of an earlier eviction of its pod', () => {
+    const earlier = { ...order };
+    expect(tell(asked, { kind: 'deleted', order: earlier })).toBe(asked);
     expect(
-      syncRunningEvictions(INITIAL_EVICTION_STATE, running, { ...late, atMs: 31_006 }, POLICY).pending,
-    ).toHaveLength(1);
+      evictionEnded(asked, earlier, { outcome: { kind: 'unreachable', why: 'x' }, atMs: 9 }, POLICY),
+    ).toEqual(asked);
   });
-  it('are pending as before where the pod had left the list and is on it again, with what it used last', () => {
-    const usage = { memoryWorkingSetBytes: 700n * MI };
-    const state = {
-      ...INITIAL_EVICTION_STATE,
-      pending: [{ ...RELEASE, usage, evictedAtMs: 5, goneAtMs: 900 }],
-    };
-    const again = { ...RELEASE, usage, evictedAtMs: 5, unfinished };
-    expect(syncRunningEvictions(state, running, listed, POLICY)).toEqual({
-      ...INITIAL_EVICTION_STATE,
-      pending: [again],
-    });
+  it('is left to the next run by a shutdown', () => {
+    expect(tell(accepted, { kind: 'interrupted' })).toEqual(decided);
   });
-  it('settle where the pod is not listed, has finished, or is on an old list only', () => {
-    const state = { ...INITIAL_EVICTION_STATE, pending: [{ ...RELEASE, goneAtMs: 900 }] };
-    const finished = { atMs: 1000, pods: [{ ...order.pod, phase: 'Failed' } as const] };
-    for (const list of [unlisted, finished, { ...listed, podsAgeMs: 60_001 }]) {
-      expect(syncRunningEvictions(state, running, list, POLICY)).toEqual(state);
-      expect(syncRunningEvictions(INITIAL_EVICTION_STATE, running, list, POLICY)).toEqual(passedOver);
-    }
+  it('has failed once its time is over, and its pod stays in backoff until the evictor returns', () => {
+    expect(pendingEvictions(observed(accepted, 31_006, pods))).toHaveLength(1);
+    const late = awaited(observed(accepted, 31_007, pods), { atMs: 100_000 });
+    expect([stageOf(late), pendingEvictions(late), failureOf('uid-a', late)?.kind]).toEqual([
+      'accepted',
+      [],
+      'still-there',
+    ]);
+    expect(isInBackoff('uid-a', observed(late, 100_001, pods))).toBe(true);
+  });
+
+  const unlisted = observed(accepted, 900, []);
+
+  it('is pending as before if the pod had left the list and is on it again', () => {
+    expect(pendingOf('uid-a', unlisted)?.goneAtMs).toBe(900);
+    expect(awaited(unlisted, {})).toEqual(accepted);
+  });
+  it.each([
+    ['is not listed', { pods: [] }],
+    ['has finished', { pods: [{ ...order.pod, phase: 'Failed' }] }],
+    ['is on an old list only', { podsAgeMs: 60_001 }],
+  ])('settles if the pod %s', (_, now) => {
+    expect(awaited(unlisted, now)).toEqual(unlisted);
   });
 });

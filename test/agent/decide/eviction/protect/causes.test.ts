@@ -3,18 +3,13 @@ import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { beforeGain, growthOf } from '#agent/decide/eviction/protect/causes.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
-import { contextAfter, mi, NOW_MS, podNamed, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+import { contextAfter, mi, NOW_MS, podNamed, roomOf, SIGNAL } from '#test/fakes/eviction/last-second.ts';
 import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
 const causes = (scene) => growth(scene).causes.map(({ pod }) => pod.name);
 const limited = (memory) => ({
   spec: { containers: [{ name: 'main', resources: { requests: { memory: '1Mi' }, limits: { memory } } }] },
-});
-const roomOf = (cause, heldMi, agoMs = 60_000) => ({
-  cause,
-  since: { atMs: NOW_MS - agoMs, bytes: mi(heldMi) },
-  victims: [],
 });
 
 it.each([

@@ -12,7 +12,7 @@ import {
 import { wasSparedEarlier, withoutImagined, withSpared } from '#agent/decide/eviction/protect/spared.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
-import { failureOf, orderFor, pendingOf, podNamed } from '#test/fakes/eviction/last-second.ts';
+import { failed, orderFor, pendingOf, podNamed, recordsOf } from '#test/fakes/eviction/last-second.ts';
 
 const ask = (state, name, cause, atMs, bytesPerMs = 1) =>
   withRoom(
@@ -63,20 +63,20 @@ describe('a room', () => {
       [db],
       [],
     ]);
-    expect(currentRooms({ ...state, pending: [pendingOf('a')] }, HOUR_MS, [])).toEqual([db]);
+    expect(currentRooms({ ...state, evictions: recordsOf([], [pendingOf('a')]) }, HOUR_MS, [])).toEqual([db]);
   });
 
   it('counts the victims that were accepted, or still may be in time', () => {
-    const counted = (recent, failures = new Map(), running = ['a', 'b']) =>
+    const counted = (recent, evictions = new Map(), running = ['a', 'b']) =>
       evictedFor(
         podNamed('db'),
-        { ...state, recent: recent.map((key) => ({ key })), failures },
+        { ...state, recent: recent.map((key) => ({ key })), evictions },
         running.map((name) => podNamed(name)),
       ).map(({ key }) => key);
     expect(counted(['a', 'other'])).toEqual(['a']);
     expect(counted([], new Map(), ['a'])).toEqual(['b']);
-    expect(counted(['a', 'b'], failureOf('a', 'unreachable'))).toEqual(['b']);
-    expect(counted(['a'], new Map([['a', { kind: 'still-there', outlived: {} }]]))).toEqual(['a']);
+    expect(counted(['a', 'b'], failed('a', 'unreachable'))).toEqual(['b']);
+    expect(counted(['a'], failed('a', 'still-there', { outlived: { sinceMs: 0 } }))).toEqual(['a']);
   });
 });
 
@@ -108,7 +108,7 @@ describe('a refusal', () => {
   });
 
   it('ends once its pod is evicted after all, but not while it is only asked again', () => {
-    const askedAgain = { ...refused, pending: [pendingOf('a')] };
+    const askedAgain = { ...refused, evictions: recordsOf([], [pendingOf('a')]) };
     const lasts = (terminating) => isRefused('a', after(askedAgain, 1, [podNamed('a', { terminating })]));
     expect([lasts(false), lasts(true)]).toEqual([true, false]);
     expect(isRefused('a', { rooms: withoutRefusal(refused, podNamed('a')) })).toBe(false);

@@ -40,6 +40,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     countedBytes: mi(110),
     largestBytes: mi(300),
     overMs: 5000,
+    whole: { gainedBytes: mi(300), overMs: 30_000 },
     bytesPerMs,
   };
   return assess({
@@ -60,7 +61,7 @@ function assessed(others: readonly UsedPod[], scene: Scene = {}) {
     stepBack: undefined,
     evictedFor: () => [],
     evictable: evictable.filter(({ pod }) => pod.name !== 'budgeted'),
-    evictableOrHeld: evictable,
+    evictableOrBlocked: evictable,
     heldBytes: (pod) => evictable.find((one) => one.pod === pod)?.usage ?? 0n,
     wasSpared: ({ name }) => name === 'old',
     ...scene,
@@ -121,7 +122,7 @@ describe('the rule of protect', () => {
     ['two of the three have gone', small(1, 50), after(2, true), 'small-0: lower-priority'],
     ['three have gone', small(3, 100), after(3, true), 'db: growth'],
     ['a large pod has gone', small(1, 50), after(1, false), 'db: growth'],
-    ['the only lower pod cannot be evicted now', [low('budgeted', 900)], {}, 'nobody: held'],
+    ['the only lower pod cannot be evicted now', [low('budgeted', 900)], {}, 'nobody: blocked'],
     ['that pod is too small anyway', [low('budgeted', 299)], {}, 'db: growth'],
     ['the only lower pod was refused', [low('budgeted', 900)], BUDGETED, 'nobody: refused'],
     ['the cause has outgrown that pod', [low('budgeted', 10)], BUDGETED, 'nobody: refused'],

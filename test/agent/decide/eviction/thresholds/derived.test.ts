@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { roomBytes } from '#agent/mitigation/margins.rules.ts';
+import { headroomBytes } from '#agent/mitigation/margins.rules.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { derivedThresholds, type NodeFacts } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
@@ -16,7 +16,8 @@ const NODE: NodeFacts = { hasKubelet: true, capacityBytes: mi(8192), kernelBytes
 
 it("relief has no room beyond the limit of a node's container, which the kubelet's number ignores", () => {
   const reading = { available: mi(14_000), capacity: mi(16_384), honestBytes: mi(300), source: 'a test' };
-  const roomOf = (one: SignalReading) => roomBytes(new Map([[SIGNAL, one]]), { own: [], kubelet: KUBELETS });
+  const roomOf = (one: SignalReading) =>
+    headroomBytes(new Map([[SIGNAL, one]]), { own: [], kubelet: KUBELETS });
   expect([roomOf({ ...reading, limitBytes: mi(2048) }), roomOf(reading)]).toEqual([mi(200), mi(13_900)]);
 });
 
@@ -61,7 +62,7 @@ describe('the thresholds of the profile', () => {
 
   it('leave their margin to containers that memory.high holds', () => {
     const own = derivedThresholds(KUBELETS, NODE, 'honest');
-    expect(roomBytes(readingsOf({ [SIGNAL]: '250Mi' }), { own, kubelet: KUBELETS })).toBe(mi(150));
+    expect(headroomBytes(readingsOf({ [SIGNAL]: '250Mi' }), { own, kubelet: KUBELETS })).toBe(mi(150));
   });
 });
 

@@ -58,7 +58,7 @@ describe('nodeqos itself', () => {
     [
       'a held lock',
       'lock',
-      { own: { lock: { kind: 'held', pid: 9, command: 'run', since: '2026-01-01T00:00:00Z' } } },
+      { own: { lock: { kind: 'taken', pid: 9, command: 'run', since: '2026-01-01T00:00:00Z' } } },
       'ok: nodeqos run (PID 9) has held it since 2026-01-01T00:00:00Z',
     ],
     [
@@ -137,7 +137,7 @@ describe('nodeqos itself', () => {
       {
         own: {
           listen: { isTaken: true, isOpen: false },
-          lock: { kind: 'held', pid: 9, command: 'apply', since: 'x' },
+          lock: { kind: 'taken', pid: 9, command: 'apply', since: 'x' },
         },
       },
       'warning: another process listens at 127.0.0.1:9477 already | the agent runs, but serves no metrics or health checks | set listen in nodeqos.yaml to another port, or to unix:PATH',
@@ -148,7 +148,7 @@ describe('nodeqos itself', () => {
       {
         own: {
           listen: { isTaken: true, isOpen: true },
-          lock: { kind: 'held', pid: 9, command: 'run', since: 'x' },
+          lock: { kind: 'taken', pid: 9, command: 'run', since: 'x' },
         },
       },
       'ok: the agent answers at 127.0.0.1:9477, open to other hosts',

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { enforce, isKilledInTime } from '#agent/decide/eviction/enforcement/enforce.ts';
-import { EMPTY_LEDGER } from '#agent/model/enforcement.ts';
+import { hasten, isKilledInTime } from '#agent/decide/eviction/hastening/hasten.ts';
+import { victimsIn } from '#agent/decide/eviction/state/record.ts';
+import { EMPTY_LEDGER } from '#agent/model/hastening.ts';
 import {
   contextAfter,
   mi,
@@ -8,7 +9,9 @@ import {
   orderFor,
   pendingOf,
   podNamed,
-  SIGNAL,
+  recordsOf,
+  roomOf,
+  victimOf,
 } from '#test/fakes/eviction/last-second.ts';
 
 const VOLUME = { spec: { volumes: [{ name: 'shm', emptyDir: { medium: 'Memory' } }] } };
@@ -16,9 +19,8 @@ const PODS = { db: [500, 600], batch: [1000, 1000] };
 const STILL = { db: [600, 600], batch: [1000, 1000] };
 const FLAT = [130, 130];
 
-const victim = (order, more = {}) => ({ order, signal: SIGNAL, cutsGrace: false, stage: 'asked', ...more });
-const forDb = (more = {}, order = {}) => victim(orderFor('batch', 'db', order), more);
-const own = (more = {}, order = {}) => victim(orderFor('db', undefined, order), more);
+const forDb = (more = {}, order = {}) => victimOf(orderFor('batch', 'db', order), more);
+const own = (more = {}, order = {}) => victimOf(orderFor('db', undefined, order), more);
 const accepted = (agoMs = 0, more = {}) => ({ stage: 'terminating', acceptedAtMs: NOW_MS - agoMs, ...more });
 const holding = (...names) => ({
   freeze: { pods: names.map((name) => podNamed(name)), sinceMs: NOW_MS - 2000, bytesPerMs: 0 },
@@ -29,23 +31,27 @@ const frozen = (key, agoMs = 0, isOwn = false) => ({
   frozenSinceMs: NOW_MS - agoMs,
 });
 const paced = (mibPerSecond) => ({
-  rooms: [{ cause: 'db', bytesPerMs: Number(mi(mibPerSecond)) / 1000, victims: [], refusals: [] }],
+  rooms: [roomOf('db', 0, { bytesPerMs: Number(mi(mibPerSecond)) / 1000 })],
 });
 
 /** Unless a scene says otherwise, `db` takes 100 MiB/s, and 130Mi are left. */
-function enforced(victims, { accounts = [], notFrozen = {}, isAllowed = true, state, ...scene } = {}) {
+function hastened(
+  victims,
+  { accounts = [], notFrozen = {}, isAllowed = true, pending, state, ...scene } = {},
+) {
   const freezes = { ...EMPTY_LEDGER, accounts, evictingAtMs: NOW_MS };
   const context = contextAfter({
     left: [230, 130],
     pods: PODS,
     ...scene,
-    state: { victims, freezes, ...state },
+    state: { evictions: recordsOf(victims, pending), freezes, ...state },
   });
-  return enforce(context, { isAllowed, whyNotFrozen: ({ name }) => notFrozen[name] });
+  const after = hasten(context, { isAllowed, whyNotFrozen: ({ name }) => notFrozen[name] });
+  return { victims: victimsIn(after) };
 }
 
 const frozenFor = (...args) =>
-  enforced(...args)
+  hastened(...args)
     .victims[0]?.freeze?.pods.map(({ name }) => name)
     .join() ?? '';
 
@@ -54,7 +60,7 @@ describe('who is frozen', () => {
   const unmounting = (backMi) => ({
     left: FLAT,
     accounts: [frozen('db')],
-    state: { pending: [pendingOf('batch', backMi)] },
+    pending: [pendingOf('batch', backMi)],
   });
   const withVolume = (stage) => forDb({ stage, acceptedAtMs: NOW_MS }, { pod: podNamed('batch', VOLUME) });
 
@@ -113,7 +119,16 @@ describe('who is frozen', () => {
     [
       'not a refused one',
       forDb(),
-      { ...web(400), state: { rooms: [{ cause: 'other', refusals: [{ key: 'web' }] }] } },
+      {
+        ...web(400),
+        state: {
+          rooms: [
+            roomOf('other', 0, {
+              refusals: [{ key: 'web', pod: 'default/web', why: '', listedAtMs: NOW_MS }],
+            }),
+          ],
+        },
+      },
       'db',
     ],
     ['not one that has used up its time', forDb(), { ...web(400), accounts: [spent('web', 4800)] }, 'db'],
@@ -145,27 +160,27 @@ describe('who is frozen', () => {
   it('a freeze without a pod is none, and one outlasts a missing reading', () => {
     const { history } = contextAfter({ pods: PODS }).state;
     const state = { ...paced(100), history: { ...history, trend: new Map() } };
-    expect(enforced([forDb()], { pods: STILL }).victims[0].freeze).toBeUndefined();
+    expect(hastened([forDb()], { pods: STILL }).victims[0].freeze).toBeUndefined();
     expect(frozenFor([forDb(accepted())], { state })).toBe('');
-    expect(enforced([forDb(accepted())], { state, accounts: [frozen('db')] }).victims).toMatchObject([
+    expect(hastened([forDb(accepted())], { state, accounts: [frozen('db')] }).victims).toMatchObject([
       { freeze: {}, kill: undefined },
     ]);
   });
 
   it('another victim is frozen only for its own eviction', () => {
-    const { victims } = enforced([forDb(), victim(orderFor('web'))], web(400));
+    const { victims } = hastened([forDb(), victimOf(orderFor('web'))], web(400));
     expect(victims.map(({ freeze }) => freeze.pods.map(({ name }) => name))).toEqual([['db'], ['web', 'db']]);
   });
 
   it('a freeze ends with the least time of its pods, and keeps its start and its pace', () => {
     const accounts = [frozen('db', 1000), spent('web', 3000)];
-    const [before] = enforced([forDb()], { ...web(400), accounts }).victims;
+    const [before] = hastened([forDb()], { ...web(400), accounts }).victims;
     expect(before.freeze).toMatchObject({
       sinceMs: NOW_MS,
       untilMs: NOW_MS + 2000,
       bytesPerMs: Number(mi(200)) / 1000,
     });
-    expect(enforced([forDb(holding('db'))]).victims[0].freeze).toMatchObject({
+    expect(hastened([forDb(holding('db'))]).victims[0].freeze).toMatchObject({
       sinceMs: NOW_MS - 2000,
       bytesPerMs: 0,
     });
@@ -173,7 +188,7 @@ describe('who is frozen', () => {
 
   it('an eviction that has ended is dropped', () => {
     const ended = [own({ stage: 'ended' }), forDb({ stage: 'ended' })];
-    expect(enforced(ended, {}).victims).toEqual([]);
+    expect(hastened(ended, {}).victims).toEqual([]);
   });
 });
 
@@ -292,11 +307,11 @@ describe('when a victim is killed', () => {
     [
       'no more once it is gone',
       { ...withVolume(true), stage: 'ended' },
-      { ...held(0), state: { pending: [pendingOf('batch')] } },
+      { ...held(0), pending: [pendingOf('batch')] },
       undefined,
     ],
   ])('%s', (_, one, scene, expected) => {
-    const [{ kill }] = enforced([one], scene).victims;
+    const [{ kill }] = hastened([one], scene).victims;
     expect(kill && `${kill.because} after ${kill.graceMs}`).toBe(expected);
   });
 });
@@ -309,7 +324,7 @@ it.each([
   ['may not be killed any more', own(accepted()), { neverKills: true }, false],
   ['is no victim', forDb(accepted()), {}, false],
 ])('a kill brings back in time the memory of a pod that %s, or not', (_, one, policy, expected) => {
-  expect(isKilledInTime('db', contextAfter({ pods: PODS, policy, state: { victims: [one] } }))).toBe(
-    expected,
-  );
+  expect(
+    isKilledInTime('db', contextAfter({ pods: PODS, policy, state: { evictions: recordsOf([one]) } })),
+  ).toBe(expected);
 });

@@ -1,11 +1,6 @@
 import { expect, it } from 'vitest';
-import {
-  carriedOver,
-  freezeLeftMs,
-  isFrozen,
-  withFreezes,
-} from '#agent/decide/eviction/enforcement/ledger.ts';
-import { orderFor, podNamed } from '#test/fakes/eviction/last-second.ts';
+import { carriedOver, freezeLeftMs, isFrozen, withFreezes } from '#agent/decide/eviction/hastening/ledger.ts';
+import { orderFor, podNamed, victimOf } from '#test/fakes/eviction/last-second.ts';
 
 const DB = { key: 'db', isOwn: false, frozenMs: 1000 };
 const LEDGER = { accounts: [DB], evictingAtMs: 100_000 };
@@ -14,18 +9,19 @@ it.each([
   [219_999, [DB]],
   [220_000, []],
 ])('frozen time is forgotten 2 minutes after the last victim: at %i ms', (atMs, accounts) => {
-  expect(carriedOver({ freezes: LEDGER, victims: [] }, atMs)).toEqual({ ...LEDGER, accounts });
+  expect(carriedOver(LEDGER, [], atMs)).toEqual({ ...LEDGER, accounts });
 });
 
 it('the shortage continues while there is a victim', () => {
-  expect(carriedOver({ freezes: LEDGER, victims: [{}] }, 210_000).evictingAtMs).toBe(210_000);
+  expect(carriedOver(LEDGER, [victimOf(orderFor('batch'))], 210_000).evictingAtMs).toBe(210_000);
 });
 
 it("a freeze is charged to the pod's own account only for its own eviction", () => {
-  const frozenFor = (name) => ({ order: orderFor(name), freeze: { pods: [podNamed('db')] } });
+  const freeze = { pods: [podNamed('db')], sinceMs: 500, untilMs: 4500, bytesPerMs: 0 };
+  const frozenFor = (name) => victimOf(orderFor(name), { freeze });
   const first = withFreezes(
     LEDGER,
-    [frozenFor('batch'), frozenFor('report'), { order: orderFor('calm') }],
+    [frozenFor('batch'), frozenFor('report'), victimOf(orderFor('calm'))],
     500,
   );
   const second = withFreezes(withFreezes(first, [frozenFor('batch')], 700), [frozenFor('db')], 1200);

@@ -7,7 +7,7 @@
 import { hasMemoryVolume } from '#agent/decide/pods/pod.ts';
 import { podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
 import { bytesLeft, type MemoryTrend, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
-import type { Freeze, Victim } from '#agent/model/enforcement.ts';
+import type { Freeze, Victim } from '#agent/model/hastening.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
@@ -30,9 +30,9 @@ import {
 } from './ledger.ts';
 
 /** While there is a victim, ticks are at most this far apart. */
-export const ENFORCING_TICK_MS = 100;
+export const HASTENING_TICK_MS = 100;
 /** A freeze ends this early, so that a tick ends it rather than the keeper's timer. */
-const LAST_TICKS_MS = 2 * ENFORCING_TICK_MS;
+const LAST_TICKS_MS = 2 * HASTENING_TICK_MS;
 /** Memory that falls this soon after a freeze was decided may still be the frozen pods' doing. */
 const FREEZE_TAKES_MS = 50;
 /** How long killed containers may take to exit. */
@@ -52,7 +52,7 @@ export interface Circumstances {
 }
 
 /** The state after one more tick, with each victim's `freeze` and `kill`. */
-export function enforce(before: Context, circumstances: Circumstances): EvictionState {
+export function hasten(before: Context, circumstances: Circumstances): EvictionState {
   const { state, observation } = before;
   const known = victimsIn(state);
   const freezes = carriedOver(state.freezes, known, observation.atMs);

@@ -1,13 +1,14 @@
 // Protection that is put back to 0. Whenever a unit is updated, systemd rewrites its files and those of its slice from the
 // units' properties, and a kubelet updates its slices every minute. Nobody wants that 0, so there is no fight to give up.
+// Messages and audit records call that a reset. Here that word is kept for the command.
 import type { PlanEntry } from '../plan/diff.ts';
 import { isProtectionFile } from '../tree/memory-files.ts';
 
-/** The resets of one file are reported at most this often. */
+/** The zeroings of one file are reported at most this often. */
 const REPORT_INTERVAL_MS = 60 * 60_000;
 
-/** The last report of a file's resets. */
-export interface ResetTally {
+/** The last report of a file's zeroings. */
+export interface ZeroingTally {
   readonly reportedAtMs: number;
   readonly unreported: number;
   readonly lastAtMs: number;
@@ -19,14 +20,14 @@ export function isUnprotected({ file, current }: Pick<PlanEntry, 'file' | 'curre
 }
 
 /**
- * Adds a reset. `count` is set if a report is due: the resets since the last one, this one included. Nearly every pod is reset as
- * it starts, so a pod's resets are reported only once they have gone on for the interval.
+ * Adds a zeroing. `count` is set if a report is due: the zeroings since the last one, this one included. Nearly every pod is zeroed as
+ * it starts, so a pod's zeroings are reported only once they have gone on for the interval.
  */
-export function tallyReset(
-  before: ResetTally | undefined,
+export function tallyZeroing(
+  before: ZeroingTally | undefined,
   nowMs: number,
   isOfPod: boolean,
-): { readonly tally: ResetTally; readonly count: number | undefined } {
+): { readonly tally: ZeroingTally; readonly count: number | undefined } {
   const count = (before?.unreported ?? 0) + 1;
   const reportedAtMs = before?.reportedAtMs ?? (isOfPod ? nowMs : -Infinity);
   return nowMs - reportedAtMs < REPORT_INTERVAL_MS
@@ -34,7 +35,7 @@ export function tallyReset(
     : { tally: { reportedAtMs: nowMs, unreported: 0, lastAtMs: nowMs }, count };
 }
 
-/** The tally, unless the resets have stopped. */
-export function activeTally(tally: ResetTally | undefined, nowMs: number): ResetTally | undefined {
+/** The tally, unless the zeroings have stopped. */
+export function activeTally(tally: ZeroingTally | undefined, nowMs: number): ZeroingTally | undefined {
   return tally !== undefined && nowMs - tally.lastAtMs < REPORT_INTERVAL_MS ? tally : undefined;
 }

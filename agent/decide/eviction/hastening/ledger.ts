@@ -1,6 +1,6 @@
 // Keeps count of how long each pod has been frozen in a shortage.
 
-import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/enforcement.ts';
+import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/hastening.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { podsBytesPerMs } from '../history/gain.ts';
 import { SAME_SHORTAGE_MS } from '../protect/room.ts';
