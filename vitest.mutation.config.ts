@@ -16,7 +16,7 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     'test/scenarios/**/*.test.ts',
   ],
   protect: [
-    'test/agent/decide/eviction/{protect,enforcement}/*.test.ts',
+    'test/agent/decide/eviction/{protect,hastening}/*.test.ts',
     'test/agent/run/eviction/*.test.ts',
     'test/scenarios/protect-*.test.ts',
   ],

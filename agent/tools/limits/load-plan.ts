@@ -14,6 +14,8 @@ import { humanBytes } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import { servicesCacheBytes } from '#cgroup/memory-qos/services.ts';
+import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal, pruneJournal } from '#cgroup/write/journal.ts';
@@ -170,8 +172,13 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
 
 /** As the agent measures it. Only the services' protection and the cap depend on it. */
 function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
-  const isNeeded = node.policy.protectsServices === true || isSafeSoft(node.policy);
-  return node.root !== undefined && isNeeded ? memoryLeft(loadReadings(node).readings, []) : undefined;
+  const { root, policy, layout, kubelet, machine } = node;
+  if (root === undefined || !(policy.protectsServices === true || isSafeSoft(policy))) return undefined;
+  const services = serviceCgroups(root.cgroups, layout, kubelet);
+  return {
+    ...memoryLeft(loadReadings(node).readings, []),
+    servicesCacheBytes: servicesCacheBytes(root.cgroups, services, machine.memoryCapacityBytes),
+  };
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */

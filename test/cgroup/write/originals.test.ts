@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { recordedOriginal } from '#cgroup/write/originals.ts';
+import { presentOriginal, recordedOriginal } from '#cgroup/write/originals.ts';
 
 it.each([
   ['memory.high', '8192\n', { text: '8192\n', source: 'first' }],
@@ -13,3 +13,11 @@ it.each([
     expect(recordedOriginal({ file, before, ofKubelet: '4096' })).toEqual(original);
   },
 );
+
+it.each([
+  ['memory.high', '8192\n', 'other-writer'],
+  ['memory.low', '4096\n', 'present-size'],
+])('if the higher first value of %s comes back after a resize, the original is %j', (file, text, source) => {
+  const record = { file, before: '8192\n', written: '2048', afterResize: '4096' };
+  expect(presentOriginal(record, '8192\n', undefined)).toEqual({ text, source });
+});

@@ -263,3 +263,14 @@ describe.concurrent('names that are made to deceive', () => {
     }),
   );
 });
+
+it(
+  '/readyz fails while the agent is on hold, until the missing file appears',
+  onCalmNode(async (on) => {
+    on.configure('kubeletConfiguration: {file: /etc/kubelet.yaml}');
+    const agent = await on.started([]);
+    expect(await on.ask('/readyz')).toMatchObject({ status: 503, text: expect.stringContaining('on hold') });
+    on.node.write('etc/kubelet.yaml', on.node.read('var/lib/kubelet/config.yaml'));
+    await agent.until(async () => (await on.ask('/readyz')).status === 200, 'the agent is ready');
+  }),
+);

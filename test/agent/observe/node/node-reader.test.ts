@@ -115,6 +115,12 @@ describe('nodeReader', () => {
     expect(eyes.placeOf(podOf({ name: 'manifest' }))).toBeUndefined();
   });
 
+  it("counts a GPU driver's idle pool in the poll between ticks too", async () => {
+    const reader = await eyesOf();
+    node.write('proc/meminfo', 'MemTotal: 2097152 kB\nMemAvailable: 102400 kB\nGPUReclaim: 51200 kB\n');
+    expect(reader.memAvailableBytes?.()).toBe(150n * MI);
+  });
+
   it('gives the list of pods as its source has it', async () => {
     expect((await eyesOf()).pods(7)).toEqual({ pods: [API], ageMs: 0 });
   });
