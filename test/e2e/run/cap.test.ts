@@ -24,9 +24,9 @@ const PROTECT = ['--profile', 'protect'];
 const lowMi = (node: BuiltNode) => node.cgroupValue('memory.low') / MI;
 
 it.each([
-  [{}, 896],
-  [{ slabMi: 16 }, 880],
-  [{ servicesMi: 48 }, 848],
+  [{}, 888],
+  [{ slabMi: 16 }, 872],
+  [{ servicesMi: 48 }, 840],
 ])('with %j, the agent writes %iMi, as plan has shown', async (usage, capMi) => {
   const node = await overbooked(usage);
   const { entries } = await node.ask('plan', ...PROTECT);
