@@ -10,16 +10,16 @@ export interface Hastening {
   /** The pod was already terminating. The kubelet keeps to its original grace period, so only a kill can shorten that. */
   readonly cutsGrace: boolean;
   /** When it was first seen terminating. */
-  readonly acceptedAtMs?: number;
+  readonly deletedAtMs?: number;
   readonly freeze?: Freeze;
   /** Set while its containers are to be killed. `atMs` is when that began. */
   readonly kill?: Kill & { readonly atMs: number };
 }
 
-/** Such an eviction, at its present stage. */
+/** Such an eviction, with as much of its stage as freezing and killing depend on. */
 export interface Victim extends Hastening {
-  /** It is `terminating` once the API server shows that. It has `exited` when its containers have, and `ended` with its outcome. */
-  readonly stage: 'asked' | 'terminating' | 'exited' | 'ended';
+  /** The pod is `undeleted` until the API server shows it as `terminating`. The eviction is `over` once it has an outcome. */
+  readonly progress: 'undeleted' | 'terminating' | 'exited' | 'over';
 }
 
 /** The pods that are frozen until a victim's memory is back. */

@@ -1,3 +1,5 @@
+// Every memory.high is computed from here: by the formula of throttling.ts, with the pod's overrides if it has any.
+
 import type { Override } from '#config/nodeqos/overrides.ts';
 import { humanLimit } from '#config/numbers/bytes.ts';
 import { compareLimits, type Limit, toKernelLimit } from '../tree/memory-files.ts';

@@ -1,5 +1,5 @@
-// Keeps each pod's cgroups and requested values from pass to pass. An unchanged pod keeps its value objects, and of its limit files
-// only memory.max is read for them, where it is throttled.
+// A cache: finds each new pod's cgroups, has `podValues` compute its values, memory.high among them, and keeps both from pass to
+// pass. An unchanged pod keeps its value objects, and of its limit files only memory.max is read for them, where it is throttled.
 
 import { ineffectiveValueWarnings } from '#agent/decide/memory-qos/ineffective-values.ts';
 import { plannedSizes, withCgroupLimits } from '#agent/decide/memory-qos/limits-in-force.ts';

@@ -1,5 +1,5 @@
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionDecided, evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import type { EvictionOutcome, PendingEviction, PressureOrder } from '#agent/model/eviction.ts';
@@ -115,7 +115,7 @@ export class Story {
     this.failed = failed;
     this.withheld = Object.fromEntries(decision.withheld.map(({ signal, why }) => [signal, why]));
     const begin = (before: EvictionState, order: PressureOrder): EvictionState =>
-      this.policy.compat === 'kubelet' ? before : evictionStarted(before, order, observation.atMs);
+      this.policy.compat === 'kubelet' ? before : evictionDecided(before, order, observation.atMs);
     this.state = decision.evictions.reduce(begin, state);
     return {
       conditions: decision.conditions,

@@ -99,7 +99,7 @@ export function recordsOf(
   const records = new Map<string, EvictionRecord>(
     pending.map((one) => [one.name, { stage: 'decided', pending: one }]),
   );
-  for (const { stage, ...hastening } of victims) {
+  for (const { progress, ...hastening } of victims) {
     const { order, place } = hastening;
     const known = records.get(order.pod.name)?.pending;
     const call = { order, place, evictedAtMs: NOW_MS, startedAtMs: NOW_MS, isThroughApi: true };
@@ -107,7 +107,8 @@ export function recordsOf(
     const ended: EvictionRecord = gone
       ? { stage: 'gone', pending: gone, hastening }
       : { stage: 'settled', hastening };
-    records.set(order.pod.name, stage === 'ended' ? ended : { stage, call, pending: known, hastening });
+    const stage = progress === 'undeleted' ? 'asked' : progress;
+    records.set(order.pod.name, stage === 'over' ? ended : { stage, call, pending: known, hastening });
   }
   return records;
 }
@@ -115,7 +116,7 @@ export function recordsOf(
 /** A victim whose request is open, unless `more` says otherwise. */
 export function victimOf(order: EvictionOrder, more: Partial<Victim> = {}): Victim {
   const place = { cgroup: order.pod.name, inode: 1n };
-  return { order, place, signal: SIGNAL, cutsGrace: false, stage: 'asked', ...more };
+  return { order, place, signal: SIGNAL, cutsGrace: false, progress: 'undeleted', ...more };
 }
 
 /** The room of a cause that held this much a minute ago. */

@@ -66,8 +66,8 @@ export function hasten(before: Context, circumstances: Circumstances): EvictionS
 }
 
 /** An eviction that has ended is a victim only for as long as pods are frozen for it. */
-function withVictim(state: EvictionState, { stage, ...hastening }: Victim): EvictionState {
-  const isOver = stage === 'ended' && hastening.freeze === undefined;
+function withVictim(state: EvictionState, { progress, ...hastening }: Victim): EvictionState {
+  const isOver = progress === 'over' && hastening.freeze === undefined;
   return withEvent(state, podKey(hastening.order.pod), {
     kind: 'hastened',
     hastening: isOver ? undefined : hastening,
@@ -77,7 +77,7 @@ function withVictim(state: EvictionState, { stage, ...hastening }: Victim): Evic
 function freezeFor(victim: Victim, context: Context, circumstances: Circumstances): Freeze | undefined {
   const { state, observation } = context;
   const { atMs } = observation;
-  const { order, stage, freeze } = victim;
+  const { order, progress, freeze } = victim;
   const leftMs = (pod: Pod): number =>
     circumstances.whyNotFrozen(pod, victim) === 'failed'
       ? 0
@@ -88,7 +88,9 @@ function freezeFor(victim: Victim, context: Context, circumstances: Circumstance
   if (leftMs(cause) <= LAST_TICKS_MS || !isAwaited(victim, context)) return undefined;
   const pods = [...(mayBeGrowing(cause, context) ? [cause] : []), ...growingAlongside(victim, cause, context)]
     // A victim that is terminating is killed instead. The runtime could not clean up its frozen sandbox.
-    .filter((pod) => (stage === 'asked' || !accountFor(pod, victim).isOwn) && leftMs(pod) > LAST_TICKS_MS);
+    .filter(
+      (pod) => (progress === 'undeleted' || !accountFor(pod, victim).isOwn) && leftMs(pod) > LAST_TICKS_MS,
+    );
   if (pods.length === 0 || !(pods.some((pod) => isFrozen(pod, state)) || isTooFast(victim, context)))
     return undefined;
   const { sinceMs = atMs, bytesPerMs = unfrozenBytesPerMs(state) } = freeze ?? {};
@@ -96,10 +98,10 @@ function freezeFor(victim: Victim, context: Context, circumstances: Circumstance
 }
 
 /** Whether the victim's memory is still needed, and still to come. That of a volume shows only in the signal. */
-function isAwaited({ order, stage }: Victim, context: Context): boolean {
-  if (stage === 'asked') return isStillDue(order, context);
+function isAwaited({ order, progress }: Victim, context: Context): boolean {
+  if (progress === 'undeleted') return isStillDue(order, context);
   if (hasCauseGone(order, context)) return false;
-  if (stage === 'terminating') return true;
+  if (progress === 'terminating') return true;
   const { shortage } = pendingOf(podKey(order.pod), context.state) ?? {};
   return (
     hasMemoryVolume(order.pod) &&
@@ -147,7 +149,7 @@ function inLine(victim: Victim, context: Context): readonly Pod[] {
 
 /** Whether memory would run out before the kubelet has ended the victim, by its recent fall or by the cause's known pace. */
 function isTooFast(
-  { order, signal, acceptedAtMs }: Victim,
+  { order, signal, deletedAtMs }: Victim,
   { state, observation: { atMs } }: Context,
 ): boolean {
   const { trend } = state.history;
@@ -155,7 +157,7 @@ function isTooFast(
   const leftBytes = bytesLeft(trend, signal);
   return (
     (room !== undefined && leftBytes !== undefined && !isSlowLeak(room.bytesPerMs, leftBytes)) ||
-    wouldRunOut(trend, signal, atMs - (acceptedAtMs ?? atMs), order.isSlow)
+    wouldRunOut(trend, signal, atMs - (deletedAtMs ?? atMs), order.isSlow)
   );
 }
 
@@ -166,15 +168,15 @@ function killOf(
   context: Context,
   circumstances: Circumstances,
 ): Victim['kill'] {
-  const { stage, acceptedAtMs, cutsGrace, kill } = victim;
+  const { progress, deletedAtMs, cutsGrace, kill } = victim;
   const { atMs } = context.observation;
-  if (acceptedAtMs === undefined || stage === 'ended') return undefined;
+  if (deletedAtMs === undefined || progress === 'over') return undefined;
   if (kill !== undefined) return kill;
   const isInEffect = (pod: Pod): boolean => circumstances.whyNotFrozen(pod, victim) === undefined;
   // A frozen pod cannot handle SIGTERM.
   if (victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn && isInEffect(pod)) === true)
     return { because: 'running-out', graceMs: 0, atMs };
-  const graceMs = atMs - acceptedAtMs;
+  const graceMs = atMs - deletedAtMs;
   const isFreezeEnding = freeze !== undefined && freeze.untilMs - atMs <= releaseMs(victim, context);
   const inEffect = freeze?.pods.every(isInEffect) === true ? freeze : undefined;
   const runsOut = ({ signal }: Threshold): boolean =>
@@ -208,7 +210,7 @@ function keepsRunningOut(
 
 /** Whether a pod's memory comes back before the node's runs out: nodeqos can still kill it, or has just done so. */
 export function isKilledInTime(key: string, { state, observation, policy }: Context): boolean {
-  const { stage, kill } = victimsIn(state).find(({ order }) => podKey(order.pod) === key) ?? {};
+  const { progress, kill } = victimsIn(state).find(({ order }) => podKey(order.pod) === key) ?? {};
   const sinceKillMs = observation.atMs - (kill?.atMs ?? observation.atMs);
-  return stage === 'terminating' && sinceKillMs < EXIT_WITHIN_MS && policy.neverKills !== true;
+  return progress === 'terminating' && sinceKillMs < EXIT_WITHIN_MS && policy.neverKills !== true;
 }

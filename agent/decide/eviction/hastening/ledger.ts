@@ -34,8 +34,8 @@ export function isFrozen(pod: Pod, { freezes }: EvictionState): boolean {
 
 /** How fast the pods' usage is rising, or would be if none were frozen for a request that has not been accepted. */
 export function unfrozenBytesPerMs(state: EvictionState): number {
-  const paces = victimsIn(state).flatMap(({ freeze, acceptedAtMs }) =>
-    freeze && acceptedAtMs === undefined ? freeze.bytesPerMs : [],
+  const paces = victimsIn(state).flatMap(({ freeze, deletedAtMs }) =>
+    freeze && deletedAtMs === undefined ? freeze.bytesPerMs : [],
   );
   return Math.max(podsBytesPerMs(state.history.samples), ...paces);
 }

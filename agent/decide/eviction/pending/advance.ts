@@ -2,8 +2,8 @@
 //
 //   decided -called-> asked -answered-> accepted -deleted-> terminating -exited-> exited
 //
-// From any of these, `ended` leads to gone, refused or failed, by the evictor's outcome. `observed` then leads to settled, and ends
-// the record with its backoff.
+// Once the evictor has returned, the record is at rest, and `atRest` derives its stage from what is still awaited or remembered.
+// As a rule, `ended` leads to gone, refused or failed. `observed` then leads from gone to settled, and at last ends the record.
 
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { Hastening } from '#agent/model/hastening.ts';
@@ -172,11 +172,11 @@ function awaited(before: UnderWay, event: EventOf<'awaited'>): UnderWay {
   const { atMs } = event;
   const { stage, call, hastening } = before;
   const isAsking = stage === 'asked' && call.isThroughApi;
-  const isNewlyDeleted = hastening !== undefined && hastening.acceptedAtMs === undefined && isDeleted(before);
+  const isNewlyDeleted = hastening !== undefined && hastening.deletedAtMs === undefined && isDeleted(before);
   const record = {
     ...before,
     call: isAsking ? { ...call, evictedAtMs: atMs } : call,
-    hastening: isNewlyDeleted ? { ...hastening, acceptedAtMs: atMs } : hastening,
+    hastening: isNewlyDeleted ? { ...hastening, deletedAtMs: atMs } : hastening,
   };
   return stage === 'exited' ? record : { ...record, ...stillPending(record, event) };
 }

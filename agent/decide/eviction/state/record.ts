@@ -17,7 +17,7 @@ type AtRest = AtAnyStage &
     | { readonly stage: 'decided'; readonly pending: PendingEviction }
     /** It has gone, and the signal does not show its memory yet. */
     | { readonly stage: 'gone'; readonly pending: PendingEviction }
-    /** Its memory is back. Only the backoff is left, since a stale pod list may still contain it. */
+    /** No memory is awaited any more. What is left is a backoff, since a stale pod list may still contain the pod, or a freeze. */
     | { readonly stage: 'settled'; readonly pending?: undefined }
     /** A budget or a webhook has `refused`. It has `failed` if the request did not get through, or the pod has outlived it. */
     | { readonly stage: 'refused' | 'failed'; readonly failure: EvictionFailure }
@@ -26,8 +26,8 @@ type AtRest = AtAnyStage &
 /** An evictor has been called, and has not returned. */
 export interface UnderWay extends AtAnyStage {
   /**
-   * The request is open while the pod is `asked`, and `accepted` once it has been answered. The pod is `terminating` when the API
-   * server shows that, and has `exited` when its containers have.
+   * While the pod is `asked`, its request is open and no other is sent. It is `accepted` once no refusal is expected any more. The
+   * pod is `terminating` when the API server shows that, and has `exited` when its containers have.
    */
   readonly stage: 'asked' | 'accepted' | 'terminating' | 'exited';
   readonly call: EvictorCall;
@@ -106,19 +106,19 @@ export function isInBackoff(key: string, { evictions }: State): boolean {
 /** The evictions for which pods may be frozen and killed. */
 export function victimsIn({ evictions }: State): readonly Victim[] {
   return [...evictions.values()].flatMap(({ stage, hastening }) =>
-    hastening ? { ...hastening, stage: VICTIM_STAGES[stage] } : [],
+    hastening ? { ...hastening, progress: PROGRESS_AT[stage] } : [],
   );
 }
 
 /** An answer alone allows no kill, and of an eviction that has ended only a volume can be left to wait for. */
-const VICTIM_STAGES: Readonly<Record<EvictionRecord['stage'], Victim['stage']>> = {
-  decided: 'asked',
-  asked: 'asked',
-  accepted: 'asked',
+const PROGRESS_AT: Readonly<Record<EvictionRecord['stage'], Victim['progress']>> = {
+  decided: 'undeleted',
+  asked: 'undeleted',
+  accepted: 'undeleted',
   terminating: 'terminating',
   exited: 'exited',
-  gone: 'ended',
-  settled: 'ended',
-  refused: 'ended',
-  failed: 'ended',
+  gone: 'over',
+  settled: 'over',
+  refused: 'over',
+  failed: 'over',
 };

@@ -1,6 +1,6 @@
 import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
 import { areSamplesTooRare } from '#agent/decide/eviction/lookahead.ts';
-import { evictionStarted, withoutEvictions } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionDecided, withoutEvictions } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { evictionCounted } from '#agent/decide/eviction/pending/limits.ts';
 import { listedPods } from '#agent/decide/eviction/pending/pending.ts';
 import { withSpared } from '#agent/decide/eviction/protect/spared.ts';
@@ -152,7 +152,7 @@ function withReleases(
   const { atMs } = observation;
   return evictions.reduce((before, order) => {
     const counted = evictionCounted(before, order.pod, observation, policy);
-    return withSpared(evictionStarted(counted, order, atMs), order, atMs);
+    return withSpared(evictionDecided(counted, order, atMs), order, atMs);
   }, state);
 }
 

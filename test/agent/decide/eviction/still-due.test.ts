@@ -29,7 +29,7 @@ const shrunk = (withinRequests) =>
   at(100, { pods: { ...STILL, batch: [910, 890, { memory: '900Mi' }] }, policy: { withinRequests } });
 const going = (name) => ({
   pods: { ...GROWING, [name]: TERMINATING },
-  state: { evictions: recordsOf([victimOf(orderFor(name), { stage: 'terminating' })], [pendingOf(name)]) },
+  state: { evictions: recordsOf([victimOf(orderFor(name), { progress: 'terminating' })], [pendingOf(name)]) },
 });
 const decided = (name) => ({ state: { evictions: recordsOf([], [pendingOf(name)]) } });
 const freezing = (more = {}) => {
@@ -50,7 +50,7 @@ it.each([
   [
     'not once that freeze waits for an exit',
     ROOM,
-    at(157, freezing({ stage: 'terminating', acceptedAtMs: 1 })),
+    at(157, freezing({ progress: 'terminating', deletedAtMs: 1 })),
     false,
   ],
   ['below the threshold without a kubelet', OWN, at(307, { policy: { isLastResort: true } }), true],

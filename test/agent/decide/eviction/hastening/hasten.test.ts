@@ -21,7 +21,11 @@ const FLAT = [130, 130];
 
 const forDb = (more = {}, order = {}) => victimOf(orderFor('batch', 'db', order), more);
 const own = (more = {}, order = {}) => victimOf(orderFor('db', undefined, order), more);
-const accepted = (agoMs = 0, more = {}) => ({ stage: 'terminating', acceptedAtMs: NOW_MS - agoMs, ...more });
+const accepted = (agoMs = 0, more = {}) => ({
+  progress: 'terminating',
+  deletedAtMs: NOW_MS - agoMs,
+  ...more,
+});
 const holding = (...names) => ({
   freeze: { pods: names.map((name) => podNamed(name)), sinceMs: NOW_MS - 2000, bytesPerMs: 0 },
 });
@@ -62,7 +66,8 @@ describe('who is frozen', () => {
     accounts: [frozen('db')],
     pending: [pendingOf('batch', backMi)],
   });
-  const withVolume = (stage) => forDb({ stage, acceptedAtMs: NOW_MS }, { pod: podNamed('batch', VOLUME) });
+  const withVolume = (progress) =>
+    forDb({ progress, deletedAtMs: NOW_MS }, { pod: podNamed('batch', VOLUME) });
 
   it.each([
     ['the cause of an eviction for room', forDb(), {}, 'db'],
@@ -140,9 +145,9 @@ describe('who is frozen', () => {
       'db,web',
     ],
     ['only the others once the cause is terminating', own(accepted()), web(400), 'web'],
-    ['nobody once the victim has exited', forDb({ stage: 'exited' }), unmounting(0), ''],
+    ['nobody once the victim has exited', forDb({ progress: 'exited' }), unmounting(0), ''],
     ['the cause until its volume is unmounted', withVolume('exited'), unmounting(899), 'db'],
-    ['even if the pod is gone by then', withVolume('ended'), unmounting(899), 'db'],
+    ['even if the pod is gone by then', withVolume('over'), unmounting(899), 'db'],
     ['nobody once nine tenths are back', withVolume('exited'), unmounting(900), ''],
     ['nobody once its memory is no longer awaited', withVolume('exited'), {}, ''],
   ])('%s', (_, one, scene, expected) => {
@@ -187,7 +192,7 @@ describe('who is frozen', () => {
   });
 
   it('an eviction that has ended is dropped', () => {
-    const ended = [own({ stage: 'ended' }), forDb({ stage: 'ended' })];
+    const ended = [own({ progress: 'over' }), forDb({ progress: 'over' })];
     expect(hastened(ended, {}).victims).toEqual([]);
   });
 });
@@ -300,13 +305,13 @@ describe('when a victim is killed', () => {
     ['not before that', own(accepted(999, { cutsGrace: true })), calm, undefined],
     [
       'again, once it was',
-      own(accepted(9, { stage: 'exited', kill: { because: 'overdue', graceMs: 7 } })),
+      own(accepted(9, { progress: 'exited', kill: { because: 'overdue', graceMs: 7 } })),
       calm,
       'overdue after 7',
     ],
     [
       'no more once it is gone',
-      { ...withVolume(true), stage: 'ended' },
+      { ...withVolume(true), progress: 'over' },
       { ...held(0), pending: [pendingOf('batch')] },
       undefined,
     ],
