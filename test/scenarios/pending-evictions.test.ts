@@ -218,7 +218,7 @@ describe('a pod whose processes are gone', () => {
     const story = gone();
     expect(story.look(2, low, { pods: [A, B] }).evict).toEqual([]);
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a: evicted, and enough will be freed',
+      'memory.available': 'default/a: gone, and enough will be freed',
     });
     expect(story.look(10.999, low, { pods: [A, B] }).evict).toEqual([]);
   });

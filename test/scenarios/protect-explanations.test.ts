@@ -43,12 +43,12 @@ describe('what the views say under the profile protect', () => {
     [
       'a pod within its request',
       { left: 800, pods: { ...LARGE, ...IDLE, db: { holds: rising(200, 0, 1000), request: 1000 } } },
-      'default/db is growing within its request, so the shortage is left to the kubelet; raise the memory request of default/search',
+      'default/db is growing within its request, so the shortage is left to the kubelet; nodeqos has watched the pods for less than a minute',
     ],
     [
       'several pods by a little each',
       { left: 200, seconds: 130, pods: { ...LARGE, a: { holds: rising(0.5) }, b: { holds: rising(0.5) } } },
-      'no pod over its request has grown substantially, so the shortage is left to the kubelet; raise the memory request of default/search',
+      'no pod over its request has grown substantially, so the shortage is left to the kubelet; nodeqos has watched the pods for less than 10 minutes',
     ],
     [
       'a pod whose limit fits',

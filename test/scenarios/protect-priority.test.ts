@@ -139,7 +139,7 @@ describe.each([5, 40, 240])('a database that peaks at %iMi a second beside twelv
   it.each([
     ['instead of it', 1100],
     ['as well', db.holds],
-  ])('goes itself if a sidecar without a limit leaks %s', (_, holds) => {
-    expect(lost({ holds, sidecar: { holds: rising(pace) } })).toEqual(['db']);
+  ])('goes itself, after three jobs at most, if a sidecar without a limit leaks %s', (_, holds) => {
+    expect(lost({ holds, sidecar: { holds: rising(pace) } }).join()).toMatch(/^(job-\d+,){1,3}db$/);
   });
 });

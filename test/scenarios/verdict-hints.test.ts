@@ -10,7 +10,13 @@ it.each<[string, number, (request: number) => Life]>([
     2000,
     (request) => ({
       left: 800,
-      pods: { search: { holds: 2000, request }, db: { holds: rising(200, 0, 1000), request: 1000 } },
+      // An agent gives this advice only once it has watched for an hour.
+      seconds: 3615,
+      tickSeconds: (second) => (second < 3600 ? 5 : 0.1),
+      pods: {
+        search: { holds: 2000, request },
+        db: { holds: (second) => rising(200, 0, 1000)(second - 3600), request: 1000 },
+      },
     }),
   ],
   [
@@ -19,9 +25,9 @@ it.each<[string, number, (request: number) => Life]>([
     (request) => ({ left: 1000, pods: { job: { holds: rising(800, 0, 890), request, limit: 890 } } }),
   ],
 ])('raising the request of %s to its usage ends the advice to raise it', (name, usageMi, lifeWith) => {
-  const before = live({ ...lifeWith(10), seconds: 15 });
+  const before = live({ seconds: 15, ...lifeWith(10) });
   expect(before.reasons).toContain(`raise the memory request of default/${name}`);
-  const after = live({ ...lifeWith(usageMi), seconds: 15 });
+  const after = live({ seconds: 15, ...lifeWith(usageMi) });
   expect(after.reasons).not.toContain('raise');
   expect(after.dead).toEqual([]);
 });

@@ -50,7 +50,7 @@ it('holds up what cannot be read', () => {
 
 it('leaves differences as they are where nothing is postponed', () => {
   const found = differences('8192\n', '4096\n', 'max\n');
-  expect(postponeLowerings(found)).toEqual({ differences: found, held: new Set() });
+  expect(postponeLowerings(found)).toEqual({ differences: found, postponed: new Set() });
   const raises = differences('0\n', '0\n', '0\n');
-  expect(postponeLowerings(raises, SUMS)).toEqual({ differences: raises, held: new Set() });
+  expect(postponeLowerings(raises, SUMS)).toEqual({ differences: raises, postponed: new Set() });
 });

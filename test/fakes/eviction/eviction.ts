@@ -1,5 +1,6 @@
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { evictionDecided, evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { withRoom } from '#agent/decide/eviction/protect/room.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import type { EvictionOutcome, PendingEviction, PressureOrder } from '#agent/model/eviction.ts';
@@ -114,8 +115,9 @@ export class Story {
     this.orders = decision.evictions;
     this.failed = failed;
     this.withheld = Object.fromEntries(decision.withheld.map(({ signal, why }) => [signal, why]));
+    const { atMs } = observation;
     const begin = (before: EvictionState, order: PressureOrder): EvictionState =>
-      this.policy.compat === 'kubelet' ? before : evictionDecided(before, order, observation.atMs);
+      this.policy.compat === 'kubelet' ? before : withRoom(evictionDecided(before, order, atMs), order, atMs);
     this.state = decision.evictions.reduce(begin, state);
     return {
       conditions: decision.conditions,

@@ -79,7 +79,7 @@ describe('the state of the agent', () => {
       ],
       memoryQos: { write: 2, keep: 10, missing: 1, leftAlone: 1, notInForce: 1, inFlight: 0 },
       thresholdsMet: [{ signal: 'memory.available', type: 'hard', value: { quantity: 100 * MI } }],
-      withheld: [{ signal: 'memory.available', why: 'a pod is on its way out' }],
+      withheld: [{ signal: 'memory.available', reason: 'rate-limit', why: 'a pod is on its way out' }],
       pending: [
         {
           namespace: 'shop',

@@ -68,7 +68,7 @@ describe('a victim that is terminating', () => {
     await node.runUntil(() => node.evicted.length > 0);
     node.restart('SIGKILL', 1000);
     await node.runUntil(() => node.leftMib > 2000);
-    expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, kill batch/app');
+    expect(deedsOf(node)).toBe('freeze db, POST batch, thaw db, kill batch/app, freeze db, thaw db');
   });
 
   it('is not waited for again by an agent that starts after its memory is back', async () => {

@@ -120,7 +120,7 @@ describe('status of a node on which an agent runs', () => {
       configurationValid: true,
       psiTrigger: true,
       troubles: ['pods: the list is old'],
-      withheld: record.decision.withheld,
+      withheld: [{ signal: 'memory.available', why: 'a pod is on its way out' }],
     });
     expect(seen.conditions).toEqual(['DiskPressure', 'MemoryPressure']);
     expect(seen.thresholds[2]).toMatchObject({
