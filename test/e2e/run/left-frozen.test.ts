@@ -112,6 +112,18 @@ it.each([
   expect(isFrozen()).toBe(false);
 });
 
+it.each([
+  ['an invalid configuration', 'bogus: 1\n'],
+  ['a valid configuration', ''],
+])('--dry-run thaws nothing, with %s that says to enforce', async (_, more) => {
+  const { node, start, isFrozen } = await nodeWithFrozenPod();
+  const config = node.write('own.yaml', `${HEAD}mode: enforce\n${more}`);
+  const dry = start('run', '--once', '--dry-run', '--config', config, '--pods', node.path('pods.json'));
+  await dry.ended;
+  expect(isFrozen()).toBe(true);
+  expect(dry.stderr).toContain('this is a dry run');
+});
+
 it('a start thaws the pod of an agent that ends while it waits for the API server', async () => {
   const { node, server, start, isFrozen } = await nodeWithFrozenPod();
   const lock = holdLock(node);
