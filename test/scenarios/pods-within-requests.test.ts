@@ -193,7 +193,7 @@ describe('a pod within its request', () => {
     shop.api.budgets.clear();
     await shop.run(7);
     expect(shop.ended).toEqual(['batch', 'hog']);
-    expect(shop.log.at(-1)).toMatch(/^evictions are no longer being refused/);
+    expect(shop.log.at(-1)).toMatch(/^no refused eviction is outstanding/);
   });
 
   it('is spared under one standing refusal, also when the backoff ends between two requests', async () => {

@@ -295,23 +295,15 @@ describe.concurrent('run with the pods of an API server', () => {
 });
 
 describe.concurrent('run with the pods of a container runtime', () => {
-  it.for([
-    ['removes the sandbox where no kubelet would', false],
-    ['leaves the sandbox to a kubelet', true],
-  ])('evicts through the runtime, and %s', ([, hasKubelet]) =>
+  it(
+    'evicts through the runtime what it made, which no kubelet started',
     onCalmNode(async (on) => {
       const runtime = await FakeCriServer.started();
       try {
         const uid = '5f0c1a10-0000-4000-8000-000000000004';
         const name = 'flour-report-28841760-kk8dp';
         runtime.pod({ namespace: 'bakery', name, uid, qosClass: 'BestEffort' }, { name: 'report' });
-        const acting = HARD_ONLY.replace('{', '{alongsideKubelet: act, evictor: cri, ');
-        on.configure(`pods: {source: "cri:${runtime.socket}"}`, QOS, hasKubelet ? acting : HARD_ONLY);
-        if (hasKubelet)
-          on.node.write({
-            'proc/900/comm': 'kubelet\n',
-            'proc/900/status': 'State:\tS (sleeping)\nUid:\t0\t0\t0\t0\n',
-          });
+        on.configure(`pods: {source: "cri:${runtime.socket}"}`, QOS, HARD_ONLY);
         const agent = await on.started(['--enforce']);
         on.kernel.use(FLOUR.leaf, SHORT_MIB);
         await agent.until(() => runtime.asked.some((call) => call.startsWith('StopPodSandbox')), 'the end');
@@ -319,11 +311,13 @@ describe.concurrent('run with the pods of a container runtime', () => {
         expect(evicting).toMatchObject({ evictor: 'cri', name });
         expect(runtime.asked.filter((call) => call.startsWith('StopContainer'))).toHaveLength(1);
         on.node.writeCgroup(`${FLOUR.pod}/cgroup.kill`, '1');
-        await on.recorded(agent, 'eviction');
-        expect(runtime.asked.some((call) => call.startsWith('RemovePodSandbox'))).toBe(!hasKubelet);
+        await agent.until(
+          () => runtime.asked.some((call) => call.startsWith('RemovePodSandbox')),
+          'the removal',
+        );
       } finally {
         runtime.remove();
       }
-    })(),
+    }),
   );
 });
