@@ -6,7 +6,11 @@ import { runProgram } from './program.ts';
 /** Runs the command line of this process. Sets exitCode instead of calling exit(), so that stdout is flushed first. */
 export async function main(): Promise<void> {
   const io = processIo(process);
-  const status = await runProgram(process.argv.slice(2), io);
+  const argv = process.argv.slice(2);
+  // Loading the parser already grows the heap for good. `run` tunes V8 itself if this guess misses it.
+  if (argv[0] === 'run' && !argv.includes('--once'))
+    (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
+  const status = await runProgram(argv, io);
   // Set early, since the deadline after a signal may expire while output is being flushed.
   process.exitCode = status;
   const { errorCode, isDrained } = await io.close();
