@@ -31,6 +31,7 @@ export default tseslint.config(
         projectService: {
           allowDefaultProject: [
             '*.js',
+            'vitest*.config.ts',
             'systemd/install.js',
             'test/bench/run.js',
             'test/tools/count-tests.js',
