@@ -52,8 +52,10 @@ export function mustCutGrace({ trigger, remainingMs, atStart }: RunningGrace, tr
 }
 
 /** The signal of a hard memory threshold; undefined for every other cause. */
-export function hardMemorySignal(cause: EvictionTrigger): Signal | undefined {
-  return cause.kind === 'threshold' && isHardMemory(cause.threshold) ? cause.threshold.signal : undefined;
+export function hardMemorySignal(trigger: EvictionTrigger): Signal | undefined {
+  return trigger.kind === 'threshold' && isHardMemory(trigger.threshold)
+    ? trigger.threshold.signal
+    : undefined;
 }
 
 export function isHardMemory({ type, signal }: Pick<Threshold, 'type' | 'signal'>): boolean {

@@ -62,9 +62,9 @@ function evictionMetrics(metrics: MetricSet): void {
   });
 }
 
-export function signalOf(cause: EvictionTrigger): string {
-  if (cause.kind === 'taint') return TAINT;
-  return cause.kind === 'threshold' ? cause.threshold.signal : cause.limit;
+export function signalOf(trigger: EvictionTrigger): string {
+  if (trigger.kind === 'taint') return TAINT;
+  return trigger.kind === 'threshold' ? trigger.threshold.signal : trigger.limit;
 }
 
 function writeMetrics(metrics: MetricSet): void {

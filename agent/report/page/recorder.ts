@@ -73,7 +73,7 @@ export class DecisionRecorder {
   }
 }
 
-function triggerName(cause: EvictionTrigger): string {
-  if (cause.kind === 'threshold') return cause.threshold.signal;
-  return cause.kind === 'taint' ? `taint ${cause.taint.key}` : cause.limit;
+function triggerName(trigger: EvictionTrigger): string {
+  if (trigger.kind === 'threshold') return trigger.threshold.signal;
+  return trigger.kind === 'taint' ? `taint ${trigger.taint.key}` : trigger.limit;
 }
