@@ -4,7 +4,7 @@ import type { Io } from '../io.ts';
 import { VERSION } from '../version.ts';
 import type { AnyCommand, Command } from './console/command.ts';
 import { examples, optionGroups, overview } from './console/help.ts';
-import { podArguments } from './console/pod-arguments.ts';
+import { isFileSource, podArguments } from './console/pod-arguments.ts';
 import {
   lastOfRepeated,
   rejectEmptyValues,
@@ -32,7 +32,7 @@ export async function parseArguments(
   commands: readonly AnyCommand[],
   io: Pick<Io, 'columns' | 'env' | 'out' | 'warn'>,
 ): Promise<Invocation | undefined> {
-  const { argv, morePods, dropsSource } = podArguments(words);
+  const { argv, morePods, earlierPods } = podArguments(words);
   let invocation: Invocation | undefined;
   let selected: AnyCommand | undefined;
   const columns = Math.min(io.columns, 110);
@@ -71,8 +71,10 @@ export async function parseArguments(
         if (argv.includes('-'))
           for (const name of Object.keys(command.positionals)) if (args[name] === '') args[name] = '-';
         rejectEmptyValues(args, command as Command);
-        if (morePods.length > 0) args['morePods'] = morePods;
-        if (dropsSource)
+        const merges = command.mergesPods === true && [...earlierPods, args['pods']].every(isFileSource);
+        const more = merges ? [...earlierPods, ...morePods] : morePods;
+        if (more.length > 0) args['morePods'] = more;
+        if (earlierPods.length > 0 && !merges)
           io.warn(`only the last --pods counts, so the earlier ones are ignored; ${SEVERAL_POD_FILES}`);
         invocation = { command, args: withNodeVariables(args, (command as Command).options, io.env) };
         throw PARSED;

@@ -1,4 +1,4 @@
-import { writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { unthrottleRemedy, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
@@ -89,20 +89,20 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
   ];
 }
 
-/** `protect` has no throttling factor, so it says when it takes the kubelet's, or cannot tell whether the node has one. */
+/** Says when a factor may not be what the node has. `protect` has no factor, so it also says when it takes the kubelet's. */
 export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
   const { memoryThrottlingFactor: factor } = policy;
-  const isOwn = (whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor) !== undefined;
-  if (nodeqos.profile !== 'protect' || isOwn) return [];
-  if (factor === null) {
+  if ((whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor) !== undefined) return [];
+  if (kubelet.memoryThrottlingFactorMayBeDefault === true && !writesMemoryQos(kubelet)) {
     const message =
-      "no memory.high is planned, since /configz shows a memoryThrottlingFactor of 0.9 even if none is set; if the kubelet's file does set it, the agent on the node throttles with it";
-    return kubelet.memoryThrottlingFactorMayBeDefault === true && !writesMemoryQos(kubelet)
-      ? [warning('throttling-not-known', message)]
-      : [];
+      factor === null
+        ? "no memory.high is planned, since /configz shows a memoryThrottlingFactor of 0.9 even if none is set; if the kubelet's file does set it, the agent on the node throttles with it"
+        : "memory.high is planned with the memoryThrottlingFactor of 0.9 that /configz shows even if none is set; this kubelet throttles nothing, and the agent on the node does so only if the kubelet's file sets the factor";
+    return [warning('throttling-not-known', message)];
   }
+  if (nodeqos.profile !== 'protect' || factor === null) return [];
   const why = writesMemoryQos(kubelet)
-    ? "as the kubelet does; to stop that, turn off the kubelet's MemoryQoS gate and delete its memoryThrottlingFactor"
+    ? `as the kubelet does; to stop that, ${unthrottleRemedy(kubelet)}`
     : 'because the KubeletConfiguration sets memoryThrottlingFactor, which the kubelet itself ignores with its MemoryQoS gate off; delete it unless you want that';
   return [
     warning(

@@ -37,6 +37,10 @@ interface PendingFields {
   readonly nodeFeatures?: readonly string[];
   /** Why it is not known what its RuntimeClass does to it. */
   readonly runtimeClassUnknown?: string;
+  /** The fields of its manifest that nodeqos does not know, and that the cluster's release may have. */
+  readonly unknownFields?: readonly string[];
+  /** It has spec.activeDeadlineSeconds. */
+  readonly hasDeadline?: true;
   /** Its controller creates the next pod only once this one runs, so its victims have gone by then. */
   readonly isAwaited?: true;
   /** One for each container and image volume, with a tag or digest. */
@@ -137,6 +141,8 @@ interface SchedulingGroup {
 /** A scheduling.k8s.io PodGroup, in the shape of 1.36 (v1alpha2) or 1.37 (v1beta1). */
 export interface PodGroup extends SchedulingGroup {
   readonly kind: 'PodGroup';
+  /** As to a scheduler of 1.38: a member that is disrupted alone ranks like a pod without a group. */
+  readonly membersRankAlone?: true;
 }
 
 /** A scheduling.k8s.io/v1alpha3 CompositePodGroup. `policy.minCount` counts child groups. */

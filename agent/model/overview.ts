@@ -47,6 +47,8 @@ const reading = z.object({
   signal,
   /** What thresholds are compared with. */
   available: number,
+  /** The part of that which is page cache in use. The thresholds of `protect` count it as used. */
+  cacheInUse: number.optional(),
   capacity: number,
   changePerMinute: known,
   /** The worst of its thresholds. */

@@ -134,6 +134,8 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly oomLimitBytes?: bigint;
   /** Only the pod's status tells of the kill, and that does not say whose limit it was. Never stored. */
   readonly isOomLimitAssumed?: true;
+  /** Its largest working set in a pod that the kubelet has evicted for memory. Never stored. */
+  readonly evictedAtBytes?: bigint;
   /** No pod of the node has it now. Never stored. */
   readonly isGone?: true;
   /** Some of it is from the kubelet's statistics, which do not tell page cache from shared memory. Never stored. */

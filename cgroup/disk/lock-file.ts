@@ -197,7 +197,8 @@ function busyMessage(path: string, owner: LockOwner, state: 'running' | 'gone' |
     state === 'unknown'
       ? `, in a PID namespace that is not visible from here; remove ${path} if it is gone`
       : '';
-  return `${path}: ${who}${doubt}; only one may write, try again when it has ended`;
+  const remedy = owner.command === 'run' ? 'stop that agent first' : 'try again when it has ended';
+  return `${path}: ${who}${doubt}; only one may write, so ${remedy}`;
 }
 
 function writeDurably(path: string, text: string): void {

@@ -27,10 +27,24 @@ const OWNER = IDENTITY.extend({
   listen: lenient(z.string()),
   /** The agent's `--profile`, if it was given. */
   profile: lenient(z.enum(PROFILES)),
+  /** The absolute paths that its options name in place of the node's own configuration. */
+  files: lenient(
+    z.object({ nodeqos: z.string(), kubelet: z.string(), kubeletDropIns: z.string() }).partial(),
+  ),
+  /** Its options that change the plan. */
+  policy: lenient(
+    z
+      .object({
+        throttlingFactor: z.number(),
+        reservationPolicy: z.enum(['None', 'TieredReservation', 'Soft', 'Hard']),
+        protection: z.enum(['kubelet', 'safe']),
+      })
+      .partial(),
+  ),
 });
 
 /** What other commands need to know about how the agent was started. */
-export type AgentOptions = Partial<Pick<LockOwner, 'listen' | 'profile'>>;
+export type AgentOptions = Partial<Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy'>>;
 
 /** The lock's file in a state directory. */
 export function lockPath(stateDirectory: string): string {
@@ -53,8 +67,8 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'missing') return { kind: 'free' };
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
-  const { pid, command, since, listen, profile } = current;
-  return { kind: 'taken', pid, command, since, listen, profile };
+  const { pid, command, since, listen, profile, files, policy } = current;
+  return { kind: 'taken', pid, command, since, listen, profile, files, policy };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */

@@ -4,6 +4,7 @@ import { parsePercent } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../result.ts';
 import { type Amount, isCount, isSignal, SIGNALS, type Signal, type Threshold } from '../signal.ts';
+import { likelyWord } from '../text/likely-word.ts';
 import { asRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
 
@@ -108,9 +109,9 @@ function entriesOf(map: PlainValue | undefined): readonly (readonly [string, str
 }
 
 function unsupported(signal: string): { readonly ok: false; readonly message: string } {
-  return refused(
-    `${JSON.stringify(signal)} is not an eviction signal; the signals are ${SIGNALS.join(', ')}`,
-  );
+  const meant = likelyWord(signal, SIGNALS);
+  const remedy = meant === undefined ? `the signals are ${SIGNALS.join(', ')}` : `did you mean ${meant}?`;
+  return refused(`${JSON.stringify(signal)} is not an eviction signal; ${remedy}`);
 }
 
 function readGrace(text: string): Parsed<number> {

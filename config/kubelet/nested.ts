@@ -57,8 +57,14 @@ function isMergedInto(top: PlainRecord, value: PlainValue): boolean {
   );
 }
 
+/** OpenShift has a kind of the same name. */
+export function isTalosDocument({ kind, apiVersion }: PlainRecord): boolean {
+  return kind === 'KubeletConfig' && apiVersion === 'v1alpha1';
+}
+
 /** Where a document lists kubelet flags. */
 export function flagListPath(record: PlainRecord): KeyPath | undefined {
+  if (isTalosDocument(record) && (record['extraArgs'] ?? null) !== null) return ['extraArgs'];
   return search(record, (value, path) => value !== null && FLAG_LIST.test(formatPath(path)));
 }
 

@@ -3,7 +3,13 @@ import { findingIn, readSource, type Source } from '../source.ts';
 import { readDocuments } from '../text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath, type Position, type StructuredDocument } from '../text/position.ts';
-import { CONFIGZ_REMEDY, containsConfiguration, flagListPath, nestedSettingsFault } from './nested.ts';
+import {
+  CONFIGZ_REMEDY,
+  containsConfiguration,
+  flagListPath,
+  isTalosDocument,
+  nestedSettingsFault,
+} from './nested.ts';
 import { entriesAt, fieldAt, listAt, textAt } from './values.ts';
 
 const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
@@ -21,6 +27,18 @@ export interface Wrapper {
   readonly inKind?: string;
 }
 
+const SET_BY_TALOS = [
+  ...['apiVersion', 'kind', 'authentication', 'authorization', 'port', 'rotateCertificates', 'resolvConf'],
+  ...[
+    'cgroupRoot',
+    'kubeletCgroups',
+    'systemCgroups',
+    'protectKernelDefaults',
+    'seccompDefault',
+    'staticPodPath',
+  ],
+];
+
 /** The fields at which a configuration is embedded as a map. */
 const EMBEDDED: Readonly<Record<string, Wrapper>> = {
   kubeletconfig: { description: "a kubelet's /configz", kind: 'running' },
@@ -29,8 +47,17 @@ const EMBEDDED: Readonly<Record<string, Wrapper>> = {
     kind: 'patch',
     refused: ['featureGates', 'failSwapOn', 'memorySwap.swapBehavior'],
   },
-  config: { description: 'a Talos KubeletConfig', kind: 'patch', inKind: 'KubeletConfig' },
-  'machine.kubelet.extraConfig': { description: 'a Talos machine configuration', kind: 'patch' },
+  config: {
+    description: 'a Talos KubeletConfig',
+    kind: 'patch',
+    inKind: 'KubeletConfig',
+    refused: SET_BY_TALOS,
+  },
+  'machine.kubelet.extraConfig': {
+    description: 'a Talos machine configuration',
+    kind: 'patch',
+    refused: SET_BY_TALOS,
+  },
   'spec.kubelet.config': {
     description: 'an EKS NodeConfig',
     kind: 'patch',
@@ -114,7 +141,9 @@ function refusedFields({ source, wrapper }: Candidate): readonly Finding[] {
 }
 
 function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
-  const { record } = source;
+  const record: PlainRecord = isTalosDocument(source.record)
+    ? { config: {}, ...source.record }
+    : source.record;
   if (record['kind'] === IDENTITY.kind)
     return [{ source, wrapper: { description: 'the KubeletConfiguration document', kind: 'file' } }];
   return [

@@ -45,9 +45,15 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
     whole.release();
     return children.kind === 'vanished' ? { kind: 'gone' } : { kind: 'refused', why: children.error };
   }
-  const containers = containerNames(children.names, pod).flatMap((name) => {
+  const others = children.names.filter((name) => !isMonitor(name));
+  const knowsAny = others.some((name) => hasContainerId(name, pod));
+  // The sandbox's ID is not in the pod status, and neither is that of a container that has just been restarted.
+  const containers = others.flatMap((name) => {
     const child = whole.child(name);
-    return child.kind === 'opened' ? [child.handle] : [];
+    if (child.kind !== 'opened') return [];
+    if (!knowsAny || hasContainerId(name, pod) || isLarge(child.handle)) return [child.handle];
+    child.handle.release();
+    return [];
   });
   const release = (): void => {
     for (const handle of [...containers, whole]) {
@@ -55,13 +61,6 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
     }
   };
   return { kind: 'opened', podCgroup: { whole, containers, release } };
-}
-
-/** Picks the container cgroups among the pod's children: their names end in the container ID. The sandbox's ID is not in the pod status. */
-function containerNames(names: readonly string[], pod: Pod): readonly string[] {
-  const others = names.filter((name) => !isMonitor(name));
-  const known = others.filter((name) => hasContainerId(name, pod));
-  return known.length > 0 ? known : others;
 }
 
 /** Whether the monitor of one of these containers still runs in the pod. Its cgroup is named after the container's. */

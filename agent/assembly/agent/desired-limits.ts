@@ -11,6 +11,7 @@ import {
   isWritable,
   NO_USAGE_PLAN,
   nextUsagePlan,
+  usageWarnings,
   withFollowed,
 } from '#agent/decide/memory-qos/planner.ts';
 import { isOverdrawn } from '#agent/decide/memory-qos/rest.ts';
@@ -117,7 +118,7 @@ class DesiredLimits {
     return [
       ...ancestorWarnings(this.#told).map(({ message }) => message),
       ...limitSummaries(ofLimits),
-      ...this.#plan.services.warnings.map(({ message }) => message),
+      ...usageWarnings(this.#plan).map(({ message }) => message),
       ...ineffectiveValueSummaries(ineffective),
     ];
   }
@@ -128,8 +129,7 @@ function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs 
 }
 
 function usageReader(configured: Configured, inputs: QosInputs, tree: FileTree): UsageReader | undefined {
-  const { policy, machine } = configured;
-  if (policy.memoryReservationPolicy === 'Soft')
-    return new LowReader(configured, tree, machine.pageSizeBytes);
+  const { policy } = configured;
+  if (policy.memoryReservationPolicy === 'Soft') return new LowReader(configured, tree, inputs);
   return followsUsage(policy) ? new MinReader(inputs, tree) : undefined;
 }

@@ -1,6 +1,8 @@
+import { resolve } from 'node:path';
 import type { WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
+import type { NodeParams } from '#agent/inputs/params.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { foreignOwnerRemedy } from '#agent/observe/agent/state-directory.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
@@ -208,4 +210,15 @@ function isStillOurs(lock: { isOurs(): boolean }): boolean {
   } catch {
     return true;
   }
+}
+
+/** The options that change the agent's settings, for the lock. In a pod, every command is told where the kubelet's files are. */
+export function settingOptions({ files, policy }: NodeParams): AgentOptions {
+  const absolute = (path: string | undefined): string | undefined => path && resolve(path);
+  const ofKubelet = { kubelet: absolute(files.kubelet), kubeletDropIns: absolute(files.kubeletDropIns) };
+  return {
+    profile: files.profile,
+    files: { nodeqos: absolute(files.nodeqos), ...(files.areMounted === true ? {} : ofKubelet) },
+    policy,
+  };
 }

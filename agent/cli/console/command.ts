@@ -24,6 +24,8 @@ export interface Command<O extends OptionTable = OptionTable, P extends OptionTa
   readonly summary: string;
   readonly positionals: P;
   readonly options: O;
+  /** Whether a repeated `--pods` adds its files. Otherwise the last one counts. */
+  readonly mergesPods?: boolean;
   readonly run: (args: Arguments<O & P>, io: Io) => Promise<ExitStatus>;
 }
 

@@ -6,8 +6,8 @@ interface PodArguments {
   readonly argv: readonly string[];
   /** The other files of the last `--pods`. */
   readonly morePods: readonly string[];
-  /** Whether the last `--pods` replaces a source that an earlier one names. */
-  readonly dropsSource: boolean;
+  /** The sources that only an earlier `--pods` names. */
+  readonly earlierPods: readonly string[];
 }
 
 /**
@@ -25,9 +25,13 @@ export function podArguments(words: readonly string[]): PodArguments {
     }
     const source = argv.at(-1) === '--pods' ? word : /^--pods=(.*)/s.exec(word)?.[1];
     if (source !== undefined) lists.push([source]);
-    files = source !== undefined && parseSourceName(source).kind === 'file' ? lists.at(-1) : undefined;
+    files = isFileSource(source) ? lists.at(-1) : undefined;
     argv.push(word);
   }
   const last = lists.pop() ?? [];
-  return { argv, morePods: last.slice(1), dropsSource: lists.flat().some((one) => !last.includes(one)) };
+  return { argv, morePods: last.slice(1), earlierPods: lists.flat().filter((one) => !last.includes(one)) };
+}
+
+export function isFileSource(source: unknown): boolean {
+  return typeof source === 'string' && parseSourceName(source).kind === 'file';
 }

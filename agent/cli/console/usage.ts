@@ -89,6 +89,12 @@ function suggestion(typed: string, words: readonly string[], prefix = ''): strin
   return word === undefined ? '' : ` (did you mean ${prefix}${word}?)`;
 }
 
+/** `fake-tree --dir` builds what the other commands take as `--root`. */
+const COUNTERPARTS: ReadonlyMap<string, string> = new Map([
+  ['dir', 'root'],
+  ['root', 'dir'],
+]);
+
 /** Each unknown option once, as it was typed. */
 function unknownOptions(argv: readonly string[], { options }: OptionsOf): string | undefined {
   const names = [...Object.keys(options), 'help', 'version'];
@@ -106,8 +112,11 @@ function unknownOptions(argv: readonly string[], { options }: OptionsOf): string
     .filter((word) => !known.has(word))
     .map((word) => {
       const format = word.replace(/^-o|^--/, '');
-      const isFormat = options['output']?.choices?.includes(format) === true;
-      return `${word}${isFormat ? suggestion(format, [format], '-o ') : suggestion(word.replace(/^\W+/, ''), offered, '--')}`;
+      if (options['output']?.choices?.includes(format) === true)
+        return `${word}${suggestion(format, [format], '-o ')}`;
+      const name = word.replace(/^\W+/, '');
+      const meant = COUNTERPARTS.get(name);
+      return `${word}${suggestion(meant !== undefined && offered.includes(meant) ? meant : name, offered, '--')}`;
     });
   return unknown.length === 0
     ? undefined

@@ -21,7 +21,7 @@ export interface EvictionReport {
 
 type Row = readonly [label: string, value: string | undefined];
 
-const RESOURCES: Readonly<Record<StarvedResource, string>> = {
+export const RESOURCE_NAMES: Readonly<Record<StarvedResource, string>> = {
   memory: 'memory',
   disk: 'disk space',
   inodes: 'inodes',
@@ -68,7 +68,7 @@ function causeSentences(eviction: RecordedEviction): readonly string[] {
   if ('signal' in cause) return ['The pod exceeded one of its own local storage limits.', message];
   const victim = victimOf(eviction);
   return [
-    `The node ran low on ${RESOURCES[starvedResource(cause.threshold.signal)]}: ${shortageText(cause)}.`,
+    `The node ran low on ${RESOURCE_NAMES[starvedResource(cause.threshold.signal)]}: ${shortageText(cause)}.`,
     // The reason for such a victim gives the gain that the agent went by.
     ...(victim?.firstBy === 'growth' || victim?.roomFor !== undefined ? [] : growthSentences(eviction)),
     ...(victim === undefined ? [] : [`Why this pod: it ${victim.why}.`]),
@@ -193,7 +193,7 @@ function rankingRule({ cause, rank }: RecordedEviction): string {
   ].join('');
   const order =
     resource === 'pids' || resource === 'inodes'
-      ? `Pods are ranked by lowest priority, then by most ${RESOURCES[resource]}.`
+      ? `Pods are ranked by lowest priority, then by most ${RESOURCE_NAMES[resource]}.`
       : `Pods over their requests rank first. Among them, the order is: ${promoted}the lowest priority, then the largest excess.`;
   return `${order} The top of the ranking was:`;
 }

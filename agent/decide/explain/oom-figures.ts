@@ -24,7 +24,7 @@ export function oomFigureSentences({
 
 export function grownSentence(pods: readonly GrownPod[]): string {
   const each = pods.map(
-    (one) => `${podName(one)} grew by ${humanBytes(one.grownBytes)} in ${humanDuration(one.overMs)}`,
+    (one) => `${podName(one)} grew by ${humanBytes(one.grownBytes)} within ${humanDuration(one.overMs)}`,
   );
   return `Just before, ${listed(each)}.`;
 }

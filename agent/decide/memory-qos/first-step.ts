@@ -3,8 +3,8 @@
 // Under TieredReservation or Hard, that step lends memory.min which only a running agent can take back. There a single reading
 // is planned by cgroup/memory-qos/safe-plan.ts instead.
 
+import { readClaims } from '#cgroup/memory-qos/cap.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import { readCacheUse } from '#cgroup/memory-qos/need.ts';
 import { leftToAgent } from '#cgroup/memory-qos/safe-plan.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
@@ -17,6 +17,7 @@ import {
   nextUsagePlan,
   type ParentsReading,
   type UsageReading,
+  usageWarnings,
   withFollowed,
 } from './planner.ts';
 import { missingServicesWarnings, protectedServices } from './service-plan.ts';
@@ -28,18 +29,18 @@ export function afterFirstStep(
   inputs: PlanInputs,
   formulas: QosInputs,
 ): { readonly values: readonly DesiredValue[]; readonly warnings: readonly Warning[] } {
-  const reading = firstReading(pods, inputs);
+  const reading = firstReading(pods, inputs, formulas);
   // An agent may have lifted the services' protection, and restores it only at a higher amount.
   const areServicesLifted = reading.services?.usage.every(({ low }) => parseCounter(low) === 0n) === true;
   const plan = nextUsagePlan({ ...NO_USAGE_PLAN, areServicesLifted }, reading, formulas);
   return {
     values: withFollowed(requested, plan, formulas).map((value) => plannedOnce(value, inputs)),
-    warnings: [...missingServicesWarnings(inputs, inputs.tree), ...plan.services.warnings],
+    warnings: [...missingServicesWarnings(inputs, inputs.tree), ...usageWarnings(plan)],
   };
 }
 
-function firstReading(pods: readonly QosPod[], inputs: PlanInputs): UsageReading {
-  const { left = {}, tree, layout, machine, policy, journal } = inputs;
+function firstReading(pods: readonly QosPod[], inputs: PlanInputs, formulas: QosInputs): UsageReading {
+  const { left = {}, tree, machine, policy, journal } = inputs;
   const parents = isSafeSoft(policy) ? parentsIn(pods, inputs) : undefined;
   if (tree === undefined) return { left, parents };
   // The cap is for the moment, and without an agent nothing would lift it again.
@@ -47,7 +48,7 @@ function firstReading(pods: readonly QosPod[], inputs: PlanInputs): UsageReading
   return {
     left,
     parents,
-    kubepods: mayCap ? readCacheUse(tree, layout.kubepods, machine.pageSizeBytes) : undefined,
+    claims: mayCap ? readClaims(tree, pods, formulas) : undefined,
     services: {
       usage: readServices(tree, protectedServices(inputs, tree), machine.pageSizeBytes),
       floorOf: (cgroup, current) => serviceFloor(cgroup, current, journal, tree),

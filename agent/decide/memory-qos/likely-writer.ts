@@ -24,6 +24,12 @@ function mayBeOlder({ version, memoryQosGateStatedTrue }: GateSettings): boolean
   return version === undefined ? memoryQosGateStatedTrue === true : version.minor < DEFAULT_MINOR;
 }
 
+/** How to stop a kubelet that throttles. From 1.37 its gate has to stay on, or it would reject a reservation policy. */
+export function unthrottleRemedy(kubelet: KubeletSettings): string {
+  const gate = mayBeOlder(kubelet) ? ' and, before 1.37, turn off its MemoryQoS gate' : '';
+  return `delete the kubelet's memoryThrottlingFactor${gate}`;
+}
+
 /** The key in nodeqos.yaml for each Memory QoS field of the kubelet. */
 const OWN_KEYS = {
   memoryThrottlingFactor: 'memoryQos.throttlingFactor',

@@ -73,7 +73,7 @@ function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
 
 const LEFT_TO_KUBELET = {
   protection:
-    "nodeqos does not know the kubelet's memoryReservationPolicy, so it leaves memory.min and memory.low to the kubelet; upgrade nodeqos",
+    "nodeqos does not know the kubelet's memoryReservationPolicy, so it leaves memory.min and memory.low to the kubelet",
   swap: "the kubelet's swapBehavior is neither NoSwap nor LimitedSwap, so memory.swap.max is left to the kubelet; delete memoryQos.swap",
 } as const;
 

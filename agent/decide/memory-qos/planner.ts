@@ -3,6 +3,7 @@
 //
 // The agent takes a step whenever it has a new reading. `plan` takes the first (first-step.ts).
 
+import { type Claim, nextCap, REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import {
   type FollowedNode,
   followNode,
@@ -12,7 +13,6 @@ import {
 } from '#cgroup/memory-qos/followed-node.ts';
 import { type FollowedValues, followedValues } from '#cgroup/memory-qos/followed-values.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import type { CacheUse } from '#cgroup/memory-qos/need.ts';
 import {
   isProtectionFutile,
   planServices,
@@ -21,17 +21,18 @@ import {
   type ServiceUsage,
   withoutProtection,
 } from '#cgroup/memory-qos/services.ts';
-import { cappedRootLow, type Parents, softParents } from '#cgroup/memory-qos/soft-parents.ts';
+import { type Parents, softParents } from '#cgroup/memory-qos/soft-parents.ts';
 import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
+import type { Warning } from '#cgroup/warning.ts';
 import type { MemoryLeft } from './spare.ts';
 
 /** The values of one step. The next starts from them rather than from the files, which dry-run does not write and systemd resets. */
 export interface UsagePlan {
   /** Under Soft: the memory.low of kubepods and of the Burstable tier. */
   readonly parents?: Parents<ExplainedLimit>;
-  /** The lower memory.low that kubepods gets instead while the pods' requests do not fit. */
-  readonly cap?: ExplainedLimit;
+  /** The most that those two get while the pods' requests do not fit. */
+  readonly cap?: Parents<bigint>;
   /** Under Soft: the memory.low of the system's services. */
   readonly services: ServicePlan;
   /** The node is almost out of memory, so the services get no protection. */
@@ -50,8 +51,8 @@ export const NO_USAGE_PLAN: UsagePlan = { services: { values: [], warnings: [] }
 /** What has been read for one step. A part that is absent is at rest (rest.ts) or not planned at all, and its values stay. */
 export interface UsageReading {
   readonly left: MemoryLeft;
-  /** The last reading of kubepods. Without it there is no cap. */
-  readonly kubepods?: CacheUse;
+  /** The last reading of the pods' claims. Without it there is no cap. */
+  readonly claims?: Parents<Claim>;
   readonly parents?: ParentsReading;
   readonly services?: Pick<ServiceInputs, 'floorOf'> & { readonly usage: readonly ServiceUsage[] };
   readonly mins?: { readonly node: NodeReading; readonly written: WrittenProtection };
@@ -65,12 +66,13 @@ export interface ParentsReading {
 }
 
 export function nextUsagePlan(before: UsagePlan, reading: UsageReading, inputs: QosInputs): UsagePlan {
-  const parents = nextParents(before, reading, inputs);
+  const { claims, left } = reading;
   return {
-    parents,
-    cap: parents && capOf(parents.rootLow, reading),
+    parents: nextParents(before, reading, inputs),
+    cap:
+      claims && left.cacheBudget && nextCap(before.cap, claims, left.cacheBudget, inputs.node.pageSizeBytes),
     services: nextServices(before, reading, inputs),
-    areServicesLifted: liftsServices(before, reading.left),
+    areServicesLifted: liftsServices(before, left),
     mins: nextMins(before, reading, inputs),
   };
 }
@@ -83,12 +85,6 @@ function nextParents(before: UsagePlan, { parents }: UsageReading, inputs: QosIn
     burstableLow: before.parents?.burstableLow.limit ?? written?.burstableLow,
   };
   return softParents([...usageBytes.keys()], (pod) => usageBytes.get(pod), current, inputs);
-}
-
-function capOf(rootLow: ExplainedLimit, { kubepods, left }: UsageReading): ExplainedLimit | undefined {
-  const { freeableBytes, servicesCacheBytes = 0n } = left;
-  if (kubepods === undefined || freeableBytes === undefined) return undefined;
-  return cappedRootLow(rootLow, kubepods, freeableBytes - servicesCacheBytes);
 }
 
 function nextServices(before: UsagePlan, { services }: UsageReading, { node }: QosInputs): ServicePlan {
@@ -132,12 +128,24 @@ export function withFollowed(
 
 function parentValues({ parents, cap }: UsagePlan, { layout }: QosInputs): FollowedValues {
   if (parents === undefined) return new Map();
-  const low = ({ limit, reason }: ExplainedLimit) =>
-    ({ 'memory.low': { desired: limit, reason, followsUsage: true } }) as const;
+  const low = (parent: keyof typeof parents) => {
+    const { limit, reason } = capped(parents[parent], cap?.[parent]);
+    return { 'memory.low': { desired: limit, reason, followsUsage: true } } as const;
+  };
   return new Map([
-    [layout.kubepods, low(cap ?? parents.rootLow)],
-    [layout.burstable, low(parents.burstableLow)],
+    [layout.kubepods, low('rootLow')],
+    [layout.burstable, low('burstableLow')],
   ]);
+}
+
+function capped(value: ExplainedLimit, capBytes: bigint | undefined): ExplainedLimit {
+  if (capBytes === undefined || (value.limit !== 'max' && value.limit <= capBytes)) return value;
+  const reason = "the node cannot honour the pods' requests, so some of their page cache is left to reclaim";
+  return { limit: capBytes, reason };
+}
+
+export function usageWarnings({ cap, services }: UsagePlan): readonly Warning[] {
+  return [...(cap === undefined ? [] : [REQUESTS_DO_NOT_FIT]), ...services.warnings];
 }
 
 /** Whether the agent can write a value. Without the capacity it would be `max`, which means unlimited and not unknown. */
@@ -150,7 +158,8 @@ export function hasChanged(before: UsagePlan, after: UsagePlan): boolean {
   return (
     before.parents?.rootLow.limit !== after.parents?.rootLow.limit ||
     before.parents?.burstableLow.limit !== after.parents?.burstableLow.limit ||
-    before.cap?.limit !== after.cap?.limit ||
+    before.cap?.rootLow !== after.cap?.rootLow ||
+    before.cap?.burstableLow !== after.cap?.burstableLow ||
     before.areServicesLifted !== after.areServicesLifted ||
     !areSameServices(before.services, after.services) ||
     !areSameMins(before.mins?.values, after.mins?.values)

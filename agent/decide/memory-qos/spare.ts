@@ -1,4 +1,5 @@
 import type { Readings } from '#agent/model/node.ts';
+import type { CacheBudget } from '#cgroup/memory-qos/cap.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
@@ -12,16 +13,21 @@ export interface MemoryLeft {
   readonly spareBytes?: bigint;
   /** All that the kernel can still free on the whole node, by reclaim or by swapping. */
   readonly freeableBytes?: bigint;
-  /** The part of that which is page cache that system services use. */
-  readonly servicesCacheBytes?: bigint;
+  readonly cacheBudget?: CacheBudget;
 }
 
 export function memoryLeft(readings: Readings, thresholds: readonly Threshold[]): MemoryLeft {
-  const { honestBytes, swappableBytes = 0n, servicesCacheBytes } = readings.get('memory.available') ?? {};
+  const {
+    honestBytes,
+    swappableBytes = 0n,
+    servicesCacheBytes = 0n,
+    slabInUseBytes = 0n,
+  } = readings.get('memory.available') ?? {};
+  if (honestBytes === undefined) return {};
   return {
     spareBytes: spareBytes(readings, thresholds),
-    freeableBytes: honestBytes === undefined ? undefined : honestBytes + swappableBytes,
-    servicesCacheBytes,
+    freeableBytes: honestBytes + swappableBytes,
+    cacheBudget: { bytes: honestBytes - servicesCacheBytes, slabInUseBytes },
   };
 }
 

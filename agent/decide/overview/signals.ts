@@ -197,9 +197,11 @@ export function overviewSignals(
   return [...readings]
     .map(([signal, reading]): OverviewSignal => {
       const own = outlooks.filter(({ threshold }) => threshold.signal === signal);
+      const cacheBytes = own.find(({ headroom }) => headroom !== undefined)?.headroom?.cacheInUseBytes ?? 0n;
       return {
         signal,
         available: Number(usable(reading)),
+        ...(cacheBytes > 0n && { cacheInUse: Number(cacheBytes) }),
         capacity: Number(reading.capacity),
         changePerMinute: own[0]?.ratePerMinute ?? lastingRatePerMinute(signal, trends),
         severity: SEVERITIES.find((one) => own.some(({ severity }) => severity === one)) ?? 'ok',

@@ -63,6 +63,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
       | 'hugetlbBytes'
       | 'settledBytes'
       | 'oomLimitBytes'
+      | 'evictedAtBytes'
       | 'refaultedBytes'
       | 'stalledUs'
       | 'highEvents',
@@ -102,6 +103,7 @@ export function joined(earlier: ContainerHistory, later: ContainerHistory): Cont
     isOomLimitAssumed: earlier.isOomLimitAssumed ?? later.isOomLimitAssumed,
     oomKills: earlier.oomKills + later.oomKills,
     oomLimitBytes: both('oomLimitBytes', greatest),
+    evictedAtBytes: both('evictedAtBytes', greatest),
   };
 }
 

@@ -21,6 +21,13 @@ export interface PlacedObject {
 /** Further mistakes are only counted, and get no line: finding one takes as long as the text before it. */
 const MAX_WARNINGS = 20;
 
+const UNKNOWN_IN_NEWER = 'nodeqos does not know this field, which Kubernetes 1.38 or later may have';
+
+/** The names of an object's fields that only a newer release may have. */
+export function possiblyNewFields(placed: PlacedObject): readonly string[] {
+  return mistakesOf(placed).flatMap(({ path, mayBeNew }) => (mayBeNew ? String(path.at(-1)) : []));
+}
+
 /** Finds what an API server would reject in the manifests of one input, and what cannot be meant. Throws nothing. */
 export class ManifestCheck {
   readonly #warnings: Warning[] = [];
@@ -34,10 +41,15 @@ export class ManifestCheck {
       : [...this.#warnings, warning('manifest-mistakes', `the manifests have ${more} more of such mistakes`)];
   }
 
-  /** Notes a warning for each mistake. Returns why the API would reject the object, if it would. */
-  check(placed: PlacedObject): string | undefined {
+  /**
+   * Notes a warning for each mistake. Returns why the API would reject the object, if it would. A release that `isNewer` than the
+   * tables may accept a field that they lack.
+   */
+  check(placed: PlacedObject, isNewer = false): string | undefined {
     let refusal: string | undefined;
-    for (const mistake of mistakesOf(placed)) {
+    for (const found of mistakesOf(placed)) {
+      const mistake: Mistake =
+        isNewer && found.mayBeNew ? { ...found, message: UNKNOWN_IN_NEWER, isAccepted: true } : found;
       const isShown = this.#warnings.length < MAX_WARNINGS;
       const message = mistakeText(
         isShown ? placed : { ...placed, document: withoutPositions(null) },

@@ -10,6 +10,8 @@ export interface Mistake {
   readonly isAccepted?: true;
   /** The known name that an unknown one is close to. */
   readonly meant?: string;
+  /** An unknown field that looks neither misspelt nor misplaced, so a newer release may have it. */
+  readonly mayBeNew?: true;
 }
 
 /** Checks the field `key`, which is present. May throw FieldFault. */
@@ -33,7 +35,10 @@ export function mistakesIn(object: Fields, shape: Shape, above?: Shape): readonl
   const found = object.keys().flatMap((key) => {
     if (!isKnown(key, shape)) {
       const meant = pathBelow(key, shape) ?? likely(key, namesOf(shape));
-      return [{ path: [...object.path, key], message: unknownField(key, meant, shape, above), meant }];
+      const mayBeNew = (meant === undefined && !(above && isKnown(key, above))) || undefined;
+      return [
+        { path: [...object.path, key], message: unknownField(key, meant, shape, above), meant, mayBeNew },
+      ];
     }
     return object.has(key) ? caught(() => mistakesOfField(object, key, shape)) : [];
   });

@@ -7,9 +7,11 @@ import {
 import { isAtRest } from '#agent/decide/memory-qos/rest.ts';
 import { protectedServices, type ServiceNode } from '#agent/decide/memory-qos/service-plan.ts';
 import { isFarFromThresholds, type MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
-import type { QosPod } from '#cgroup/memory-qos/model.ts';
+import { type Claim, mayNeedCap, readClaims } from '#cgroup/memory-qos/cap.ts';
+import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { type CacheUse, readCacheUse } from '#cgroup/memory-qos/need.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
+import type { Parents } from '#cgroup/memory-qos/soft-parents.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { isSafeSoft } from '#config/policy.ts';
@@ -19,16 +21,17 @@ import type { UsageReader } from './usage-reader.ts';
 export class LowReader implements UsageReader {
   readonly #node: ServiceNode;
   readonly #tree: FileTree;
-  readonly #pageSizeBytes: number;
+  readonly #inputs: QosInputs;
   #pods: readonly QosPod[] = [];
   #groups: readonly string[] = [];
   /** The usage of each top-level cgroup when its children were last read. */
   readonly #usage = new Map<string, CacheUse | undefined>();
+  #claims: Parents<Claim> | undefined;
 
-  constructor(node: ServiceNode, tree: FileTree, pageSizeBytes: number) {
+  constructor(node: ServiceNode, tree: FileTree, inputs: QosInputs) {
     this.#node = node;
     this.#tree = tree;
-    this.#pageSizeBytes = pageSizeBytes;
+    this.#inputs = inputs;
   }
 
   list(pods: readonly QosPod[]): void {
@@ -43,7 +46,7 @@ export class LowReader implements UsageReader {
     return {
       left,
       parents: havePodsMoved ? this.#readParents(before) : undefined,
-      kubepods: this.#usage.get(layout.kubepods),
+      claims: this.#claimsFor(left, havePodsMoved),
       services: needsServices(before, left) ? this.#readServices(left) : undefined,
     };
   }
@@ -57,6 +60,15 @@ export class LowReader implements UsageReader {
     return { usageBytes, written: { rootLow: lowOf(kubepods), burstableLow: lowOf(burstable) } };
   }
 
+  /** The pods' memory.stat is read only on a node that is close to needing the cap. */
+  #claimsFor({ cacheBudget }: MemoryLeft, havePodsMoved: boolean): UsageReading['claims'] {
+    const kubepods = this.#usage.get(this.#node.layout.kubepods);
+    const isNeeded = kubepods !== undefined && cacheBudget !== undefined && mayNeedCap(kubepods, cacheBudget);
+    if (havePodsMoved || !isNeeded) this.#claims = undefined;
+    if (isNeeded) this.#claims ??= readClaims(this.#tree, this.#pods, this.#inputs);
+    return this.#claims;
+  }
+
   /** A pod without a cgroup uses nothing. */
   #usageOf({ cgroup }: QosPod): bigint | undefined {
     const read = cgroup === null ? undefined : this.#tree.readFile(`${cgroup}/memory.current`);
@@ -67,11 +79,11 @@ export class LowReader implements UsageReader {
   #readServices(left: MemoryLeft): UsageReading['services'] {
     const moved = this.#groups.map((cgroup) => this.#hasMoved(cgroup, left));
     if (moved.length > 0 && !moved.includes(true)) return undefined;
-    return { usage: readServices(this.#tree, this.#groups, this.#pageSizeBytes) };
+    return { usage: readServices(this.#tree, this.#groups, this.#inputs.node.pageSizeBytes) };
   }
 
   #hasMoved(cgroup: string, { spareBytes }: MemoryLeft): boolean {
-    const usage = readCacheUse(this.#tree, cgroup, this.#pageSizeBytes);
+    const usage = readCacheUse(this.#tree, cgroup, this.#inputs.node.pageSizeBytes);
     if (isAtRest(this.#usage.get(cgroup), usage, isFarFromThresholds(spareBytes))) return false;
     this.#usage.set(cgroup, usage);
     return true;

@@ -1,7 +1,9 @@
 import { join, resolve } from 'node:path';
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { capacityOf } from '#agent/cli/parse-params.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
+import { memoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { smallCapacityWarnings } from '#agent/inputs/machine.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
@@ -11,6 +13,7 @@ import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
 import { readPods } from '#agent/observe/pods/pod-files.ts';
+import { counted, humanBytes } from '#agent/text/human.ts';
 import { shellWord } from '#agent/text/shell-word.ts';
 import { visible } from '#agent/text/visible.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
@@ -23,6 +26,7 @@ import { GIB } from '#config/numbers/bytes.ts';
 import { readDocuments } from '#config/text/document.ts';
 import { LIMIT_FILES } from './cgroup-files.ts';
 import { existingMachine, existingUsage } from './existing-node.ts';
+import { containerCgroups } from './fake-cgroups.ts';
 import {
   type FakeNodeInputs,
   fakeNodeFiles,
@@ -107,10 +111,31 @@ export const fakeTreeCommand = defineCommand({
     // The IDs in this file match the cgroup names.
     io.out(`${join(dir, PODS_FILE)}\n`);
     const root = `--root ${visible(shellWord(dir))}`;
-    io.err(`The fake node is ready. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`);
+    io.err(
+      `The fake node is ready${inventedText(node)}. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`,
+    );
     return EXIT.ok;
   },
 });
+
+function inventedText({ running, layout, usage }: FakeNodeInputs): string {
+  const count = [...containerCgroups(running, layout).keys()].filter((key) => !usage.has(key)).length;
+  const containers = counted(BigInt(count), 'container', 'containers');
+  return count === 0 ? '' : `, with made-up usage for ${containers}; --usage FILE sets the real one`;
+}
+
+/** No kernel would allow that, so what follows from such a usage says little. */
+function overLimitWarnings(pods: readonly Pod[], usage: UsageByContainer): readonly string[] {
+  return pods.flatMap((pod) =>
+    pod.containers.flatMap((container) => {
+      const key = `${podName(pod)}/${container.name}`;
+      const [usedBytes, limitBytes] = [usage.get(key)?.currentBytes ?? 0n, memoryLimitBytes(container)];
+      return limitBytes === null || usedBytes <= limitBytes
+        ? []
+        : `${key} uses ${humanBytes(usedBytes)}, and would have been OOM-killed at its limit of ${humanBytes(limitBytes)}; lower its usage, or raise the limit`;
+    }),
+  );
+}
 
 interface FakeTreeParams {
   readonly pods?: string;
@@ -136,17 +161,19 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   const read = params.replicas === true ? withReplicas(asked, source) : withReplicasHint(asked);
   reportWarnings(io, [...read.warnings, ...smallCapacityWarnings(params.memoryCapacityBytes)]);
   const pods = withIdentities(read.pods);
-  const counted = podsOfNode(pods, params.nodeName);
-  if (!counted.ok) throw new Failure(EXIT.badData, `${source}: ${counted.message}`);
-  reportWarnings(io, counted.value.warnings);
-  const running = counted.value.pods;
+  const ofNode = podsOfNode(pods, params.nodeName);
+  if (!ofNode.ok) throw new Failure(EXIT.badData, `${source}: ${ofNode.message}`);
+  reportWarnings(io, ofNode.value.warnings);
+  const running = ofNode.value.pods;
   const kubeletText = kubeletTextOf(params, directory, state);
   const kubelet = settingsOf(kubeletText);
   const machine = machineOf(params, directory, kubelet);
   // Pods that stay keep their usage, and what an agent has done to them.
   const staying = params.pods === undefined ? running : [];
   const kept = staying.length > 0 ? [...LIMIT_FILES, 'cgroup.freeze', 'cgroup.kill'] : LIMIT_FILES;
-  const usage = new Map([...existingUsage(directory, staying, machine.layout), ...usageOf(params, running)]);
+  const stated = usageOf(params, running);
+  for (const message of overLimitWarnings(running, stated)) io.warn(message);
+  const usage = new Map([...existingUsage(directory, staying, machine.layout), ...stated]);
   const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
   attempt(params.dir, () => {
     writeFakeNode(directory, fakeNodeFiles(inputs), kept);

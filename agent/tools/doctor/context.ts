@@ -21,6 +21,7 @@ import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { adoptableOptions, agentOptionWarnings } from '../shared/agent-options.ts';
 import { readOwnUser } from './probes/access.ts';
 import { listProcesses, type ProcessList } from './probes/processes.ts';
 import type { ConfigurationFacts, OwnUser, SystemdFacts } from './rules/facts.ts';
@@ -33,6 +34,8 @@ export interface DoctorContext {
   readonly nodeName: string;
   readonly nodeqos: NodeQosSettings;
   readonly nodeqosFacts: ConfigurationFacts;
+  /** Set if a running agent has settings that cannot be read from here. */
+  readonly unlikeAgent: string | undefined;
   readonly kubelet: KubeletSettings;
   readonly kubeletFacts: ConfigurationFacts;
   readonly driver: SystemdFacts['driver'];
@@ -49,7 +52,10 @@ export interface DoctorContext {
   readonly hasDacOverride: boolean;
 }
 
-/** Uses the loader's parts one by one, since it continues whatever is broken. Throws Failure for an unusable root or Node file. */
+/**
+ * Uses the loader's parts one by one, since it continues whatever is broken. Beside a running agent it takes that agent's options.
+ * Throws Failure for an unusable root or Node file.
+ */
 export async function loadContext(params: OnNodeParams, env: Io['env']): Promise<DoctorContext> {
   const root = await loadRoot(params.location);
   const nodeObject = nodeObjectOf(params.machine, root.captured);
@@ -69,6 +75,10 @@ export async function loadContext(params: OnNodeParams, env: Io['env']): Promise
     { place: hostPath(root, own.settings.kubeletConfiguration.file), defaults: readKubeletConfiguration },
   );
   const nodeqos = withPodsFromApi(own.settings, root, env);
+  const read = { root, nodeqos, files: { nodeqos: fileOf(own.facts), kubelet: fileOf(kubeletFacts) } };
+  const adopted = adoptableOptions(read, params.files);
+  if (adopted !== undefined)
+    return await loadContext({ ...params, files: { ...params.files, ...adopted } }, env);
   const { driver: used, found, misplaced } = driverOf(params.machine, root, kubelet);
   const layout = cgroupLayout(used, kubelet.cgroupRoot);
   const machine = machineOf(params.machine, root, nodeObject, root.captured);
@@ -79,6 +89,7 @@ export async function loadContext(params: OnNodeParams, env: Io['env']): Promise
     nodeName: nodeNameOf({ named: params.pods.nodeName ?? nodeObject?.name, env, hostname: hostname() }),
     nodeqos,
     nodeqosFacts: own.facts,
+    unlikeAgent: agentOptionWarnings(read, params.files)[0]?.message,
     kubelet,
     kubeletFacts,
     driver: {
@@ -97,6 +108,10 @@ export async function loadContext(params: OnNodeParams, env: Io['env']): Promise
     user,
     hasDacOverride: user?.capabilities.includes('CAP_DAC_OVERRIDE') === true,
   };
+}
+
+function fileOf(facts: ConfigurationFacts): string | undefined {
+  return facts.kind === 'valid' ? facts.file : undefined;
 }
 
 interface Reading<S> {

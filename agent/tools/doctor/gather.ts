@@ -30,7 +30,7 @@ const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
 export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise<DoctorFacts> {
   const context = await loadContext(params, env);
   const { root, layout, machine, native, kubelet, kubeletFacts, nodeObject } = context;
-  const own = ownFacts(context);
+  const own = await ownFacts(context);
   const isPageSizeGiven = params.machine.pageSizeBytes !== undefined;
   return {
     root: { kind: kindOf(root), name: root.name },

@@ -2,6 +2,7 @@ import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
 import { thresholdsOf } from '#agent/inputs/thresholds.ts';
+import type { AgentView } from '#agent/model/agent-state.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { readNodeCounters } from '#agent/observe/node/node-counters.ts';
@@ -12,6 +13,7 @@ import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { ignoresUsableSwap, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
+import { findRunningAgent } from '../shared/running-agent.ts';
 import type { DoctorContext } from './context.ts';
 import { probeStateDirectory } from './probes/access.ts';
 import { probeListenAddress } from './probes/listening.ts';
@@ -22,9 +24,10 @@ import { kubeconfigError, probePodSource, probeStatsSource, runtimeUnavailable }
 const OLDEST_NODE = [20, 19] as const;
 
 /** Facts about nodeqos itself. Never throws. */
-export function ownFacts(context: DoctorContext): NodeqosFacts {
+export async function ownFacts(context: DoctorContext): Promise<NodeqosFacts> {
   const { root, layout, machine, native, nodeqos, kubelet, stateDirectory, hasDacOverride } = context;
-  const policy = memoryQosPolicy(kubelet, nodeqos);
+  const lock = stateDirectory === undefined ? undefined : readLockStatus(stateDirectory);
+  const policy = memoryQosPolicy(kubelet, nodeqos, lock?.kind === 'taken' ? lock.policy : undefined);
   const { counters } = readNodeCounters(root, layout, machine);
   const { readings } = plausibleReadings(signalReadings(counters));
   const pods = probePodSource(context);
@@ -53,13 +56,23 @@ export function ownFacts(context: DoctorContext): NodeqosFacts {
     },
     stateDirectory:
       stateDirectory === undefined ? undefined : probeStateDirectory(stateDirectory, hasDacOverride),
-    lock: stateDirectory === undefined ? undefined : readLockStatus(stateDirectory),
+    lock,
+    unlikeAgent: context.unlikeAgent,
+    agent: lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined,
     user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
     node: { version: process.version, isSupported: isSupported(process.versions.node) },
     listen: isHost ? probeListenAddress(root.files, nodeqos.listen) : undefined,
   };
+}
+
+async function askedAgent(
+  { stateDirectory = '', nodeqos }: DoctorContext,
+  listen: string = nodeqos.listen,
+): Promise<AgentView | undefined> {
+  const found = await findRunningAgent(stateDirectory, listen);
+  return found.kind === 'answers' ? found.memory.view : undefined;
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

@@ -14,13 +14,12 @@ import { humanBytes } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
-import { servicesCacheBytes } from '#cgroup/memory-qos/services.ts';
-import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal, pruneJournal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
 import { isSafeSoft, memoryQosPolicy, statedThresholds } from '#config/policy.ts';
+import { agentPlanWarnings } from '../shared/agent-options.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
 
@@ -58,11 +57,9 @@ export async function loadPlan(
 type Upkeep = Pick<PlanInputs, 'hasAgent' | 'withoutAgent'>;
 
 /** Adds what only a plan has to know and to say. */
-export async function forPlanning<T extends LoadedNode>(
-  node: T,
-  { policy }: NodeParams,
-): Promise<T & Upkeep> {
-  const warnings = [...node.warnings, ...factorWarnings(node, policy)];
+export async function forPlanning<T extends LoadedNode>(node: T, params: NodeParams): Promise<T & Upkeep> {
+  const { policy } = params;
+  const warnings = [...node.warnings, ...agentPlanWarnings(node, params), ...factorWarnings(node, policy)];
   return { ...node, warnings, hasAgent: await hasEnforcingAgent(node), withoutAgent: policy.withoutAgent };
 }
 
@@ -172,13 +169,9 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
 
 /** As the agent measures it. Only the services' protection and the cap depend on it. */
 function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
-  const { root, policy, layout, kubelet, machine } = node;
+  const { root, policy } = node;
   if (root === undefined || !(policy.protectsServices === true || isSafeSoft(policy))) return undefined;
-  const services = serviceCgroups(root.cgroups, layout, kubelet);
-  return {
-    ...memoryLeft(loadReadings(node).readings, []),
-    servicesCacheBytes: servicesCacheBytes(root.cgroups, services, machine.memoryCapacityBytes),
-  };
+  return memoryLeft(loadReadings(node).readings, []);
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */

@@ -41,7 +41,7 @@ export function verdictLines(
       ? []
       : [`${containers(near)} would be near memory.high, at ${NEAR_PERCENT}% or more:`]),
     ...detailed(near),
-    ...(clear.length === 0 ? [] : [`${containers(clear)} would have room: ${names(clear)}.`]),
+    ...(clear.length === 0 ? [] : [`${containers(clear)} would stay below memory.high: ${names(clear)}.`]),
     ...(unknown.length === 0
       ? []
       : [

@@ -15,6 +15,7 @@ import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { stateDirectoryOf } from './first-tick.ts';
+import { kubeletEviction } from './kubelet-eviction.rules.ts';
 import type { LoadedNode } from './load-node.ts';
 import type { PodMemory } from './outside-containers.rules.ts';
 import { loadPodMemory } from './outside-containers.ts';
@@ -62,7 +63,8 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
     statusKills(pods, stored, nowMs, todayMs);
   const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);
-  const all = byContainer([...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
+  const evicted = oldestFirst(node.podSnapshot?.pods ?? []).flatMap((pod) => evictedIn(pod, nowMs, todayMs));
+  const all = byContainer([...evicted, ...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
   return {
     histories: withListedPods(all, node.pods, allocatableBytesOf(node)),
     pods,
@@ -72,6 +74,21 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
     ].reduce((sum, bytes) => sum + bytes, 0n),
     warnings: 'code' in files ? [files] : days.flatMap(({ warnings }) => warnings),
   };
+}
+
+/** What the containers of a pod used when the kubelet evicted it for memory, if that was this week. */
+function evictedIn(pod: Pod, seenMs: number, todayMs: number): readonly ContainerHistory[] {
+  const eviction = kubeletEviction(pod);
+  if (eviction?.kind !== 'shortage' || eviction.resource !== 'memory') return [];
+  if (Date.parse(pod.disruption?.time ?? '') < Date.parse(dayOf(todayMs, KEPT_DAYS - 1))) return [];
+  return pod.containers.flatMap((container) => {
+    const bytes = eviction.usedBytes.get(container.name);
+    if (bytes === undefined) return [];
+    return {
+      ...seenOnce(pod, container, { heldBytes: 0n, neededBytes: bytes }, seenMs),
+      evictedAtBytes: bytes,
+    };
+  });
 }
 
 /** A failed run of a job stays listed after its limit was raised. */

@@ -28,7 +28,7 @@ import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/finding.ts';
-import { agentProfileWarnings, differingAgentProfile } from './agent-profile.ts';
+import { adoptableOptions, agentOptionWarnings } from './agent-options.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 
 /** What a command needs besides the configuration. */
@@ -43,8 +43,8 @@ export interface NodeNeeds {
   readonly cgroupPaths?: true;
   /** Whether the command reads finished pods in `podSnapshot`. */
   readonly withFinishedPods?: boolean;
-  /** Whether the running agent's `--profile` is the default of that option. */
-  readonly usesAgentProfile?: boolean;
+  /** Whether the running agent's `--profile` and configuration files are the defaults of those options. */
+  readonly usesAgentOptions?: boolean;
 }
 
 /** The answer to NodeParams: everything that a one-shot command starts from. */
@@ -113,9 +113,9 @@ async function readNode(
   fetchedSummary?: TextFile,
 ): Promise<LoadedNode> {
   const read = await readSetup(params, needs, context);
-  const profile = params.files.profile === undefined ? differingAgentProfile(read) : undefined;
-  if (profile !== undefined && needs.usesAgentProfile === true)
-    return await readNode({ ...params, files: { ...params.files, profile } }, needs, context);
+  const adopted = needs.usesAgentOptions === true ? adoptableOptions(read, params.files) : undefined;
+  if (adopted !== undefined)
+    return await readNode({ ...params, files: { ...params.files, ...adopted } }, needs, context);
 
   // At once, since the first file that is missing may end the command.
   reportWarnings(context, treeWarnings(read));
@@ -141,7 +141,7 @@ async function readNode(
       ...(setup.kubeletWarning === undefined ? [] : [setup.kubeletWarning]),
       ...impossibleAmountWarnings(possible),
       ...profileWarnings(setup, params.policy),
-      ...agentProfileWarnings(profile),
+      ...agentOptionWarnings(read, params.files),
       ...setup.machineWarnings,
       ...warnings.filter(({ code }) => needsUids || code !== 'pod-without-uid'),
       ...annotationWarnings(pods, setup.policy),

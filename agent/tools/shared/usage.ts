@@ -124,11 +124,12 @@ export function loadReadings(node: LoadedNode): SignalStatistics {
   };
 }
 
-function withHonest(readings: Readings, { root, layout, machine, nodeqos, policy }: LoadedNode): Readings {
+function withHonest(readings: Readings, node: LoadedNode): Readings {
+  const { root, layout, machine, nodeqos } = node;
   if (root === undefined) return readings;
   const { counters } = readNodeCounters(root, layout, machine);
   const totals = { ...counters, psi: counters.memoryPressure };
-  const detailed = withMemoryDetails(readings, totals, scanMemory({ root, layout, machine, policy }, totals));
+  const detailed = withMemoryDetails(readings, totals, scanMemory({ ...node, root }, totals));
   return countedReadings(detailed, accountingRules(nodeqos.eviction, 'nodeqos').accounting);
 }
 

@@ -12,7 +12,7 @@ import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
   return loadNode(
     params,
-    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentProfile: true },
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentOptions: true },
     context,
   );
 }

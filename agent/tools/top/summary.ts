@@ -66,7 +66,7 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
   );
   const colour = SEVERITY_COLOURS[severity];
   const badge = [
-    ...text(isCalm ? ' NOTHING AT RISK ' : ' EVICTED NEXT ', 'bold', 'inverse', colour),
+    ...text(isCalm ? ' NO SHORTAGE ' : ' EVICTED NEXT ', 'bold', 'inverse', colour),
     ...text(' '),
   ];
   const lead = isCalm ? text('first in a shortage: ') : [];

@@ -1,5 +1,6 @@
 import type { Fault } from '#config/finding.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
+import { likelyWord } from '../../text/likely-word.ts';
 import { gateUnverifiedFrom, isGateOn } from '../gates.ts';
 import { textAt } from '../values.ts';
 import { NEWEST_MINOR } from '../version.ts';
@@ -12,10 +13,13 @@ export function choiceFaults(
   return Object.entries(table).flatMap(([field, choices]) => {
     const value = textAt(configuration, field);
     if (value === '' || choices.includes(value)) return [];
-    const isMistyped = choices.some((choice) => choice.toLowerCase() === value.toLowerCase());
+    const meant = likelyWord(value, choices);
+    const isMistyped = meant?.toLowerCase() === value.toLowerCase();
+    const remedy =
+      meant === undefined || isMistyped ? `write ${choices.join(' or ')}` : `did you mean ${meant}?`;
     return {
       path: field.split('.'),
-      message: `${JSON.stringify(value)} is not supported; write ${choices.join(' or ')}`,
+      message: `${JSON.stringify(value)} is not supported; ${remedy}`,
       unverifiedFromMinor: isMistyped ? undefined : NEWEST_MINOR + 1,
     };
   });

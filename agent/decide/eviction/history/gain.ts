@@ -104,6 +104,15 @@ export function gainIn(history: readonly Sample[], { lengthMs, peakMs }: GainWin
   return hasEnded ? NO_GAIN : { gainedBytes: now.bytes - earlier.bytes, overMs };
 }
 
+/** The same gain, timed from the last sample at which the pod had at most a hundredth of it. A window may begin long before that. */
+export function fromItsStart(history: readonly Sample[], gain: Gain): Gain {
+  const now = history.at(-1);
+  if (now === undefined) return gain;
+  const flatBytes = now.bytes - gain.gainedBytes + gain.gainedBytes / 100n;
+  const start = history.findLast(({ atMs, bytes }) => atMs < now.atMs && bytes <= flatBytes);
+  return { ...gain, overMs: Math.min(gain.overMs, now.atMs - (start?.atMs ?? -Infinity)) };
+}
+
 /**
  * How fast the total usage of all pods is rising right now. It is computed from the pods' counters because they are exact,
  * whereas the node's available memory is updated in steps.

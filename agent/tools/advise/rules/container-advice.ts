@@ -19,6 +19,7 @@ const CHECKS: readonly ((history: ContainerHistory) => Finding | undefined)[] = 
   oomKilled,
   nearLimit,
   thrashesAtLimit,
+  evicted,
   overRequest,
   cacheNotCovered,
   settledCacheNotCovered,
@@ -102,6 +103,16 @@ function thrashesAtLimit({
     severity: 'high',
     what: `kept rereading its files from disk at its limit of ${size(limitBytes)}, and needs about ${size(neededBytes)} with their page cache${ofHugePages(hugetlbBytes)}`,
     limitBytes: percentOf(neededBytes, MARGINS.limit),
+  };
+}
+
+function evicted(history: ContainerHistory): Finding | undefined {
+  const { evictedAtBytes = 0n, requestBytes } = history;
+  if (requestBytes === undefined || evictedAtBytes <= requestBytes) return undefined;
+  return {
+    code: 'evicted',
+    severity: 'high',
+    what: `${requests(history)}, and the kubelet evicted it with a working set of ${size(evictedAtBytes)}, so its real peak is not known and it may leak`,
   };
 }
 

@@ -2,6 +2,7 @@ import type { Confinement } from '#agent/decide/node/confinement.ts';
 import type { MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
+import type { AgentView } from '#agent/model/agent-state.ts';
 import type { Lru, Nesting } from '#agent/model/node.ts';
 import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
@@ -235,6 +236,10 @@ export interface NodeqosFacts {
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'taken'; readonly pid: number; readonly command: string; readonly since: string };
+  /** What the running agent reports; absent if none answers. */
+  readonly agent?: AgentView;
+  /** Set if a running agent has settings that cannot be read from here. */
+  readonly unlikeAgent?: string;
   /** Of the doctor's own process; absent on a node that is not this machine. */
   readonly user?: OwnUser;
   readonly confinement?: Confinement;

@@ -1,5 +1,6 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXPOSED, isExposed } from '#agent/decide/node/exposed-node.ts';
+import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { cgroupWriteError, isTrialMount, unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
@@ -113,6 +114,8 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
       PROTECTION,
       `${short.cgroup} has less ${short.file} than ${short.claimants.join(' and ')} below it`,
     );
+  if (own.agent?.troubles?.some((trouble) => trouble.includes(REQUESTS_DO_NOT_FIT.message)) === true)
+    return partly(PROTECTION, REQUESTS_DO_NOT_FIT.message);
   if (cgroup.options === undefined)
     return partly(PROTECTION, 'whether the mount has memory_recursiveprot is not known');
   return cgroup.options.includes('memory_recursiveprot')

@@ -32,7 +32,7 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
     configurationCheck(CONFIGURATION, own.configuration, {
       refused: 'nodeqos commands reject it, and its service does not start',
     }),
-    ok(MODE, MODES[own.settings.mode]),
+    ok(MODE, MODES[own.agent?.mode ?? own.settings.mode]),
     sourceCheck(PODS, own.podsProbe, 'without pods nothing can be planned, written or evicted'),
     sourceCheck(STATS, own.statsProbe, 'without usage pods cannot be ranked, and none is evicted'),
     evictorCheck(facts),
@@ -111,14 +111,18 @@ function stateCheck({ stateDirectory, confinement }: NodeqosFacts): DoctorCheck 
   );
 }
 
-function lockCheck({ lock }: NodeqosFacts): DoctorCheck {
+function lockCheck({ lock, unlikeAgent }: NodeqosFacts): DoctorCheck {
   switch (lock?.kind) {
     case undefined:
       return onlyOnNode(LOCK, 'whether an agent runs there is not known', 'not part of a capture');
     case 'free':
       return ok(LOCK, 'free: no writer is running');
-    case 'taken':
-      return ok(LOCK, `nodeqos ${lock.command} (PID ${lock.pid}) has held it since ${lock.since}`);
+    case 'taken': {
+      const found = `nodeqos ${lock.command} (PID ${lock.pid}) has held it since ${lock.since}`;
+      if (unlikeAgent === undefined) return ok(LOCK, found);
+      const consequence = 'this report may not hold for that agent';
+      return problem(LOCK, 'warning', found, { consequence, remedy: unlikeAgent });
+    }
     case 'unknown':
       return problem(LOCK, 'not-known', 'it cannot be read', {
         consequence: 'whether an agent runs is not known',

@@ -20,7 +20,7 @@ import { nearNames } from '#agent/text/near-names.ts';
 import { visible } from '#agent/text/visible.ts';
 import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
 import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
-import { stoppedAgentWarnings } from '#agent/tools/shared/agent-profile.ts';
+import { agentPlanWarnings, stoppedAgentWarnings } from '#agent/tools/shared/agent-options.ts';
 import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { loadOutsidePods, loadPodMemory } from '#agent/tools/shared/outside-containers.ts';
@@ -142,6 +142,7 @@ async function explainActive(
     ],
     warnings: [
       ...(params.files.profile === undefined ? stoppedAgentWarnings(node, recorded.profile) : []),
+      ...agentPlanWarnings(node, params),
       ...warnings,
     ],
   };

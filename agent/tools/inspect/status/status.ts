@@ -36,7 +36,7 @@ export interface NodeStatusReport {
 export async function readNodeStatus(params: StatusParams, context: LoadContext): Promise<NodeStatusReport> {
   const node = await loadNode(
     params,
-    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentProfile: true },
+    { pods: 'optional', cgroups: 'unless-summary', statistics: 'required', usesAgentOptions: true },
     context,
   );
   const tick = firstTickOf(node, context);

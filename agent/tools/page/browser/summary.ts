@@ -9,7 +9,7 @@ import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
-const CALM = 'Nothing at risk';
+const CALM = 'No shortage';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
@@ -76,7 +76,7 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
     h(
       'dl',
       ...fact('First', isCalm && pod !== null ? `${pod} would be evicted in a shortage` : null),
-      ...fact('Why', why),
+      ...fact(isCalm && pod === null ? 'If short' : 'Why', why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),
       ...list('Growing', growing),
@@ -103,7 +103,7 @@ function signals({
 }
 
 function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
-  const { signal, available, capacity, changePerMinute, severity, thresholds } = one;
+  const { signal, available, cacheInUse, capacity, changePerMinute, severity, thresholds } = one;
   const text = (amount: number): string => amountText(signal, BigInt(Math.round(amount)));
   const heading = h(
     'p.heading',
@@ -113,6 +113,7 @@ function signalRow(one: OverviewSignal, isDetailed: boolean): HTMLElement {
   if (!isDetailed) return h('div.signal.quiet', heading);
   const change = Math.round(changePerMinute ?? 0);
   const facts = [
+    ...(cacheInUse === undefined ? [] : [`${text(available - cacheInUse)} without the page cache in use`]),
     ...(change === 0 ? [] : [`${change < 0 ? 'falling' : 'rising'} ${text(Math.abs(change))}/min`]),
     ...thresholds.map(
       (threshold) => `${threshold.type} ${text(threshold.amount)}${crossing(threshold, available)}`,

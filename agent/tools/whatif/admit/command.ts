@@ -20,10 +20,11 @@ import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.t
 import type { Warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { parseMinor } from '#config/kubelet/version.ts';
-import { readSnapshot } from '../read/read-snapshot.ts';
+import { readSnapshotTexts, snapshotFiles } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
 import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../rules/kubelet/admission.ts';
+import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
 import { type TaintMatch, taintMatch } from '../rules/taints/taint-match.ts';
 import { matchText } from '../rules/taints/taint-report.ts';
@@ -47,7 +48,6 @@ const OPTIONS = {
     type: 'string',
     demandOption: true,
     requiresArg: true,
-    coerce: singleValue<string>('pods'),
     describe: `The pods that are on the node: ${POD_OPTIONS.pods.describe}`,
   },
   static: {
@@ -67,6 +67,7 @@ export const admitCommand = defineCommand({
   summary: 'Show whether a kubelet would admit a pod, and which pods it would preempt',
   positionals: {},
   options: OPTIONS,
+  mergesPods: true,
   run: async (args, io) => {
     const report = await simulateAdmission(args, io);
     reportWarnings(io, report.warnings);
@@ -124,7 +125,7 @@ interface AdmissionReport extends AdmissionAnswer {
 /** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
 async function simulateAdmission(args: AdmitArguments, context: LoadContext): Promise<AdmissionReport> {
   const node = readNodeFile(args.node, args.nodeName);
-  const incoming = incomingPod(args);
+  const incoming = incomingPod(args, isNewerRelease(parseMinor(node.kubeletVersion ?? '')));
   const read = await podsOnNode(args.pods, configurationFiles(args), node, context, args.morePods);
   const pod = asReleaseAdmits(incoming.pod, parseMinor(node.kubeletVersion ?? ''));
   const answer = kubeletAdmission(pod, node, read.pods);
@@ -156,11 +157,17 @@ function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): 
 
 const POD_HINT = 'get the pod with: kubectl get pod NAME -o json';
 
-function incomingPod(args: AdmitArguments): {
+function incomingPod(
+  args: AdmitArguments,
+  isForNewer: boolean,
+): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Warning[];
 } {
-  const { snapshot, workloads, warnings } = readSnapshot([args.pod], POD_HINT);
+  const { snapshot, workloads, warnings } = readSnapshotTexts(
+    snapshotFiles([args.pod]).map((file) => ({ ...file, isForNewer })),
+    POD_HINT,
+  );
   const templates = workloads.map(({ template }) => template);
   const pod = onlyPod(args.pod, snapshot.pods, templates);
   if (isFinished(pod)) {

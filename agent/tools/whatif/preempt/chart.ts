@@ -1,9 +1,12 @@
-// A file with several workloads: what each of them brings to the cluster.
+// A file with several workloads: what each of them brings to the cluster, and when Helm would create it.
 
 import { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { creationRefusal } from '#agent/decide/pods/priority.ts';
+import { isReplicaOf } from '#agent/decide/pods/templates.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '#agent/model/cluster.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
+import type { SnapshotWorkload } from '../read/collector.ts';
+import { type HelmOperation, timesOf } from '../read/helm-hooks.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { changeOf } from '../read/workload-change.ts';
 import { arrivalsOf, NO_ARRIVALS } from '../rules/chart/arrivals.ts';
@@ -11,16 +14,16 @@ import { type ChartPlan, type ChartWorkload, planChart } from '../rules/chart/pl
 import { notKnown, type WorkloadOutcome } from '../rules/chart/workload-outcome.ts';
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
 import { NO_NODES, notPending, whyNotAttempted } from '../rules/preempt/pending-pod.ts';
-import { schedulerUnknowns } from '../rules/preempt/plan-pod.ts';
-import { ROLLOUT } from '../rules/preempt/plan-workload.ts';
+import { unmodelledIn } from '../rules/preempt/plan-pod.ts';
 import type { SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS } from '../rules/preempt/replicas.ts';
 import {
+  changeOfPod,
   isInSteps,
   noPodReason,
   type WorkloadChange,
-  withoutPods,
 } from '../rules/preempt/workload-change.ts';
+import { quotaRefusal, withModelLimits } from './model-limits.ts';
 import type { ListedWorkload } from './preemptor.ts';
 
 export interface ChartParams {
@@ -32,64 +35,103 @@ export interface ChartParams {
 
 /** Rejects a workload whose pods the API would reject, and a snapshot without nodes. */
 export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<ChartPlan> {
-  const workloads: ChartWorkload[] = [];
+  const operation = operationOf(params.workloads, read);
+  const changes = new Map<ListedWorkload, WorkloadChange>();
   let { snapshot } = read;
   for (const listed of params.workloads) {
-    const { kind, namespace, name, hook } = listed;
-    const idle = { ...NO_ARRIVALS, id: { kind, namespace, name }, isInSteps: false };
     const change = changeFor(listed, read, snapshot);
     snapshot = change?.snapshot ?? snapshot;
-    if (change === undefined || hook !== undefined) {
-      workloads.push({ ...idle, decided: hook === undefined ? otherController(kind) : laterHook(hook) });
-      continue;
-    }
-    const { template } = change;
-    const refusal = creationRefusal(template);
+    if (change === undefined || !isCreated(listed, operation)) continue;
+    const refusal = creationRefusal(change.template);
     if (refusal !== undefined) return refused(refusal);
-    const arrivals = arrivalsOf(change);
-    const decided = arrivals.newPods.length === 0 ? nothingNew(change) : notPlaced(change, params);
-    workloads.push(
-      decided === undefined
-        ? { ...idle, ...arrivals, template, isInSteps: isInSteps(change) }
-        : { ...idle, mayLeave: arrivals.mayLeave, template, decided },
-    );
+    changes.set(listed, change);
   }
-  return snapshot.nodes.length === 0
-    ? refused(NO_NODES)
-    : parsed(planChart(workloads, snapshot, params.release));
+  if (snapshot.nodes.length === 0) return refused(NO_NODES);
+  const context = { params, operation, read, changes };
+  const workloads = params.workloads.map((listed) => chartWorkload(listed, context));
+  const placed = params.workloads.flatMap((listed, at) =>
+    workloads[at]?.decided === undefined ? (changes.get(listed) ?? []) : [],
+  );
+  const plan = planChart(workloads, snapshot, params.release);
+  const assumptions = [...operationAssumption(params.workloads, operation), ...(plan.assumptions ?? [])];
+  return parsed(withModelLimits({ ...plan, assumptions }, placed, read));
 }
 
-/** Undefined for a kind whose controller is not modelled. A Pod counts as a workload of one replica. */
-function changeFor(
+/** An upgrade if the cluster has one of the release's workloads. A hook that has stayed behind does not tell. */
+function operationOf(listed: readonly ListedWorkload[], read: SnapshotRead): HelmOperation {
+  const isInstalled = ({ installed, template }: SnapshotWorkload): boolean =>
+    installed !== undefined ||
+    read.snapshot.pods.some((pod) => pod.nodeName !== undefined && isReplicaOf(pod, template));
+  const workloads = listed.flatMap((one) => (one.hook === undefined ? (workloadFor(one, read) ?? []) : []));
+  return workloads.some(isInstalled) ? 'upgrade' : 'install';
+}
+
+function operationAssumption(listed: readonly ListedWorkload[], operation: HelmOperation): readonly string[] {
+  const matters = listed.some(
+    ({ hook }) => hook !== undefined && timesOf(hook, 'install').join() !== timesOf(hook, 'upgrade').join(),
+  );
+  const evidence = operation === 'install' ? 'none of its workloads' : 'some of its workloads';
+  return matters ? [`Helm runs the hooks of an ${operation}, since the cluster has ${evidence}`] : [];
+}
+
+function isCreated({ hook }: ListedWorkload, operation: HelmOperation): boolean {
+  return hook === undefined || timesOf(hook, operation).length > 0;
+}
+
+function workloadFor(
   { kind, namespace, name }: ListedWorkload,
   { workloads }: SnapshotRead,
-  snapshot: ClusterSnapshot,
-): WorkloadChange | undefined {
-  const isNamed = (pod: SchedulingPod): boolean => pod.namespace === namespace && pod.name === name;
-  const workload = workloads.find(({ template }) => isNamed(template) && template.controllerKind === kind);
-  if (workload !== undefined) return changeOf(workload, snapshot, MAX_REPLICAS);
-  const pod = kind === 'Pod' ? snapshot.pods.find(isNamed) : undefined;
-  return (
-    pod && {
-      template: pod,
-      count: 1,
-      newPods: [pod],
-      oldPods: [],
-      surplusPods: [],
-      rollout: 'none',
-      state: 'unknown',
-      snapshot: pod.nodeName === undefined ? withoutPods(snapshot, [pod]) : snapshot,
-    }
+): SnapshotWorkload | undefined {
+  return workloads.find(
+    ({ template }) =>
+      template.namespace === namespace && template.name === name && template.controllerKind === kind,
   );
 }
 
-function otherController(kind: string): WorkloadOutcome {
-  return notKnown({ subject: kind, detail: `what the controller of a ${kind} creates is not modelled` });
+/** Undefined for a kind whose controller is not modelled. */
+function changeFor(
+  listed: ListedWorkload,
+  read: SnapshotRead,
+  snapshot: ClusterSnapshot,
+): WorkloadChange | undefined {
+  const workload = workloadFor(listed, read);
+  if (workload !== undefined) return changeOf(workload, snapshot, MAX_REPLICAS);
+  const isNamed = (pod: SchedulingPod): boolean =>
+    pod.namespace === listed.namespace && pod.name === listed.name;
+  const pod = listed.kind === 'Pod' ? snapshot.pods.find(isNamed) : undefined;
+  return pod && changeOfPod(pod, snapshot);
 }
 
-function laterHook(hook: string): WorkloadOutcome {
-  const reason = `it is a Helm hook for ${hook}, which an install or an upgrade does not create`;
-  return { outcome: 'not-needed', reason, victims: [] };
+interface ChartContext {
+  readonly params: ChartParams;
+  readonly operation: HelmOperation;
+  readonly read: SnapshotRead;
+  /** Of the workloads that the operation creates, and whose controller is modelled. */
+  readonly changes: ReadonlyMap<ListedWorkload, WorkloadChange>;
+}
+
+function chartWorkload(listed: ListedWorkload, context: ChartContext): ChartWorkload {
+  const { kind, namespace, name, hook } = listed;
+  const { operation, changes } = context;
+  const idle = { ...NO_ARRIVALS, id: { kind, namespace, name }, isInSteps: false };
+  if (!isCreated(listed, operation)) {
+    const reason = `it is a Helm hook for ${hook?.events.join(', ') ?? ''}, which an ${operation} does not create`;
+    return { ...idle, decided: { outcome: 'not-needed', reason, victims: [] } };
+  }
+  const change = changes.get(listed);
+  if (change === undefined) {
+    const detail = `what the controller of a ${kind} creates is not modelled`;
+    return { ...idle, decided: notKnown({ subject: kind, detail }) };
+  }
+  const { template } = change;
+  const arrivals = arrivalsOf(change);
+  const decided = arrivals.newPods.length === 0 ? nothingNew(change) : notPlaced(change, context);
+  if (decided !== undefined)
+    return { ...idle, mayLeave: [...change.surplusPods, ...change.oldPods], template, decided };
+  // Helm waits until a Job or a Pod has ended. Any other hook runs on beside the release.
+  const isAwaited = hook !== undefined && (kind === 'Job' || kind === 'Pod');
+  const awaited = isAwaited ? { name, weight: hook.weight, times: timesOf(hook, operation) } : undefined;
+  return { ...idle, ...arrivals, template, isInSteps: isInSteps(change), hook: awaited };
 }
 
 function nothingNew(change: WorkloadChange): WorkloadOutcome {
@@ -100,16 +142,19 @@ function nothingNew(change: WorkloadChange): WorkloadOutcome {
 
 /** The outcome of a workload whose new pods are not placed here; undefined if they are. */
 function notPlaced(
-  { template, snapshot, unknown, count }: WorkloadChange,
-  { schedulerName = DEFAULT_SCHEDULER }: ChartParams,
+  change: WorkloadChange,
+  { params, read, changes }: ChartContext,
 ): WorkloadOutcome | undefined {
+  const { template, snapshot, unknown, count } = change;
+  const refusal = quotaRefusal(change, [...changes.values()], read);
+  if (refusal !== undefined) return { outcome: 'not-eligible', reason: refusal, victims: [] };
   const skipped = whyNotAttempted(template, new GroupTree(snapshot));
   if (skipped !== undefined && template.podGroupName === undefined)
     return { outcome: 'not-eligible', reason: skipped, victims: [] };
   const bypass = notPending(template);
   const unknowns = [
     { subject: 'pod groups beside other workloads', detail: skipped },
-    { subject: ROLLOUT, detail: unknown },
+    ...(unknown === undefined ? [] : [unknown]),
     {
       subject: 'pods that bypass the scheduler',
       detail: bypass && `the scheduler does not see it, since ${bypass}`,
@@ -119,7 +164,7 @@ function notPlaced(
       detail:
         count > MAX_REPLICAS ? `it has more than ${MAX_REPLICAS} new pods; ask about it alone` : undefined,
     },
-    ...schedulerUnknowns(template, schedulerName),
+    ...unmodelledIn(template, params.schedulerName ?? DEFAULT_SCHEDULER),
   ].flatMap(({ subject, detail }) => (detail === undefined ? [] : { subject, detail }));
   return unknowns.length === 0 ? undefined : notKnown(...unknowns);
 }

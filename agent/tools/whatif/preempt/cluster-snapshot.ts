@@ -13,6 +13,9 @@ import type { PodReference } from '../rules/preempt/pending-pod.ts';
 /** They spread the pods of the namespace, and a workload among them can be asked about. */
 const WORKLOADS = 'services,deployments,replicasets,statefulsets';
 
+/** They decide which pods are created. Each has a request of its own, since a role may allow only some. */
+const FOR_NEW_PODS = ['horizontalpodautoscalers', 'resourcequotas', 'limitranges', 'jobs'];
+
 /** Kinds that are fetched only if a pod needs them. Those that a cluster may not serve have a request of their own. */
 const FOR_PODS: readonly {
   readonly lists: readonly string[];
@@ -58,11 +61,17 @@ export async function clusterSnapshot(
       lists.push(...(await optional(kinds, namespace)));
     return lists;
   };
+  const forNewPods = async (): Promise<readonly ListFile[]> => {
+    const lists: ListFile[] = [];
+    for (const kind of FOR_NEW_PODS) lists.push(...(await inNamespaces(kind, preemptors)));
+    return lists;
+  };
   const inputs = [
     await required('nodes,pdb,priorityclasses,namespaces'),
     ...files,
     await required('pods'),
     ...(await inNamespaces(WORKLOADS, preemptors)),
+    ...(files.length > 0 ? await forNewPods() : []),
   ];
   const first = readSnapshotTexts(inputs);
   const templates = first.workloads
@@ -73,7 +82,8 @@ export async function clusterSnapshot(
     )
     .map(({ template }) => template);
   const pods = [...first.snapshot.pods, ...templates];
-  const more: ListFile[] = [];
+  // Only now is it known whether a name means a workload. A pod that is pending has been created already.
+  const more: ListFile[] = files.length === 0 && templates.length > 0 ? [...(await forNewPods())] : [];
   // To tell whether the manifest changes it.
   if (templates.some(({ controllerKind }) => controllerKind === 'DaemonSet'))
     more.push(...(await inNamespaces('daemonsets', preemptors)));

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
 import { optionValue } from '#agent/cli/parse-params.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
@@ -10,6 +10,7 @@ import { truncatedList } from '#agent/text/sentences.ts';
 import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '#agent/tools/shared/options.ts';
 import { printDocument } from '#agent/tools/shared/print.ts';
 import { withProgress } from '#agent/tools/shared/progress.ts';
+import { type Warning, warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import {
   readSnapshotTexts,
@@ -94,21 +95,32 @@ export const preemptCommand = defineCommand({
 async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
   rejectConflicts(args);
   const subject = args.pod ?? args.group ?? '';
-  const manifest = isManifest(subject) ? { ...readListFile(subject), namespace: args.namespace } : undefined;
+  const manifest = isManifest(subject)
+    ? { ...readListFile(subject), namespace: args.namespace, isForNewer: args.compat === '1.38' }
+    : undefined;
   const asked = preemptionParams(args, manifest);
   const read = await snapshotOf(args, asked, manifest === undefined ? [] : [manifest], io);
   const isBare = manifest === undefined && !subject.includes('/') && args.namespace === undefined;
   const source = isCluster(args) ? 'the cluster' : (args.snapshot ?? []).join(', ');
-  const { params, plan } = simulatePreemption(
+  const { params, plan: simulated } = simulatePreemption(
     isBare ? withNamespace(asked, read) : asked,
     read,
     source,
     args.compat,
   );
+  const plan = { ...simulated, warnings: [...namespaceWarnings(args, asked), ...simulated.warnings] };
   reportWarnings(io, plan.warnings);
   const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
   printDocument(io, args.output, document, () => preemptionText(params, plan, io));
   return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
+}
+
+/** Without -n of its own, `helm template` writes `namespace: default` into most charts. */
+function namespaceWarnings({ namespace }: PreemptArguments, params: PreemptionParams): readonly Warning[] {
+  const stated = [...new Set(preemptorsOf(params).map((one) => one.namespace))];
+  if (namespace === undefined || stated.includes(namespace)) return [];
+  const message = `-n ${namespace} has no effect, since the file states the namespace ${truncatedList(stated)}; for a chart, give helm template the same -n`;
+  return [warning('namespace-not-used', message)];
 }
 
 /** A pod's name may end like a file's, but then it has a namespace before it. */
@@ -212,6 +224,11 @@ function rejectConflicts(args: PreemptArguments): void {
 
 function referenceOf(option: 'pod' | 'group', args: PreemptArguments): PodReference {
   const text = args[option] ?? '';
+  if (text.includes('/') && existsSync(text) && statSync(text).isDirectory() && !/^[^./]+\/[^/]+$/.test(text))
+    throw new Failure(
+      EXIT.usage,
+      `--${option}: ${text} is a directory; give one file, or pipe all of them to --${option} -`,
+    );
   const [namespace = '', name = '', ...more] = text.includes('/')
     ? text.split('/')
     : [args.namespace ?? 'default', text];

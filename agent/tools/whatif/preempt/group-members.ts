@@ -10,10 +10,9 @@ import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { changeOf } from '../read/workload-change.ts';
 import { emptyGroupPlan } from '../rules/group/group-plan.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
-import { ROLLOUT } from '../rules/preempt/plan-workload.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { JUST_CREATED, type Planner } from '../rules/preempt/replicas.ts';
-import { isInSteps, noPodReason, startOf, withPods } from '../rules/preempt/workload-change.ts';
+import { isInSteps, noPodReason, ROLLOUT, startOf, withPods } from '../rules/preempt/workload-change.ts';
 
 /** Of one workload. A gang cannot be judged by a part of its members. */
 const MAX_MEMBERS = 10_000;
@@ -44,7 +43,9 @@ export function planWithMembers(
     const change = changeOf(workload, snapshot, MAX_MEMBERS);
     const label = workloadLabel(workload.template);
     if (change.count === 0 && change.heldBy !== undefined) idle.push(noPodReason(change));
-    if (isInSteps(change) || change.unknown !== undefined)
+    if (change.unknown !== undefined)
+      return unknown(change.unknown.subject, `${label}: ${change.unknown.detail}`);
+    if (isInSteps(change))
       return unknown(ROLLOUT, `the result depends on the rolling update of ${label}, which is not simulated`);
     if (workload.template.controllerKind === 'DaemonSet' || change.count > MAX_MEMBERS)
       return unknown(

@@ -1,5 +1,7 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
@@ -10,16 +12,18 @@ import { hierarchyWarnings } from '../rules/group/warnings.ts';
 import { planKubeletPreemption } from '../rules/kubelet/plan-preemption.ts';
 import {
   asNewerSchedulerReads,
+  deferredResizePlan,
   hasNewerScheduler,
   newerSchedulerWarnings,
 } from '../rules/preempt/newer-scheduler.ts';
 import { planPodPreemption } from '../rules/preempt/plan-pod.ts';
 import { planWorkload } from '../rules/preempt/plan-workload.ts';
-import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
+import { emptyPlan, type PreemptionPlan, type SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
-import { withPods } from '../rules/preempt/workload-change.ts';
+import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
 import { planWithMembers, rootGroupOf } from './group-members.ts';
+import { quotaRefusal, withModelLimits } from './model-limits.ts';
 import { findPreemptor, type ListedWorkload, type PreemptorReference } from './preemptor.ts';
 
 /** Preemption by the scheduler for a pod, a group or several workloads, or by the kubelet of one node. */
@@ -72,9 +76,19 @@ export function simulatePreemption(
   const answer = (): Parsed<PreemptionPlan> => {
     if (params.kind === 'chart') return planWorkloads(params, { ...read, snapshot: asRead(snapshot) });
     const planOn: Planner = (cluster) => planFor(params, asRead(cluster));
-    return params.kind === 'group'
-      ? planWithMembers(params.group, read, planOn)
-      : planPod(params, workload, snapshot, planOn);
+    if (params.kind === 'group') {
+      const plan = planWithMembers(params.group, read, planOn);
+      return plan.ok ? parsed(withModelLimits(plan.value, [], read)) : plan;
+    }
+    const pod = snapshot.pods.find((one) => podName(one) === podName(params.pod));
+    const resize = isNewer && params.kind === 'pod' ? deferredResizePlan(pod) : undefined;
+    if (resize !== undefined) return parsed(resize);
+    const change = changeAskedAbout(params, workload, snapshot);
+    const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn);
+    const created = change?.change ?? (pod && changeOfPod(pod, snapshot));
+    return plan.ok && created !== undefined && params.kind === 'pod'
+      ? parsed(withAdmission(plan.value, created, read))
+      : plan;
   };
   const plan = answer();
   if (!plan.ok) {
@@ -87,6 +101,7 @@ export function simulatePreemption(
     ...plan.value.warnings.filter(isOneReplica),
     ...warnings,
     ...read.warnings,
+    ...(workload?.isToApply === false ? limitRangeWarnings(read.limitRanges, [workload.template]) : []),
     ...plan.value.warnings.filter((one) => !isOneReplica(one)),
     ...groupWarnings(params, snapshot),
     ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
@@ -107,19 +122,28 @@ function questionOf(
   return { params: { kind: 'group', group: root, release, schedulerName }, warnings };
 }
 
+interface AskedChange {
+  readonly change: WorkloadChange;
+  /** Only one of its new pods is asked about. */
+  readonly isOnePod: boolean;
+}
+
 /** A workload that is given by name is asked about one more pod, unless it is an update or a DaemonSet. */
-function planPod(
+function changeAskedAbout(
   params: PreemptionParams,
   workload: SnapshotWorkload | undefined,
   snapshot: ClusterSnapshot,
-  planOn: Planner,
-): Parsed<PreemptionPlan> {
-  if (workload === undefined) return planOn(snapshot);
-  const { name, controllerKind } = workload.template;
+): AskedChange | undefined {
+  if (workload === undefined) return undefined;
   if (params.kind === 'pod' && (params.isManifest === true || isChanged(workload)))
-    return planWorkload(changeOf(workload, snapshot, MAX_REPLICAS), planOn);
-  const change = oneMorePod(workload, snapshot);
-  if (params.kind === 'pod' && controllerKind === 'DaemonSet') return planWorkload(change, planOn);
+    return { change: changeOf(workload, snapshot, MAX_REPLICAS), isOnePod: false };
+  const isDaemonSet = params.kind === 'pod' && workload.template.controllerKind === 'DaemonSet';
+  return { change: oneMorePod(workload, snapshot), isOnePod: !isDaemonSet };
+}
+
+function planChange({ change, isOnePod }: AskedChange, planOn: Planner): Parsed<PreemptionPlan> {
+  if (!isOnePod) return planWorkload(change, planOn);
+  const { name } = change.template;
   const plan = planOn(
     withPods(
       change.snapshot,
@@ -127,6 +151,18 @@ function planPod(
     ),
   );
   return plan.ok ? parsed({ ...plan.value, warnings: [ONE_REPLICA, ...plan.value.warnings] }) : plan;
+}
+
+/** The scheduler sees only the pods that the API server has created. */
+function withAdmission(plan: PreemptionPlan, change: WorkloadChange, read: SnapshotRead): PreemptionPlan {
+  const refusal = quotaRefusal(change, [change], read);
+  if (refusal === undefined) return withModelLimits(plan, [change], read);
+  return {
+    ...emptyPlan('not-eligible', refusal),
+    workloadVictims: [],
+    notModelled: [],
+    warnings: plan.warnings,
+  };
 }
 
 function planFor(params: PreemptorParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {

@@ -15,8 +15,8 @@ import { ManifestCheck } from '#agent/observe/manifests/manifest-check.ts';
 import { hasPodTemplate, ownersOf } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import { asString } from '#config/text/plain-value.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
+import { type HelmHook, helmHookOf, isIdle } from '../read/helm-hooks.ts';
 import { inNamespace } from '../read/precedence.ts';
 import { readSnapshotTexts, type SnapshotFile, type SnapshotRead } from '../read/read-snapshot.ts';
 import { snapshotDocuments } from '../read/snapshot-documents.ts';
@@ -37,18 +37,17 @@ interface Preemptor {
 /** A pod or workload of a manifest. */
 export interface ListedWorkload extends PodReference {
   readonly kind: string;
-  /** The events of a Helm hook that neither an install nor an upgrade creates. */
-  readonly hook?: string;
+  readonly hook?: HelmHook;
 }
 
 const WORKLOAD_HINT = 'pass the manifest of a pod or a workload';
 
 /**
  * The pods and workloads of a manifest in its order, but for those whose owner is there too. Objects of other kinds count if they
- * have a pod template. Throws Failure 65 if none is of a known kind.
+ * have a pod template. Throws Failure 65 if none is of a known kind, or all are hooks that applying the chart does not create.
  */
 export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
-  const { snapshot, workloads } = readSnapshotTexts([manifest], WORKLOAD_HINT);
+  const { snapshot, workloads } = readSnapshotTexts([withoutCluster(manifest)], WORKLOAD_HINT);
   const known = new Set([
     ...snapshot.pods.map((pod) => `Pod ${podName(pod)}`),
     ...workloads.map(({ template }) => workloadLabel(template)),
@@ -67,20 +66,30 @@ export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
     }
   }
   const all = [...found.values()];
+  if (all.length > 0 && all.every(({ listed }) => isIdle(listed.hook))) {
+    const hooks = truncatedList([...found.keys()]);
+    const message = `the file has nothing that nodeqos can place: neither an install nor an upgrade creates the Helm hook ${hooks}, and the pods of custom resources are not modelled; to ask about a hook, pass the file with --snapshot and its name with --pod`;
+    throw new Failure(EXIT.badData, `${manifest.file}: ${message}`);
+  }
   const unowned = all.filter(({ owners }) => !owners.some((owner) => found.has(owner)));
   return (unowned.length > 0 ? unowned : all).map(({ listed }) => listed);
 }
 
+/** Whether the API knows a field is judged later, together with the cluster. */
+function withoutCluster(manifest: SnapshotFile): SnapshotFile {
+  return { ...manifest, isForNewer: true };
+}
+
 /** Throws FieldFault. */
-function listing({ kind, value }: ManifestObject): {
+function listing(listed: ManifestObject): {
   label: string;
   listed: ListedWorkload;
   owners: readonly string[];
 } {
+  const { kind, value } = listed;
   const object = new Fields(value);
   const id = namespacedName(object, kind);
-  const events = asString(object.map('metadata').map('annotations').plain('helm.sh/hook'));
-  const hook = events === undefined || /install|upgrade/.test(events) ? undefined : events;
+  const hook = helmHookOf(listed);
   return {
     label: `${kind} ${podName(id)}`,
     listed: { kind, ...id, hook },
@@ -99,7 +108,10 @@ export function choicesOf(workloads: readonly ListedWorkload[]): readonly string
 
 /** The one group of a manifest that has no parent there. A Job with `spec.scheduling` makes one. Throws Failure 65. */
 export function groupIn(manifest: SnapshotFile): PodReference {
-  const { snapshot } = readSnapshotTexts([manifest], 'pass the manifest of a group and its members');
+  const { snapshot } = readSnapshotTexts(
+    [withoutCluster(manifest)],
+    'pass the manifest of a group and its members',
+  );
   const groups = [...snapshot.podGroups, ...snapshot.compositePodGroups];
   const roots = groups.filter(({ parent }) => !groups.some(({ name }) => name === parent));
   const [root] = roots;

@@ -32,13 +32,17 @@ export function preemptionText(
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
   const reprieved = reprievedOf(params, plan);
   return [
-    line(`${preemptorText(params, plan)} ${VERDICTS[plan.outcome]}: ${plan.reason}.`),
+    line(`${preemptorText(params, plan)} ${verdictText(plan)}: ${plan.reason}.`),
+    ...atRiskLines(plan).map(line),
     ...summaryLines(plan).map(line),
     list(
       'Other changes that would help:',
       advice.slice(1).map(({ change, result }) => `${change}: ${result}`),
     ),
     list('Workloads, in the order assumed:', 'workloads' in plan ? plan.workloads.map(workloadText) : []),
+    ...('workloads' in plan ? plan.workloads : []).map((one) =>
+      list(`What keeps ${one.kind} ${podName(one)} pending:`, obstacleLines(one)),
+    ),
     list('Ahead in the queue:', firstOf(queue.map(queuedText))),
     podSection(`Victims, ${orderOf(params)} first:`, victims, BUDGET, screen),
     list(
@@ -65,6 +69,31 @@ export function preemptionText(
       ...assumptions,
     ]),
   ].join('');
+}
+
+function verdictText({ outcome, atRisk }: PreemptionPlan): string {
+  return atRisk?.preempts === true ? 'preempts, but its victims are known only in part' : VERDICTS[outcome];
+}
+
+/** In full, since the pod that a shortened list leaves out may be the reader's. */
+function atRiskLines({ atRisk }: PreemptionPlan): readonly string[] {
+  const { certain = [], possible = [] } = atRisk ?? {};
+  return [
+    ...(certain.length === 0 ? [] : [`Preempted in any case: ${certain.join(', ')}.`]),
+    ...(possible.length === 0
+      ? []
+      : [`${certain.length === 0 ? 'At' : 'Also at'} risk: ${possible.join(', ')}.`]),
+  ];
+}
+
+function obstacleLines({
+  rejectedNodes = [],
+  advice = [],
+}: ChartPlan['workloads'][number]): readonly string[] {
+  return [
+    ...firstOf(folded(rejectedNodes.map(({ node, reason }) => [node, reason]))),
+    ...advice.slice(0, 1).map(({ change, result }) => `What would help most: ${change}; ${result}`),
+  ];
 }
 
 function summaryLines({

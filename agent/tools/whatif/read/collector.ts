@@ -17,9 +17,11 @@ import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
 import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
 import { createdClaims, podGroupOf, replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
+import type { ResourceQuota } from '../rules/quota.ts';
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { isToApply, type Origin, Precedence } from './precedence.ts';
+import { readQuota } from './quotas.ts';
 import { type RuntimeClass, readRuntimeClass } from './runtime-classes.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
@@ -31,10 +33,15 @@ export interface SnapshotWorkload {
   /** The cluster's version, if this is a manifest that replaces it. */
   readonly installed?: ManifestObject;
   readonly isToApply: boolean;
-  /** The minimum of its autoscaler. */
-  readonly minReplicas?: number;
+  readonly autoscaler?: Autoscaler;
   /** A new pod of it, named after it. */
   readonly template: SchedulingPod;
+}
+
+interface Autoscaler {
+  readonly minReplicas: number;
+  /** KEDA also raises 0 replicas to the minimum, unless it is paused or may idle. */
+  readonly raisesZero: boolean;
 }
 
 /** What became of an object. `unused`: plans do not use its kind. A pod or a workload that counts gives its pod. */
@@ -47,7 +54,8 @@ export class SnapshotCollector {
   /** By their labels in messages. */
   readonly workloads = new Map<string, SnapshotWorkload>();
   readonly budgets = new Map<string, PodDisruptionBudget>();
-  readonly budgetsWithoutStatus = new Set<string>();
+  /** Whether each is about to be applied. */
+  readonly budgetsWithoutStatus = new Map<string, boolean>();
   readonly priorityClasses = new Map<string, PriorityClass>();
   readonly podGroups = new Map<string, PodGroup>();
   readonly compositePodGroups = new Map<string, CompositePodGroup>();
@@ -55,8 +63,9 @@ export class SnapshotCollector {
   readonly podSelectors: PodSelector[] = [];
   readonly images = new Map<string, { readonly sizeBytes: number; readonly nodeNames: string[] }>();
   readonly runtimeClasses = new Map<string, RuntimeClass>();
-  /** The autoscalers' minimums, by the labels of their workloads. */
-  readonly minReplicas = new Map<string, number>();
+  /** By the labels of their workloads. */
+  readonly autoscalers = new Map<string, Autoscaler>();
+  readonly quotas = new Map<string, ResourceQuota>();
   /** The labels of the workloads that the manifests' autoscalers name. */
   readonly scaledByManifests: string[] = [];
   /** The pods and templates that admission is yet to see, and whether they state an overhead. */
@@ -75,15 +84,16 @@ export class SnapshotCollector {
   /** Throws FieldFault. */
   add(object: ManifestObject, origin: Origin): Collected {
     const { kind, apiVersion } = object;
-    if (kind === 'LimitRange') this.limitRanges.push(object);
     const group = API_GROUPS.get(kind);
     if (group !== undefined && apiVersion !== undefined && !isOfGroup(apiVersion, group)) return 'unused';
     const template = templatePod(object);
     if (template !== undefined) return this.#addWorkload(object, template, origin);
     if (group === undefined) return 'unused';
+    if (kind === 'ResourceQuota') return this.#addQuota(new Fields(object.value, object.path), origin);
     if (!this.#precedence.admits(object, origin)) return 'superseded';
-    if (kind === 'Pod') return this.#addPod(object, origin);
-    this.#addOther(kind, new Fields(object.value, object.path), origin);
+    if (kind === 'LimitRange') this.limitRanges.push(object);
+    else if (kind === 'Pod') return this.#addPod(object, origin);
+    else this.#addOther(kind, new Fields(object.value, object.path), origin);
     return 'added';
   }
 
@@ -97,7 +107,7 @@ export class SnapshotCollector {
       case 'PodDisruptionBudget':
         this.budgets.set(podName(id), readBudget(fields));
         if (fields.has('status')) this.budgetsWithoutStatus.delete(podName(id));
-        else this.budgetsWithoutStatus.add(podName(id));
+        else this.budgetsWithoutStatus.set(podName(id), origin.isManifest === true);
         break;
       case 'PriorityClass':
         this.priorityClasses.set(id.name, readPriorityClass(fields));
@@ -113,7 +123,7 @@ export class SnapshotCollector {
         break;
       case 'HorizontalPodAutoscaler':
       case 'ScaledObject':
-        this.#addAutoscaler(id.namespace, fields.map('spec'), origin);
+        this.#addAutoscaler(kind, fields, origin);
         break;
       case 'Namespace':
         this.namespaces.set(
@@ -128,14 +138,27 @@ export class SnapshotCollector {
   }
 
   /** KEDA's ScaledObject has other names and defaults than the HorizontalPodAutoscaler that it creates. */
-  #addAutoscaler(namespace: string, spec: Fields, { isManifest }: Origin): void {
+  #addAutoscaler(kind: string, object: Fields, { isManifest }: Origin): void {
+    const spec = object.map('spec');
     const target = spec.map('scaleTargetRef');
-    const label = `${target.text('kind') ?? 'Deployment'} ${namespace}/${target.text('name') ?? ''}`;
+    const label = `${target.text('kind') ?? 'Deployment'} ${namespacedName(object, kind).namespace}/${target.text('name') ?? ''}`;
     if (isManifest === true) this.scaledByManifests.push(label);
-    this.minReplicas.set(
-      label,
-      Number(spec.integer('minReplicas', 32) ?? spec.integer('minReplicaCount', 32) ?? 0n),
-    );
+    // The cluster's autoscaler may have another name than the one that is to replace it.
+    else if (this.scaledByManifests.includes(label)) return;
+    const annotations = object.map('metadata').map('annotations');
+    const isPaused =
+      annotations.has('autoscaling.keda.sh/paused-replicas') ||
+      annotations.plain('autoscaling.keda.sh/paused') === 'true';
+    this.autoscalers.set(label, {
+      minReplicas: Number(spec.integer('minReplicas', 32) ?? spec.integer('minReplicaCount', 32) ?? 0n),
+      raisesZero: kind === 'ScaledObject' && !isPaused && !spec.has('idleReplicaCount'),
+    });
+  }
+
+  #addQuota(object: Fields, { isManifest = false }: Origin): Collected {
+    const key = podName(namespacedName(object, 'ResourceQuota'));
+    this.quotas.set(key, readQuota(object, isManifest, this.quotas.get(key)));
+    return 'added';
   }
 
   #awaitAdmission(pod: SchedulingPod, { value, path }: ManifestObject): void {
@@ -220,6 +243,8 @@ const API_GROUPS: ReadonlyMap<string, string> = new Map([
   ['RuntimeClass', 'node.k8s.io'],
   ['HorizontalPodAutoscaler', 'autoscaling'],
   ['ScaledObject', 'keda.sh'],
+  ['ResourceQuota', ''],
+  ['LimitRange', ''],
   ...SELECTING_KINDS,
   ...STORAGE_KINDS,
   ...DEVICE_KINDS,

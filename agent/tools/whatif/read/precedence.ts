@@ -11,6 +11,8 @@ export interface Origin {
   readonly isManifest?: boolean;
   /** For its objects that state none. */
   readonly namespace?: string;
+  /** It is for Kubernetes 1.38 or later, whatever the nodes of the input say. */
+  readonly isForNewer?: boolean;
 }
 
 /** Whether an object is something to apply, and not something that a cluster has. */

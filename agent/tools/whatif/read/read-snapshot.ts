@@ -8,14 +8,19 @@ import {
 } from '#agent/decide/pods/priority.ts';
 import { workloadLabel } from '#agent/decide/pods/templates.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type {
+  ClusterNode,
+  ClusterSnapshot,
+  PodDisruptionBudget,
+  SchedulingPod,
+} from '#agent/model/cluster.ts';
 import type { Pod, Resources } from '#agent/model/pod.ts';
 import { FieldFault } from '#agent/observe/files/fields.ts';
 import { type ListFile, readListFile } from '#agent/observe/files/list-file.ts';
 import { findingOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
 import { uncountedOverhead } from '#agent/observe/manifests/pod-shape.ts';
 import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
-import { leftOutLabel } from '#agent/observe/pods/workloads.ts';
+import { hasPodTemplate, leftOutLabel } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { progressOfFiles } from '#agent/tools/shared/progress.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -23,6 +28,9 @@ import { formatFinding } from '#config/finding.ts';
 import { scaledUp } from '#config/numbers/quantity.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
+import { matchesLabelSelector } from '../rules/fit/selectors.ts';
+import { hasNewerScheduler } from '../rules/preempt/newer-scheduler.ts';
+import type { ResourceQuota } from '../rules/quota.ts';
 import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
 import { inNamespace, type Origin } from './precedence.ts';
 import { RefusedPods } from './refused-pods.ts';
@@ -35,6 +43,9 @@ export interface SnapshotRead {
   readonly snapshot: ClusterSnapshot;
   /** Their new pods are not in the snapshot: none exists unless it is asked about. */
   readonly workloads: readonly SnapshotWorkload[];
+  readonly quotas: readonly ResourceQuota[];
+  /** They are not applied, only warned of. */
+  readonly limitRanges: readonly ManifestObject[];
   readonly warnings: readonly Warning[];
 }
 
@@ -80,10 +91,11 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   const refused = new RefusedPods();
   const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
   const nodes = [...collected.nodes.values()];
+  refused.checkUnknownFields(inputs.some(({ isForNewer }) => isForNewer) || hasNewerScheduler({ nodes }));
   const stated = [...collected.pods.values()];
   const priorityClasses = [...collected.priorityClasses.values()];
   const classes = knownClasses(priorityClasses);
-  const { runtimeClasses, minReplicas } = collected;
+  const { runtimeClasses, autoscalers, limitRanges } = collected;
   const admitted = (pod: SchedulingPod): Resolved<SchedulingPod> => {
     const marked = refused.marked(pod, classes);
     const awaited = collected.withRuntimeClass.get(pod);
@@ -98,6 +110,7 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   const compositePodGroups = [...collected.compositePodGroups.values()].map((group) =>
     resolvedGroup(group, classes),
   );
+  const toApply = workloads.flatMap(({ isToApply, template }) => (isToApply ? template : []));
   const counted = [...runtimeClasses.keys()].map(uncountedOverhead);
   return {
     snapshot: {
@@ -116,17 +129,19 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
     workloads: workloads.map((one) => ({
       ...one,
       template: admitted(one.template).value,
-      minReplicas: minReplicas.get(workloadLabel(one.template)),
+      autoscaler: autoscalers.get(workloadLabel(one.template)),
     })),
+    quotas: [...collected.quotas.values()],
+    limitRanges,
     warnings: [
       ...refused.manifests.warnings.filter(
         ({ message }) => !counted.some((doubt) => message.endsWith(doubt)),
       ),
       ...warnings,
-      ...limitRangeWarnings(collected.limitRanges, [...stated, ...workloads.map(({ template }) => template)]),
+      ...limitRangeWarnings(limitRanges, [...stated, ...toApply]),
       ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
       ...defaultClassWarnings(classes),
-      ...budgetWarnings([...collected.budgetsWithoutStatus]),
+      ...budgetWarnings(collected, stated),
       ...autoscalerWarnings(collected),
       ...unknownNodes(nodes, stated),
       ...saturatedAmounts(nodes, stated),
@@ -141,6 +156,7 @@ function collectFile(
   refused: RefusedPods,
 ): readonly Warning[] {
   const skipped: string[] = [];
+  const operated: string[] = [];
   const documents = snapshotDocuments(input, how);
   if (documents.every(({ document }) => document.value === null)) {
     throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${wanted}`);
@@ -150,7 +166,9 @@ function collectFile(
       for (const stated of objectsOf(document.value, wanted, items)) {
         const object = refused.manifests.named(inNamespace(stated, input));
         const added = withName(object, () => collected.add(object, input));
-        if (added === 'unused') skipped.push(leftOutLabel(object));
+        if (added === 'unused' && mayCreatePods(object))
+          operated.push(`${object.kind} ${displayName(object) ?? ''}`);
+        else if (added === 'unused') skipped.push(leftOutLabel(object));
         if (added !== 'superseded')
           refused.check(
             { file: input.file, document, object },
@@ -160,10 +178,26 @@ function collectFile(
       }
     });
   }
+  return [...operatorWarnings(input, operated), ...leftOutWarnings(input, skipped)];
+}
+
+/** A custom resource that is sized like a workload. One with a pod template is answered for, as not known. */
+function mayCreatePods(object: ManifestObject): boolean {
+  const spec = asRecord(valueAt(asRecord(object.value), 'spec'));
+  const isSized = ['replicas', 'instances', 'resources'].some((key) => valueAt(spec, key) !== undefined);
+  return isSized && (object.apiVersion ?? '').includes('.') && !hasPodTemplate(object);
+}
+
+function operatorWarnings({ file }: SnapshotFile, labels: readonly string[]): readonly Warning[] {
+  const message = `${file}: the pods that an operator may create for ${truncatedList(labels)} are not part of this answer`;
+  return labels.length === 0 ? [] : [warning('objects-left-out', message)];
+}
+
+function leftOutWarnings({ file }: SnapshotFile, skipped: readonly string[]): readonly Warning[] {
   if (skipped.length === 0) return [];
   const kinds = [...new Set(skipped)].sort().join(', ');
   const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
-  const message = `${input.file}: ${objects} ignored, because the simulation does not use these kinds (${kinds})`;
+  const message = `${file}: ${objects} ignored, because the simulation does not use these kinds (${kinds})`;
   return [warning('objects-left-out', message)];
 }
 
@@ -200,8 +234,19 @@ function displayName({ value }: ManifestObject): string | undefined {
   return namespace === undefined || name === undefined ? name : `${namespace}/${name}`;
 }
 
-/** The scheduler reads only a budget's status, which a manifest does not have. */
-function budgetWarnings(names: readonly string[]): readonly Warning[] {
+/** The scheduler reads only a budget's status, which a manifest does not have. A chart's new budget seldom covers a pod yet. */
+function budgetWarnings(
+  { budgets, budgetsWithoutStatus }: SnapshotCollector,
+  pods: readonly Pod[],
+): readonly Warning[] {
+  const coversPod = ({ namespace, selector }: PodDisruptionBudget): boolean =>
+    pods.some(
+      (pod) => pod.namespace === namespace && (!selector || matchesLabelSelector(selector, pod.labels)),
+    );
+  const names = [...budgets].flatMap(([name, budget]) => {
+    const isNew = budgetsWithoutStatus.get(name);
+    return isNew === false || (isNew === true && coversPod(budget)) ? name : [];
+  });
   if (names.length === 0) return [];
   const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); export it from the cluster, or add status.disruptionsAllowed`;
   return [warning('budget-without-status', message)];

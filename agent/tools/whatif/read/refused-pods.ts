@@ -7,6 +7,7 @@ import {
   ManifestCheck,
   mistakeText,
   type PlacedObject,
+  possiblyNewFields,
 } from '#agent/observe/manifests/manifest-check.ts';
 import { templatePod } from '#agent/observe/pods/workloads.ts';
 
@@ -21,10 +22,32 @@ export class RefusedPods {
   readonly #withPriority = new Map<SchedulingPod, PlacedObject>();
   /** Manifests that name a class, which may come later. */
   readonly #withClass = new Map<SchedulingPod, PlacedObject>();
+  /** The checks that wait for the cluster's release, which the nodes tell. */
+  readonly #awaitingRelease: ((isNewer: boolean) => void)[] = [];
+  readonly #unknownFields = new Map<SchedulingPod, readonly string[]>();
 
   /** `pod` is the one that the object is or makes. Throws Failure 65 for an invalid object without one. */
   check(placed: PlacedObject, pod: SchedulingPod | undefined, isManifest: boolean): void {
-    const refusal = this.manifests.check(placed);
+    const fields = possiblyNewFields(placed);
+    const check = (isNewer: boolean): void => {
+      if (isNewer && pod !== undefined) this.#unknownFields.set(pod, fields);
+      this.#note(this.manifests.check(placed, isNewer), placed, pod, isManifest);
+    };
+    if (fields.length === 0) check(false);
+    else this.#awaitingRelease.push(check);
+  }
+
+  /** Checks the objects with fields that a newer release may have. Throws Failure 65 like `check`. */
+  checkUnknownFields(isNewer: boolean): void {
+    for (const check of this.#awaitingRelease.splice(0)) check(isNewer);
+  }
+
+  #note(
+    refusal: string | undefined,
+    placed: PlacedObject,
+    pod: SchedulingPod | undefined,
+    isManifest: boolean,
+  ): void {
     if (refusal !== undefined) {
       if (pod === undefined) throw new Failure(EXIT.badData, refusal);
       this.#refusals.set(pod, refusal);
@@ -39,7 +62,8 @@ export class RefusedPods {
   marked(pod: SchedulingPod, classes: readonly PriorityClass[]): SchedulingPod {
     const refusal =
       this.#refusals.get(pod) ?? this.#priorityRefusal(pod, classes) ?? this.#classRefusal(pod, classes);
-    return refusal === undefined ? pod : { ...pod, refusal };
+    const unknownFields = this.#unknownFields.get(pod);
+    return (refusal ?? unknownFields) === undefined ? pod : { ...pod, refusal, unknownFields };
   }
 
   #classRefusal(pod: SchedulingPod, classes: readonly PriorityClass[]): string | undefined {

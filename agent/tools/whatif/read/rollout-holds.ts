@@ -1,10 +1,11 @@
-// What holds a controller back: `suspend`, `paused` and `partition`.
+// What holds a controller back: `suspend`, `paused`, `partition`, and a Job that has finished.
 
 import { REVISION_LABELS } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { Fields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
 import type { SnapshotWorkload } from './collector.ts';
+import { helmHookOf } from './helm-hooks.ts';
 
 export function specOf({ value, path }: ManifestObject): Fields {
   return new Fields(value, path).map('spec');
@@ -13,6 +14,17 @@ export function specOf({ value, path }: ManifestObject): Fields {
 export function isSuspended(object: ManifestObject): boolean {
   const spec = specOf(object);
   return [spec, spec.map('jobTemplate').map('spec')].some((one) => one.plain('suspend') === true);
+}
+
+/** Whether the cluster has this Job as complete or failed. Helm deletes a hook before it creates it again. */
+export function hasFinished({ object, installed }: SnapshotWorkload): boolean {
+  if (object.kind !== 'Job' || installed === undefined) return false;
+  const isFinal = (condition: Fields): boolean =>
+    ['Complete', 'Failed'].includes(condition.text('type') ?? '') && condition.text('status') === 'True';
+  const read = (): boolean =>
+    helmHookOf(object) === undefined &&
+    new Fields(installed.value, installed.path).map('status').maps('conditions').some(isFinal);
+  return unlessMalformed(read) ?? false;
 }
 
 export function isPaused(object: ManifestObject): boolean {

@@ -4,6 +4,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Fields } from '#agent/observe/files/fields.ts';
 import { readToleration } from '#agent/observe/pods/podspec.ts';
+import { compareQuantities, ZERO } from '#config/numbers/quantity.ts';
 
 export type RuntimeClass = Pick<SchedulingPod, 'overhead' | 'nodeSelector' | 'tolerations'>;
 
@@ -33,8 +34,15 @@ export function withRuntimeClass(
   const { overhead, nodeSelector, tolerations } = found;
   const conflict = [...nodeSelector].find(([key, value]) => (pod.nodeSelector.get(key) ?? value) !== value);
   const picksNodes = pod.controllerKind === 'DaemonSet' && nodeSelector.size + tolerations.length > 0;
+  const differs = (amounts: RuntimeClass['overhead'], others: RuntimeClass['overhead']): boolean =>
+    [...amounts].some(([key, amount]) => compareQuantities(amount, others.get(key) ?? ZERO) !== 0);
+  const hasOtherOverhead =
+    pod.overhead.size > 0 && (differs(pod.overhead, overhead) || differs(overhead, pod.overhead));
   return {
     ...pod,
+    ...(hasOtherOverhead && {
+      refusal: `pod ${podName(pod)}: the API would reject it, because its overhead is not that of RuntimeClass ${name}; remove its overhead`,
+    }),
     overhead,
     nodeSelector: new Map([...pod.nodeSelector, ...nodeSelector]),
     tolerations: [...pod.tolerations, ...tolerations],

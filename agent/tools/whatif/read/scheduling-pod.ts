@@ -103,6 +103,7 @@ function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
         spec.maps('topologySpreadConstraints').map((one) => readSpreadConstraint(one, labels)),
       ),
       nodeFeatures: nonEmpty(readNodeFeatures(spec)),
+      hasDeadline: spec.has('activeDeadlineSeconds') || undefined,
     }),
     images: images.map((image) =>
       image.lastIndexOf(':') > image.lastIndexOf('/') ? image : `${image}:latest`,
@@ -118,6 +119,7 @@ function readNodeFeatures(spec: Fields): readonly string[] {
       (rule) => rule.text('action') === 'RestartAllContainers',
     ),
     bindMountOptions: all('volumeMounts').some((mount) => mount.items('bindMountOptions').length > 0),
+    cgroupOptions: containers.some((container) => container.map('securityContext').has('cgroupOptions')),
     'hostNetwork in a user namespace': spec.flag('hostNetwork') === true && spec.flag('hostUsers') === false,
   };
   return Object.entries(uses).flatMap(([feature, isUsed]) => (isUsed ? feature : []));

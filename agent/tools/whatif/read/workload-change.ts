@@ -14,10 +14,23 @@ import {
 } from '#agent/observe/pods/workloads.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { compareQuantities, ZERO } from '#config/numbers/quantity.ts';
-import type { PlainValue } from '#config/text/plain-value.ts';
-import type { Rollout, TemplateState, WorkloadChange } from '../rules/preempt/workload-change.ts';
+import { asString, type PlainValue } from '#config/text/plain-value.ts';
+import {
+  ROLLOUT,
+  type Rollout,
+  type TemplateState,
+  type WorkloadChange,
+} from '../rules/preempt/workload-change.ts';
 import type { SnapshotWorkload } from './collector.ts';
-import { isPaused, isSuspended, isUpdated, partitionOf, resumesRollout, specOf } from './rollout-holds.ts';
+import {
+  hasFinished,
+  isPaused,
+  isSuspended,
+  isUpdated,
+  partitionOf,
+  resumesRollout,
+  specOf,
+} from './rollout-holds.ts';
 import { isSameTemplate } from './same-template.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { withCreatedClaims } from './storage-collector.ts';
@@ -30,7 +43,8 @@ export function changeOf(
 ): WorkloadChange {
   const { object } = workload;
   const own = runningPods(workload, snapshot);
-  const wanted = wantedReplicas(workload, own);
+  const stated = statedReplicas(workload, own);
+  const wanted = scaledReplicas(workload, stated);
   const state = templateState(workload, own);
   const isUpdate = state === 'changed' || (state === 'unknown' && own.length >= wanted);
   const outdated = isUpdate ? outdatedPods(workload, own) : [];
@@ -47,8 +61,11 @@ export function changeOf(
     surplusPods: object.kind !== 'DaemonSet' && kept.length + count > wanted ? kept : [],
     rollout,
     state,
-    heldBy: heldBy(object, isUpdate),
-    unknown: state === 'changed' ? oldTemplateUnknown(object, indexes) : undefined,
+    heldBy: hasFinished(workload) ? 'it has already finished' : heldBy(object, isUpdate),
+    unknown:
+      otherController(object) ?? (state === 'changed' ? oldTemplateUnknown(object, indexes) : undefined),
+    bounds: object.kind === 'Deployment' ? unlessMalformed(() => boundsOf(object, wanted)) : undefined,
+    isAutoscaled: wanted > Math.max(stated ?? 0, own.length),
   };
 }
 
@@ -76,11 +93,28 @@ function heldBy(object: ManifestObject, isUpdate: boolean): string | undefined {
 }
 
 /** A missing pod that is held back gets the earlier template, which only a ReplicaSet or a ControllerRevision has. */
-function oldTemplateUnknown(object: ManifestObject, indexes: readonly number[]): string | undefined {
+function oldTemplateUnknown(object: ManifestObject, indexes: readonly number[]): WorkloadChange['unknown'] {
   const isHeld = (index: number): boolean => isPaused(object) || index < partitionOf(object);
-  return indexes.some(isHeld)
-    ? `${heldBy(object, true) ?? ''}, so its missing pods get the earlier pod template, which is not simulated`
-    : undefined;
+  const detail = `${heldBy(object, true) ?? ''}, so its missing pods get the earlier pod template, which is not simulated`;
+  return indexes.some(isHeld) ? { subject: ROLLOUT, detail } : undefined;
+}
+
+function otherController(object: ManifestObject): WorkloadChange['unknown'] {
+  const manager = object.kind === 'Job' ? asString(specOf(object).plain('managedBy')) : undefined;
+  return manager === undefined || manager === 'kubernetes.io/job-controller'
+    ? undefined
+    : { subject: 'another controller', detail: `it is managed by ${manager}, which is not modelled` };
+}
+
+/** A percentage is rounded up for the surge, and down for the pods that may be unavailable. Throws FieldFault. */
+function boundsOf(object: ManifestObject, replicas: number): WorkloadChange['bounds'] {
+  const pods = (key: string, round: (share: number) => number): number => {
+    const value = specOf(object).map('strategy').map('rollingUpdate').plain(key) ?? '25%';
+    const count =
+      typeof value === 'string' ? round((Number.parseInt(value, 10) * replicas) / 100) : Number(value);
+    return Number.isNaN(count) ? 0 : count;
+  };
+  return { surge: pods('maxSurge', Math.ceil), unavailable: pods('maxUnavailable', Math.floor) };
 }
 
 /** What happens when the workload gets one more pod. */
@@ -108,18 +142,20 @@ function runningPods({ template }: SnapshotWorkload, { pods }: ClusterSnapshot):
   return pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
 }
 
-/**
- * A manifest without a number keeps the cluster's, and an autoscaler raises any but 0 to its minimum. A DaemonSet's depends on
- * the nodes.
- */
-function wantedReplicas(workload: SnapshotWorkload, own: readonly SchedulingPod[]): number {
-  const { object, installed, minReplicas = 0 } = workload;
+/** A manifest without a number keeps the cluster's. Undefined if something keeps it from having pods. A DaemonSet counts as 1. */
+function statedReplicas(workload: SnapshotWorkload, own: readonly SchedulingPod[]): number | undefined {
+  const { object, installed } = workload;
   // A Deployment that is paused from the start gets no ReplicaSet.
-  if (isSuspended(object) || (isPaused(object) && installed === undefined && own.length === 0)) return 0;
+  const isPausedAtStart = isPaused(object) && installed === undefined && own.length === 0;
+  if (isSuspended(object) || isPausedAtStart || hasFinished(workload)) return undefined;
   const isStated =
     installed === undefined || specOf(object).has('replicas') || !specOf(installed).has('replicas');
-  const replicas = unlessMalformed(() => replicasOf(isStated ? object : installed)) ?? 1;
-  return replicas === 0 ? 0 : Math.max(replicas, minReplicas);
+  return unlessMalformed(() => replicasOf(isStated ? object : installed)) ?? 1;
+}
+
+function scaledReplicas({ autoscaler }: SnapshotWorkload, stated: number | undefined): number {
+  if (stated === undefined || autoscaler === undefined) return stated ?? 0;
+  return stated === 0 && !autoscaler.raisesZero ? 0 : Math.max(stated, autoscaler.minReplicas);
 }
 
 /** Without the cluster's version of the workload, only a change of resources or priority shows in its pods. */

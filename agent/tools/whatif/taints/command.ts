@@ -22,15 +22,17 @@ import {
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import { parseTaintAddition, parseTaintRemoval } from '#config/taints/taint.ts';
 import { readDevices } from '../read/read-devices.ts';
+import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import {
   ADMISSION_PLUGINS,
   type AdmissionPlugin,
   withAdmissionPlugin,
   withAutomaticTolerations,
 } from '../rules/taints/automatic-tolerations.ts';
-import { type DeviceReport, deviceReport } from '../rules/taints/device-report.ts';
+import { asNewerControllerReads, type DeviceReport, deviceReport } from '../rules/taints/device-report.ts';
 import { addedTwice, type TaintEdits } from '../rules/taints/taint-edits.ts';
 import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
 import { devicesTable } from './devices-table.ts';
@@ -230,9 +232,12 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
   const report = taintReport(node, pods, edits);
   if (!report.ok) throw new Failure(EXIT.badData, `${machine.nodeFile ?? node.name}: ${report.message}`);
   const found = args.snapshot && readDevices(args.snapshot);
+  const isNewer = isNewerRelease(files.kubeletMinor ?? parseMinor(node.kubeletVersion ?? ''));
   return {
     report: report.value,
-    devices: found && deviceReport(found.snapshot, node.name, pods),
+    devices:
+      found &&
+      deviceReport(isNewer ? asNewerControllerReads(found.snapshot) : found.snapshot, node.name, pods),
     warnings: [
       ...withTolerationWarnings([...read.warnings, ...cordonStays(node, edits)], pods),
       ...(found?.warnings ?? []),

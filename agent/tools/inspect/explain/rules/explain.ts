@@ -222,10 +222,9 @@ function protectionLine(entries: readonly ExplainedCgroup[]): readonly string[] 
   if (effective === undefined) return [];
   const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
   const change = now === planned ? '' : `; with the planned values it would keep ${planned}`;
-  return [
-    `When the node reclaims memory, the pod keeps ${now}${change}.`,
-    ...(entries.some(hasParentsShare) ? [PARENTS_SHARE] : []),
-  ];
+  return entries.some(hasParentsShare)
+    ? [`If the node reclaims memory now, the pod keeps ${now}${change}.`, PARENTS_SHARE]
+    : [`When the node reclaims memory, the pod keeps ${now}${change}.`];
 }
 
 const PARENTS_SHARE =
@@ -252,7 +251,7 @@ function hasParentsShare({
 function keptText({ min, low }: Protection): string {
   const parts = [
     ...(low > min ? [`${humanBytes(low)} as long as memory can be reclaimed elsewhere`] : []),
-    ...(min > 0n ? [`${humanBytes(min)} in any case`] : []),
+    ...(min > 0n ? [`${humanBytes(min)} even if nothing else can be reclaimed`] : []),
   ];
   return parts.length === 0 ? 'nothing for certain' : parts.join(', and ');
 }

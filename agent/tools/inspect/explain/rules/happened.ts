@@ -14,6 +14,7 @@ import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/mo
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
+import { kubeletEviction } from '#agent/tools/shared/kubelet-eviction.rules.ts';
 import { bystanderLines } from './bystander.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 
@@ -77,8 +78,12 @@ const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
   ['EvictionByEvictionAPI', 'It was evicted through the Eviction API'],
 ]);
 
-function disruptionLine({ reason, message, time }: Disruption): string {
-  const what = DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`;
+function disruptionLine(disruption: Disruption): string {
+  const { reason, message, time } = disruption;
+  const isRejected = kubeletEviction({ disruption })?.kind === 'rejected';
+  const what = isRejected
+    ? 'The kubelet did not admit it'
+    : (DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`);
   return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
 }
 

@@ -4,13 +4,24 @@ import { isReplicaOf, qualifiedName } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { isQueued } from '../fit/node-fit.ts';
 import { daemonWorkOf, pinnedTo } from '../preempt/daemon-set.ts';
-import type { WorkloadChange } from '../preempt/workload-change.ts';
+import { surgeCount, type WorkloadChange } from '../preempt/workload-change.ts';
 
 /** A new pod arrives, or old pods go. A step that `waits` comes only once the earlier pods of its sequence have nodes. */
 export interface Step {
   readonly arrives?: SchedulingPod;
   readonly leave?: readonly SchedulingPod[];
+  /** From this step on, these may go at any time, or stay until all new pods are placed. */
+  readonly mayLeave?: readonly SchedulingPod[];
   readonly waits?: boolean;
+  /** It comes after the first step of a rolling update, so how many old pods are left by then is not known. */
+  readonly isLater?: true;
+}
+
+/** A Helm hook that Helm waits for. Such hooks run one at a time, by weight and name. */
+interface AwaitedHook {
+  readonly name: string;
+  readonly weight: number;
+  readonly times: readonly ('pre' | 'post')[];
 }
 
 export interface Arrivals {
@@ -24,6 +35,7 @@ export interface Arrivals {
   readonly withdrawn: readonly SchedulingPod[];
   /** A DaemonSet's rollout stops at the first node where its pod stays pending, and takes the nodes in no particular order. */
   readonly mayStop: boolean;
+  readonly hook?: AwaitedHook;
 }
 
 export const NO_ARRIVALS: Arrivals = {
@@ -48,10 +60,16 @@ export function arrivalsOf(change: WorkloadChange): Arrivals {
     ...replicas.flatMap(({ old, step }) => (old === undefined ? step : [])),
     ...replicas.toReversed().flatMap(({ old, step }) => (old ? [{ leave: [old], waits: true }, step] : [])),
   ];
+  const surge = surgeCount(change);
+  const gradual: readonly Step[] = [
+    ...arrive.slice(0, surge),
+    { mayLeave: oldPods, waits: change.bounds?.unavailable === 0 },
+    ...arrive.slice(surge).map((step) => ({ ...step, isLater: true as const })),
+  ];
   const pending = stillPending(change);
   const steps = {
     none: arrive,
-    gradual: arrive,
+    gradual: oldPods.length === 0 ? arrive : gradual,
     'old-first': [{ leave: oldPods }, ...arrive],
     'new-first': [...arrive, { leave: oldPods, waits: true }],
     'in-turn': inTurn,
@@ -59,7 +77,7 @@ export function arrivalsOf(change: WorkloadChange): Arrivals {
   return {
     sequences: [[...pending.map((pod) => ({ arrives: pod })), ...steps]],
     newPods: [...pending, ...arrive.map(({ arrives }) => arrives)],
-    mayLeave: [...surplusPods, ...(rollout === 'gradual' ? oldPods : [])],
+    mayLeave: surplusPods,
     withdrawn: [...pending, ...oldPods.filter(({ nodeName }) => nodeName === undefined)],
     mayStop: false,
   };

@@ -3,7 +3,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import { byNumber, reversed } from '#agent/text/ordered-by.ts';
+import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemption } from '../fit/cluster.ts';
 import { type Cycle, runCycle, victimsOf } from '../preempt/cycle.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
@@ -29,7 +29,7 @@ interface WaitingPod {
 /** Stands for the end of the grace periods among the things that may happen next. */
 const VICTIMS_END: Sequence = { steps: [], done: 0 };
 
-/** Goes on until every pod has a node or nothing changes any more. */
+/** Helm's pre-hooks come first. The rest of the release follows only if they have all run. */
 export function placeAll(
   workloads: readonly Arrivals[],
   start: Cluster,
@@ -37,17 +37,34 @@ export function placeAll(
   release: SchedulerRelease,
 ): Cycles {
   const placing = new Placing(start, order, release);
-  const sequences = workloads.flatMap((one) => one.sequences).map((steps): Sequence => ({ steps, done: 0 }));
-  const optional = workloads
-    .flatMap(({ mayLeave }) => mayLeave)
-    .map((pod): Sequence => ({ steps: [{ leave: [pod] }], isOptional: true, done: 0 }));
-  for (;;) {
-    const ready = [...sequences, VICTIMS_END, ...optional].filter((one) => placing.isReady(one));
-    const next = ready.every(({ isOptional }) => isOptional) ? undefined : order.next(ready);
-    if (next === undefined) return placing.cycles;
-    if (next === VICTIMS_END) placing.retry();
-    else placing.advance(next);
-  }
+  const before = sequenceOf(hookSteps(workloads, 'pre'));
+  placing.run([before], []);
+  if (before.done < before.steps.length) return placing.cycles;
+  const others = workloads.filter(({ hook }) => hook === undefined);
+  // Helm does not wait for the release's pods before it creates the post-hooks.
+  const sequences = [...others.flatMap((one) => one.sequences), hookSteps(workloads, 'post')];
+  placing.run(
+    sequences.map(sequenceOf),
+    workloads.flatMap(({ mayLeave }) => mayLeave),
+  );
+  return placing.cycles;
+}
+
+function sequenceOf(steps: readonly Step[]): Sequence {
+  return { steps, done: 0 };
+}
+
+/** The pods of each hook arrive, run and end before those of the next. */
+function hookSteps(workloads: readonly Arrivals[], time: 'pre' | 'post'): readonly Step[] {
+  return workloads
+    .filter(({ hook }) => hook?.times.includes(time))
+    .sort(
+      orderedBy(
+        byNumber(({ hook }) => hook?.weight ?? 0),
+        byText(({ hook }) => hook?.name ?? ''),
+      ),
+    )
+    .flatMap(({ sequences, newPods }) => [...sequences.flat(), { leave: newPods, waits: true }]);
 }
 
 class Placing {
@@ -57,6 +74,8 @@ class Placing {
   #cluster: Cluster;
   #waiting: WaitingPod[] = [];
   #terminating: SchedulingPod[] = [];
+  /** One for each old pod that may go at any time. */
+  readonly #optional: Sequence[] = [];
   /** Whether anything has happened since the waiting pods were last tried. */
   #hasChanged = false;
 
@@ -66,7 +85,23 @@ class Placing {
     this.#release = release;
   }
 
-  isReady(sequence: Sequence): boolean {
+  /** Goes on until every pod has a node or nothing changes any more. */
+  run(sequences: readonly Sequence[], mayLeave: readonly SchedulingPod[]): void {
+    this.#letGo(mayLeave);
+    for (;;) {
+      const ready = [...sequences, VICTIMS_END, ...this.#optional].filter((one) => this.#isReady(one));
+      const next = ready.every(({ isOptional }) => isOptional) ? undefined : this.#order.next(ready);
+      if (next === undefined) return;
+      if (next === VICTIMS_END) this.#retry();
+      else this.#advance(next);
+    }
+  }
+
+  #letGo(pods: readonly SchedulingPod[]): void {
+    for (const pod of pods) this.#optional.push({ ...sequenceOf([{ leave: [pod] }]), isOptional: true });
+  }
+
+  #isReady(sequence: Sequence): boolean {
     if (sequence === VICTIMS_END) return this.#hasChanged && this.#waiting.length > 0;
     const step = sequence.steps[sequence.done];
     return (
@@ -74,15 +109,16 @@ class Placing {
     );
   }
 
-  advance(sequence: Sequence): void {
-    const { arrives, leave = [] } = sequence.steps[sequence.done] ?? {};
+  #advance(sequence: Sequence): void {
+    const { arrives, leave = [], mayLeave = [] } = sequence.steps[sequence.done] ?? {};
     sequence.done += 1;
     this.#remove(leave);
+    this.#letGo(mayLeave);
     if (arrives !== undefined) this.#schedule({ pod: arrives, sequence });
   }
 
   /** The victims go, and each waiting pod gets another cycle. */
-  retry(): void {
+  #retry(): void {
     this.#remove(this.#terminating.splice(0));
     this.#hasChanged = false;
     const queue = this.#waiting.splice(0).sort(reversed(byNumber(({ pod }) => priorityOf(pod))));
@@ -94,14 +130,16 @@ class Placing {
     }
   }
 
-  /** By name, since a pod is copied when it becomes a victim. */
+  /** By name, since a pod is copied when it is bound or becomes a victim. */
   #remove(pods: readonly SchedulingPod[]): void {
-    const gone = pods.flatMap(
-      (pod) =>
-        this.#cluster.nodes.get(pod.nodeName ?? '')?.pods.filter((one) => podName(one) === podName(pod)) ??
-        [],
-    );
-    this.#cluster = withPodsGone(this.#cluster, gone);
+    const { nodes, assumed } = this.#cluster;
+    const gone = pods.flatMap((pod) => {
+      const isSame = (one: SchedulingPod): boolean => podName(one) === podName(pod);
+      return nodes.get(pod.nodeName ?? assumed.find(isSame)?.nodeName ?? '')?.pods.filter(isSame) ?? [];
+    });
+    const left = withPodsGone(this.#cluster, gone);
+    this.#cluster =
+      gone.length === 0 ? left : { ...left, assumed: assumed.filter((one) => !gone.includes(one)) };
     this.#hasChanged ||= gone.length > 0;
   }
 

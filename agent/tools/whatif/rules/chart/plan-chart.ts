@@ -8,9 +8,11 @@ import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts
 import { truncatedList } from '#agent/text/sentences.ts';
 import { tolerationGates } from '../feature-gates.ts';
 import { type Cluster, clusterOf } from '../fit/cluster.ts';
+import { decisiveUnknowns, victimsOf } from '../preempt/cycle.ts';
 import { explainCycle } from '../preempt/explain-cycle.ts';
 import { BACKOFF_ASSUMPTION, inputWarnings, SAMPLE_ASSUMPTION, SAMPLE_NODES } from '../preempt/plan-pod.ts';
 import {
+  atRiskIn,
   emptyPlan,
   type ListedPod,
   type PreemptionOutcome,
@@ -19,9 +21,16 @@ import {
 } from '../preempt/preemption-plan.ts';
 import { MAX_POD_VISITS, type QueueRun, queueOf, runQueue } from '../preempt/queue.ts';
 import { withoutPods, withPods } from '../preempt/workload-change.ts';
+import type { Arrivals } from './arrivals.ts';
 import { FILE_ORDER, shuffledOrder } from './order.ts';
 import { type Cycles, placeAll } from './placing.ts';
-import { notKnown, outcomeOf, type PlacedWorkload, type WorkloadOutcome } from './workload-outcome.ts';
+import {
+  notKnown,
+  obstaclesOf,
+  outcomeOf,
+  type PlacedWorkload,
+  type WorkloadOutcome,
+} from './workload-outcome.ts';
 
 interface WorkloadName {
   readonly kind: string;
@@ -39,8 +48,13 @@ export interface ChartWorkload extends PlacedWorkload {
 
 export interface ChartPlan extends PreemptionPlan {
   /** In the order of the file, which their outcomes assume. */
-  readonly workloads: readonly (WorkloadName & Omit<WorkloadOutcome, 'subjects'>)[];
+  readonly workloads: readonly WorkloadAnswer[];
 }
+
+/** One that stays pending has its obstacles. */
+type WorkloadAnswer = WorkloadName &
+  Omit<WorkloadOutcome, 'subjects'> &
+  Pick<PreemptionPlan, 'rejectedNodes' | 'advice'>;
 
 /** The most orders that are tried, and the fewest on which an answer may rest. */
 const MAX_ORDERS = 100;
@@ -75,9 +89,12 @@ export function planChart(
   const isOfFile = (pod: SchedulingPod): boolean =>
     workloads.some((one) => one.template !== undefined && isReplicaOf(pod, one.template)) ||
     newPods.some((one) => podName(one) === podName(pod));
-  const trial = (seed: number): Trial => {
+  const place = (arrivals: readonly Arrivals[], seed: number): Cycles => {
     const order = seed === 0 ? FILE_ORDER : shuffledOrder(seed);
-    const cycles = placeAll(workloads, starts[seed % starts.length] ?? queue.cluster, order, release);
+    return placeAll(arrivals, starts[seed % starts.length] ?? queue.cluster, order, release);
+  };
+  const trial = (seed: number): Trial => {
+    const cycles = place(workloads, seed);
     return { cycles, outcomes: workloads.map((one) => one.decided ?? outcomeOf(one, cycles, isOfFile)) };
   };
   const isTooLarge = newPods.length * MIN_ORDERS > cyclesAllowed || queue.untried > 0;
@@ -99,13 +116,20 @@ export function planChart(
     ...emptyPlan(verdict.outcome, verdict.reason),
     victims: isKnown ? listedVictims(assumed) : [],
     workloadVictims: isKnown ? victimsIn(assumed) : undefined,
-    workloads: workloads.flatMap(({ id }, at) =>
-      outcomes.slice(at, at + 1).map(({ outcome, reason, victims }) => ({ ...id, outcome, reason, victims })),
+    atRisk: isKnown || isTooLarge ? undefined : atRiskOver(orders, workloads, place),
+    workloads: workloads.flatMap((workload, at) =>
+      outcomes.slice(at, at + 1).map(({ outcome, reason, victims }) => ({
+        ...workload.id,
+        outcome,
+        reason,
+        victims,
+        ...(outcome !== 'not-known' && obstaclesOf(workload, assumed.cycles)),
+      })),
     ),
     queue: queue.entries,
     featureGates: tolerationGates(newPods),
     assumptions: [
-      ...(newPods.length === 0 ? [] : [orderAssumption(isKnown ? orders - 1 : undefined)]),
+      ...(newPods.length === 0 ? [] : [orderAssumption(workloads, isKnown ? orders - 1 : undefined)]),
       ...new Set(cycles.flatMap(({ filters }) => [...filters.caveats.assumptions])),
       ...(queue.entries.length > 0 ? [BACKOFF_ASSUMPTION] : []),
       ...(snapshot.nodes.length > SAMPLE_NODES ? [SAMPLE_ASSUMPTION] : []),
@@ -124,8 +148,11 @@ const TOO_LARGE = notKnown({
     'there are too many new or pending pods to simulate on a cluster of this size; ask about one workload at a time',
 });
 
-function orderAssumption(others: number | undefined): string {
-  const order = 'the pods reach the scheduler in the order of the file';
+function orderAssumption(workloads: readonly Arrivals[], others: number | undefined): string {
+  const hooks = workloads.some(({ hook }) => hook !== undefined)
+    ? ', but Helm runs its hooks one at a time, before or after it creates the rest'
+    : '';
+  const order = `the pods reach the scheduler in the order of the file${hooks}`;
   return others === undefined ? order : `${order}; ${others} shuffled orders have the same victims`;
 }
 
@@ -151,6 +178,37 @@ function firstDifferent(assumed: Trial, orders: number, trial: (seed: number) =>
     if (summary(other) !== summary(assumed)) return other;
   }
   return undefined;
+}
+
+/**
+ * The victims over all orders; undefined if more than the order is unknown. Each order is also tried with only the first step of
+ * every rolling update, since later pods may find the room of old ones.
+ */
+function atRiskOver(
+  orders: number,
+  workloads: readonly ChartWorkload[],
+  place: (arrivals: readonly Arrivals[], seed: number) => Cycles,
+): PreemptionPlan['atRisk'] {
+  if (workloads.some(({ decided }) => decided?.outcome === 'not-known')) return undefined;
+  const firstSteps = workloads.map((one) => ({
+    ...one,
+    sequences: one.sequences.map((steps) => steps.filter(({ isLater }) => isLater !== true)),
+  }));
+  const variants = workloads.some(({ isInSteps }) => isInSteps) ? [workloads, firstSteps] : [workloads];
+  const cases: (readonly string[])[] = [];
+  for (let seed = 0; seed < orders; seed += 1)
+    for (const arrivals of variants) {
+      const cycles = [...place(arrivals, seed).values()].flat();
+      if (cycles.some((cycle) => decisiveUnknowns(cycle).length > 0)) return undefined;
+      // The file's own new pods do not exist yet, so nobody would lose them.
+      cases.push(
+        cycles
+          .flatMap(victimsOf)
+          .map(podName)
+          .filter((name) => !name.includes('#')),
+      );
+    }
+  return atRiskIn(cases);
 }
 
 function worstOf({ outcomes }: Trial): PreemptionOutcome {
@@ -180,9 +238,14 @@ function verdictOf(
         .filter((_, at) => wanted.some((outcome) => trial.outcomes[at]?.outcome === outcome))
         .map(({ id }) => `${id.kind} ${podName(id)}`),
     );
+  const common =
+    other === undefined ? [] : victimsIn(assumed).filter((name) => victimsIn(other).includes(name));
+  // Of two orders, only what differs is named.
   const resultOf = (trial: Trial): string => {
-    const [victims, pending] = [victimsIn(trial), labels(trial, 'no-candidate', 'not-eligible')];
-    const lost = `${truncatedList(victims) || 'no pod'} ${victims.length > 1 ? 'are' : 'is'} preempted`;
+    const victims = victimsIn(trial).filter((name) => !common.includes(name));
+    const nobody = common.length === 0 ? 'no pod' : 'no further pod';
+    const lost = `${truncatedList(victims) || nobody} ${victims.length > 1 ? 'are' : 'is'} preempted`;
+    const pending = labels(trial, 'no-candidate', 'not-eligible');
     return pending === '' ? lost : `${lost}, and pods of ${pending} stay pending`;
   };
   const outcome = worstOf(assumed);

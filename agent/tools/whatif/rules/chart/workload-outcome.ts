@@ -5,11 +5,12 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { counted } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { Unknown } from '../fit/filter.ts';
+import { adviceFor } from '../preempt/advice.ts';
 import { type Cycle, decisiveUnknowns, victimsOf } from '../preempt/cycle.ts';
 import { isPinnedDaemon } from '../preempt/daemon-set.ts';
 import { explainCycle } from '../preempt/explain-cycle.ts';
-import { ROLLOUT } from '../preempt/plan-workload.ts';
-import type { PreemptionOutcome } from '../preempt/preemption-plan.ts';
+import type { PreemptionOutcome, PreemptionPlan } from '../preempt/preemption-plan.ts';
+import { ROLLOUT } from '../preempt/workload-change.ts';
 import type { Arrivals } from './arrivals.ts';
 import type { Cycles } from './placing.ts';
 
@@ -40,6 +41,10 @@ export function outcomeOf(
 ): WorkloadOutcome {
   const histories = workload.newPods.map((pod) => cycles.get(podName(pod)) ?? []);
   const all = histories.flat();
+  if (all.length === 0) {
+    const reason = 'Helm does not get as far as this, since an earlier hook stays pending';
+    return { outcome: 'not-needed', reason, victims: [] };
+  }
   const last = histories.flatMap((history) => history.slice(-1));
   const stuck = last.find(({ outcome }) => outcome !== 'not-needed');
   const preempted = all.flatMap(victimsOf);
@@ -69,6 +74,24 @@ export function outcomeOf(
   const placed = last.filter(({ outcome }) => outcome === 'not-needed').length;
   const share = placed === 0 ? '' : `${placed} of ${pods} would run${preempting}, and for the next one, `;
   return { outcome: stuck.outcome, reason: `${share}${pendingText(stuck)}`, victims };
+}
+
+/** What keeps a workload's first pending pod off each node, and what would help. Empty if none is pending. */
+export function obstaclesOf(
+  { newPods }: Arrivals,
+  cycles: Cycles,
+): Pick<PreemptionPlan, 'rejectedNodes' | 'advice'> {
+  const stuck = newPods
+    .map((pod) => cycles.get(podName(pod))?.at(-1))
+    .find((cycle) => cycle !== undefined && cycle.outcome !== 'not-needed');
+  if (stuck === undefined || isPinnedDaemon(stuck.pod)) return {};
+  const { candidates, rejectedNodes } = explainCycle(stuck);
+  return {
+    rejectedNodes:
+      rejectedNodes ?? candidates.map(({ node, reason, obstacles = [] }) => ({ node, reason, obstacles })),
+    // A higher priority could merely take the room of another workload of the file.
+    advice: adviceFor(stuck, stuck.cluster).filter(({ kind }) => kind !== 'priority'),
+  };
 }
 
 /** A DaemonSet's pod has no choice of node, so the other nodes say nothing. */

@@ -7,7 +7,7 @@ import { featureGatesOf } from '../feature-gates.ts';
 import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
-import { BACKOFF_ASSUMPTION, inputWarnings, schedulerUnknowns } from '../preempt/plan-pod.ts';
+import { BACKOFF_ASSUMPTION, inputWarnings, unmodelledIn } from '../preempt/plan-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { queueOf, runQueue } from '../preempt/queue.ts';
 import { groupContext } from './context.ts';
@@ -129,7 +129,7 @@ function planAfterQueue(
   if (untried > 0)
     caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
   if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
-  for (const { subject, detail } of schedulerUnknowns(first, schedulerName))
+  for (const { subject, detail } of unmodelledIn(first, schedulerName))
     caveats.unknown(subject, detail, 'either');
   return { ...withCaveats(plan, caveats), queue: entries };
 }

@@ -12,6 +12,7 @@ import { resourcesOf, toAmount } from '../fit/load.ts';
 import { untoleratedTaints } from '../fit/node-fit.ts';
 import { amountText, fromAmount, roundedDown } from '../fit/node-resources.ts';
 import { PodFilters } from '../fit/pod-filters.ts';
+import { withAdmissionPlugin } from '../taints/automatic-tolerations.ts';
 import { Budgets } from './budgets.ts';
 import { type Cycle, type PreemptingCycle, unitsBelow, victimsOf } from './cycle.ts';
 import { isPinnedDaemon } from './daemon-set.ts';
@@ -106,8 +107,18 @@ export function tolerationChanges(pod: SchedulingPod, nodes: readonly BlockedNod
         return { kind: 'node', change: `fix the cause of ${text} on ${names}`, pod: tolerant };
       }
       const isDrastic = taints.some(({ key }) => key === 'node-role.kubernetes.io/control-plane');
-      return { kind: 'toleration', change: `add a toleration for ${text}`, pod: tolerant, isDrastic };
+      const change = `add a toleration for ${text}${pluginHint(pod, closed)}`;
+      return { kind: 'toleration', change, pod: tolerant, isDrastic };
     });
+}
+
+/** A snapshot does not show admission plugins. A pod that a cluster has created has already passed them. */
+function pluginHint(pod: SchedulingPod, nodes: readonly BlockedNode[]): string {
+  const { tolerations } = withAdmissionPlugin(pod, 'ExtendedResourceToleration');
+  const isEnough = nodes.every(({ node }) => untoleratedTaints({ ...pod, tolerations }, node).length === 0);
+  return isEnough && pod.phase === undefined
+    ? ', unless the cluster adds it by the admission plugin ExtendedResourceToleration'
+    : '';
 }
 
 /** Dropping one kind of the pod's own constraints. */

@@ -1,17 +1,33 @@
-// The scheduler of 1.38 is modelled as that of 1.37, but for how it matches disruption budgets.
+// The scheduler of 1.38 is modelled as that of 1.37, but for how it matches disruption budgets and ranks members of groups.
 
-import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { isEmptySelector } from '#agent/model/selector.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { parseMinor } from '#config/kubelet/version.ts';
+import { emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
 
 /** Whether a node runs 1.38 or later. A control plane is upgraded before its nodes. */
-export function hasNewerScheduler({ nodes }: ClusterSnapshot): boolean {
-  return nodes.some(({ kubeletVersion = '' }) => (parseMinor(kubeletVersion) ?? 0) >= 38);
+export function hasNewerScheduler({ nodes }: Pick<ClusterSnapshot, 'nodes'>): boolean {
+  return nodes.some(({ kubeletVersion = '' }) => isNewerRelease(parseMinor(kubeletVersion)));
+}
+
+export function isNewerRelease(minor: number | undefined): boolean {
+  return minor !== undefined && minor >= 38;
 }
 
 export function asNewerSchedulerReads(snapshot: ClusterSnapshot): ClusterSnapshot {
-  return { ...snapshot, budgets: snapshot.budgets.map((budget) => ({ ...budget, isLiteral: true })) };
+  return {
+    ...snapshot,
+    budgets: snapshot.budgets.map((budget) => ({ ...budget, isLiteral: true })),
+    podGroups: snapshot.podGroups.map((group) => ({ ...group, membersRankAlone: true })),
+  };
+}
+
+/** The answer for a running pod whose resize waits for room, for which 1.38 preempts. Undefined for any other pod. */
+export function deferredResizePlan(pod: SchedulingPod | undefined): PreemptionPlan | undefined {
+  if (pod?.isResizeDeferred !== true) return undefined;
+  const reason = `its resize is deferred, and the scheduler of 1.38 may preempt pods of lower priority on ${pod.nodeName ?? 'its node'} for it, which is not simulated`;
+  return { ...emptyPlan('not-known', reason), notModelled: ['preemption for a resize'], warnings: [] };
 }
 
 /** Names what the snapshot has of the things that 1.38 treats differently too. */

@@ -76,7 +76,7 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
   const decisive = [
     ...decisiveUnknowns(cycle),
     ...queueUnknowns(cycle, queue, params),
-    ...schedulerUnknowns(pod, schedulerName),
+    ...unmodelledIn(pod, schedulerName),
   ];
   const bound =
     release === '1.37' && 'search' in cycle
@@ -117,14 +117,15 @@ function unknownPlan(cycle: Cycle, decisive: readonly Uncertainty[]): PlanCore {
   return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
 }
 
-/** Another scheduler than the simulated one may follow any rules. */
-export function schedulerUnknowns(
-  { schedulerName = DEFAULT_SCHEDULER }: SchedulingPod,
-  simulated: string,
-): readonly Uncertainty[] {
-  if (schedulerName === simulated) return [];
-  const detail = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;
-  return [{ subject: 'another scheduler', detail }];
+/** What makes a pod's result unknown on any node. `named` is a custom scheduler that follows the default rules; others may not. */
+export function unmodelledIn(pod: SchedulingPod, named: string): readonly Uncertainty[] {
+  const { schedulerName = named, unknownFields } = pod;
+  const ofScheduler = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;
+  const ofFields = `its manifest has ${truncatedList(unknownFields ?? [])}, which nodeqos does not know`;
+  return [
+    ...(schedulerName === named ? [] : [{ subject: 'another scheduler', detail: ofScheduler }]),
+    ...(unknownFields === undefined ? [] : [{ subject: 'fields of a newer release', detail: ofFields }]),
+  ];
 }
 
 /** Pods ahead whose own fate is open matter only if the outcome or the victims differ without them. */

@@ -1,22 +1,23 @@
-// What applying a workload does. A rollout is not simulated: an answer is given only if it holds in any order of its steps.
+// What applying a workload does. Of a rollout only the first step is simulated: an answer is given if it holds in any order of the others.
 
+import { podName } from '#agent/decide/pods/pod.ts';
 import { workloadLabel } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import { Loads, resourcesOf } from '../fit/load.ts';
 import { planDaemonSet } from './daemon-set.ts';
-import { emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
+import { atRiskIn, emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
 import { type Planner, planReplicas } from './replicas.ts';
 import {
   isInSteps,
   noPodReason,
+  ROLLOUT,
   startOf,
+  surgeCount,
   type WorkloadChange,
   withoutPods,
   withPods,
 } from './workload-change.ts';
-
-export const ROLLOUT = 'the rollout';
 
 export function planWorkload(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> {
   const { template, oldPods, state } = change;
@@ -35,7 +36,7 @@ function planNothing(change: WorkloadChange, planOn: Planner): Parsed<Preemption
   if (!checked.ok) return checked;
   const { warnings } = checked.value;
   if (unknown !== undefined)
-    return parsed({ ...emptyPlan('not-known', unknown), notModelled: [ROLLOUT], warnings });
+    return parsed({ ...emptyPlan('not-known', unknown.detail), notModelled: [unknown.subject], warnings });
   return parsed({
     ...emptyPlan('not-needed', noPodReason(change)),
     workloadVictims: [],
@@ -55,8 +56,45 @@ function planPods(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPla
   const { outcome, replica, warnings } = after.value;
   const fitsNowhere = replica?.number === 1 && (outcome === 'no-candidate' || outcome === 'not-eligible');
   if (outcome === 'not-known' || (fitsNowhere && change.rollout === 'gradual')) return after;
-  const reason = `the result depends on the order of its rolling update, which is not simulated; the new pods ${FATES[plan.value.outcome]} beside the old ones, and ${FATES[outcome]} once those have gone`;
-  return parsed({ ...emptyPlan('not-known', reason), notModelled: [ROLLOUT], warnings });
+  const first = planFirstStep(change, planOn);
+  const reason = `${firstStepText(first)}the result depends on the order of its rolling update, which is not simulated; the new pods ${FATES[plan.value.outcome]} beside the old ones, and ${FATES[outcome]} once those have gone`;
+  // Later steps can only add victims, so each case includes those of the first.
+  const later = [[], plan.value.workloadVictims ?? [], after.value.workloadVictims ?? []];
+  const cases = victimChoices(first).flatMap((victims) => later.map((more) => [...victims, ...more]));
+  return parsed({
+    ...emptyPlan('not-known', reason),
+    atRisk: atRiskIn(cases),
+    notModelled: [ROLLOUT],
+    warnings,
+  });
+}
+
+/** A Deployment first creates its surge beside all old pods. A StatefulSet fills a gap, or else replaces its last pod. */
+function planFirstStep(change: WorkloadChange, planOn: Planner): PreemptionPlan | undefined {
+  const { rollout, newPods, oldPods, snapshot } = change;
+  const oldOf = (pod: SchedulingPod): readonly SchedulingPod[] =>
+    oldPods.filter(({ name }) => name === pod.name);
+  const gaps = newPods.filter((pod) => oldOf(pod).length === 0).slice(0, 1);
+  const inTurn = gaps.length > 0 ? gaps : newPods.slice(-1);
+  const pods = rollout === 'in-turn' ? inTurn : newPods.slice(0, surgeCount(change));
+  if (pods.length === 0) return undefined;
+  const start = withoutPods(snapshot, rollout === 'in-turn' ? pods.flatMap(oldOf) : []);
+  const plan = planReplicas({ ...change, newPods: pods, count: pods.length }, start, planOn);
+  return plan.ok ? plan.value : undefined;
+}
+
+function firstStepText(first: PreemptionPlan | undefined): string {
+  if (first?.outcome === 'planned') return 'its first step already has to preempt, and the rest of ';
+  const isStuck = first?.outcome === 'no-candidate' || first?.outcome === 'not-eligible';
+  return isStuck ? 'a pod of its first step stays pending until an old one goes, and the rest of ' : '';
+}
+
+/** The victims of a plan, once for each node among which the scheduler draws lots. */
+function victimChoices(plan: PreemptionPlan | undefined): readonly (readonly string[])[] {
+  const { workloadVictims = [], victims = [], candidates = [], tiedNodes = [] } = plan ?? {};
+  const ofSiblings = workloadVictims.filter((name) => !victims.some((pod) => podName(pod) === name));
+  const tied = candidates.filter(({ node }) => tiedNodes.includes(node));
+  return [workloadVictims, ...tied.map((one) => [...ofSiblings, ...one.victims.map(podName)])];
 }
 
 const FATES = {

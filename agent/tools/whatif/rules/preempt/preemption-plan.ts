@@ -107,12 +107,35 @@ export interface PreemptionCandidate {
   readonly obstacles?: readonly Obstacle[];
 }
 
+/** What is known of the victims although the outcome is not. Pods are `namespace/name`, sorted. */
+export interface VictimsAtRisk {
+  /** Some pod is preempted in every case. */
+  readonly preempts: boolean;
+  /** Those that are preempted in every case. */
+  readonly certain: readonly string[];
+  /** Those that are preempted only in some. */
+  readonly possible: readonly string[];
+}
+
+/** Sums up the victims of all the cases that were tried. */
+export function atRiskIn(cases: readonly (readonly string[])[]): VictimsAtRisk {
+  const all = [...new Set(cases.flat())].sort();
+  const isCertain = (name: string): boolean => cases.every((victims) => victims.includes(name));
+  return {
+    preempts: cases.every((victims) => victims.length > 0),
+    certain: all.filter(isCertain),
+    possible: all.filter((name) => !isCertain(name)),
+  };
+}
+
 /** What the scheduler would do for an unschedulable pod or group. */
 export interface PreemptionPlan {
   /** For a manifest of a workload: which of its new replicas the plan is for. The earlier ones are in `queue`. */
   readonly replica?: { readonly number: number; readonly of: number };
   /** For a workload: the pods that its new pods preempt in all, as `namespace/name`. Absent if that is not known. */
   readonly workloadVictims?: readonly string[];
+  /** Only where the outcome is `not-known` because it depends on an order. */
+  readonly atRisk?: VictimsAtRisk;
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
   /** The node that the scheduler picks, with or without preemption. Null for groups, and if there is none. */

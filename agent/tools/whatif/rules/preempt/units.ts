@@ -55,7 +55,7 @@ export function preemptionUnits(
     const group = groups.findLast(({ disruptionMode }) => disruptionMode === 'all');
     const priority = effectivePriority(pod, groups);
     if (group === undefined) {
-      const rank = isInGroup(pod, release) ? 2 : 1;
+      const rank = isInGroup(pod, release) && !groups.some(ranksMembersAlone) ? 2 : 1;
       const { namespace, name } = pod;
       alone.push({ namespace, name, rank, priority, pods: [pod], ...earliestStart([pod]) });
     } else {
@@ -73,6 +73,10 @@ export function preemptionUnits(
 /** A pod that references a group has group rank even if the group is missing or has another mode. */
 function isInGroup(pod: SchedulingPod, release: SchedulerRelease): boolean {
   return release === '1.37' && pod.podGroupName !== undefined;
+}
+
+function ranksMembersAlone(group: AnyGroup): boolean {
+  return group.kind === 'PodGroup' && group.membersRankAlone === true;
 }
 
 function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingPod[]): PreemptionUnit {

@@ -1,4 +1,7 @@
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import type { Unknown } from '../fit/filter.ts';
+
+export const ROLLOUT = 'the rollout';
 
 /**
  * How a controller replaces pods when their template changes.
@@ -29,9 +32,32 @@ export interface WorkloadChange {
   /** What keeps it from creating or replacing pods, as a clause. */
   readonly heldBy?: string;
   /** Why its new pods cannot be told. */
-  readonly unknown?: string;
+  readonly unknown?: Pick<Unknown, 'subject' | 'detail'>;
+  /** A Deployment's maxSurge and maxUnavailable, in pods. */
+  readonly bounds?: { readonly surge: number; readonly unavailable: number };
+  /** An autoscaler asks for some of the new pods. */
+  readonly isAutoscaled?: boolean;
   /** The cluster with the volume claims of the new pods. */
   readonly snapshot: ClusterSnapshot;
+}
+
+/** A Pod counts as a workload of one replica. */
+export function changeOfPod(pod: SchedulingPod, snapshot: ClusterSnapshot): WorkloadChange {
+  return {
+    template: pod,
+    count: 1,
+    newPods: [pod],
+    oldPods: [],
+    surplusPods: [],
+    rollout: 'none',
+    state: 'unknown',
+    snapshot: pod.nodeName === undefined ? withoutPods(snapshot, [pod]) : snapshot,
+  };
+}
+
+/** How many new pods a gradual rollout creates before it ends any old one. */
+export function surgeCount({ bounds, count, oldPods }: WorkloadChange): number {
+  return bounds === undefined ? 0 : Math.max(0, Math.min(count, bounds.surge + count - oldPods.length));
 }
 
 /** The cluster when the first new pod is created. */

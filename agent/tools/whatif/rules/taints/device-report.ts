@@ -1,5 +1,12 @@
 import { type TolerationEntry, tolerationEntry } from '#agent/decide/taints/tolerations.ts';
-import type { Device, DeviceName, DeviceSnapshot, DeviceTaint, ResourceClaim } from '#agent/model/device.ts';
+import type {
+  AllocatedDevice,
+  Device,
+  DeviceName,
+  DeviceSnapshot,
+  DeviceTaint,
+  ResourceClaim,
+} from '#agent/model/device.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { BY_NAME } from '../preempt/units.ts';
@@ -195,4 +202,18 @@ function taintEntry({ key, value, effect, timeAddedMs }: DeviceTaint): DeviceTai
 function timeText(ms: number | undefined): string | null {
   const time = new Date(ms ?? Number.NaN);
   return Number.isNaN(time.getTime()) ? null : time.toISOString().replace('.000Z', 'Z');
+}
+
+/** From 1.38, a toleration without an effect also keeps a pod from being evicted for a device's taint. */
+export function asNewerControllerReads(snapshot: DeviceSnapshot): DeviceSnapshot {
+  const widened = (device: AllocatedDevice): AllocatedDevice => ({
+    ...device,
+    tolerations: device.tolerations.flatMap((one) =>
+      one.effect === '' ? [one, { ...one, effect: 'NoExecute' }] : one,
+    ),
+  });
+  return {
+    ...snapshot,
+    claims: snapshot.claims.map((claim) => ({ ...claim, devices: claim.devices.map(widened) })),
+  };
 }

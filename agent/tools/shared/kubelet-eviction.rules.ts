@@ -1,0 +1,45 @@
+// Why the kubelet evicted a pod. Only the message of the pod's status tells.
+import type { StarvedResource } from '#agent/decide/signals/usage.ts';
+import type { Pod } from '#agent/model/pod.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+
+export type KubeletEviction =
+  /** The kubelet did not admit the pod, so it never ran. */
+  | { readonly kind: 'rejected'; readonly conditions: readonly string[] }
+  /** `usedBytes` has the containers that were over their requests. */
+  | {
+      readonly kind: 'shortage';
+      readonly resource: StarvedResource;
+      readonly usedBytes: ReadonlyMap<string, bigint>;
+    }
+  | { readonly kind: 'storage-limit' }
+  | { readonly kind: 'unknown' };
+
+const RESOURCES: ReadonlyMap<string, StarvedResource> = new Map([
+  ['memory', 'memory'],
+  ['ephemeral-storage', 'disk'],
+  ['inodes', 'inodes'],
+  ['pids', 'pids'],
+]);
+
+/** Undefined if the kubelet has not evicted the pod. */
+export function kubeletEviction({ disruption }: Pick<Pod, 'disruption'>): KubeletEviction | undefined {
+  if (disruption?.reason !== 'Evicted') return undefined;
+  const { message = '' } = disruption;
+  const conditions = /The node had condition: \[([^\]]+)\]/.exec(message)?.[1];
+  if (conditions !== undefined) return { kind: 'rejected', conditions: conditions.split(' ').toSorted() };
+  const resource = RESOURCES.get(/low on resource: ([\w-]+)/.exec(message)?.[1] ?? '');
+  if (resource !== undefined) return { kind: 'shortage', resource, usedBytes: usageIn(message) };
+  const isAtLimit = /Usage of EmptyDir volume|ephemeral local storage|local ephemeral storage/.test(message);
+  return { kind: isAtLimit ? 'storage-limit' : 'unknown' };
+}
+
+function usageIn(message: string): ReadonlyMap<string, bigint> {
+  const usages = [...message.matchAll(/Container (\S+) was using (\S+),/g)];
+  return new Map(
+    usages.flatMap(([, container = '', amount = '']) => {
+      const quantity = parseQuantity(amount);
+      return quantity.ok ? [[container, quantityToInteger(quantity.value)] as const] : [];
+    }),
+  );
+}

@@ -1,0 +1,108 @@
+// Where the model ends. It is one of the scheduler, so what controllers and admission add is only named, and only in an answer
+// that it could change.
+
+import { isCritical, isFinished, podName } from '#agent/decide/pods/pod.ts';
+import { priorityOf } from '#agent/decide/pods/priority.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
+import type { SnapshotRead } from '../read/read-snapshot.ts';
+import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
+import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
+import type { WorkloadChange } from '../rules/preempt/workload-change.ts';
+import { exceededQuota, type NewPods, unstatedForQuota } from '../rules/quota.ts';
+
+/**
+ * Why the API server would create none of a workload's new pods; undefined if it may. `all` is everything that is applied with
+ * it: a pod that any of them ends gives its share back.
+ */
+export function quotaRefusal(
+  change: WorkloadChange,
+  all: readonly WorkloadChange[],
+  { quotas, limitRanges }: SnapshotRead,
+): string | undefined {
+  const { template } = change;
+  if (newPodsOf(change).count === 0) return undefined;
+  const endsPods = all.some(({ oldPods, surplusPods }) => oldPods.length + surplusPods.length > 0);
+  const why =
+    (limitRanges.length > 0 ? undefined : unstatedForQuota(quotas, template)) ??
+    (endsPods ? undefined : exceededQuota(quotas, [{ template, count: 1 }]));
+  return why && `a quota admits no such pod, so none is created (${why})`;
+}
+
+function newPodsOf(change: WorkloadChange): NewPods {
+  const { template, count } = change;
+  // One that a cluster has created has passed its quotas.
+  if (template.phase !== undefined || template.createdAt !== undefined) return { template, count: 0 };
+  const isDaemon = template.controllerKind === 'DaemonSet';
+  return { template, count: isDaemon ? (daemonWorkOf(change)?.targets.length ?? 0) : count };
+}
+
+/** The plan with what it assumes beyond the scheduler. `changes` are the workloads that it has placed. */
+export function withModelLimits<Plan extends PreemptionPlan>(
+  plan: Plan,
+  changes: readonly WorkloadChange[],
+  { snapshot, quotas }: SnapshotRead,
+): Plan {
+  const victims = plan.workloadVictims ?? plan.victims.map(podName);
+  const exceeded = exceededQuota(quotas, changes.map(newPodsOf));
+  const assumptions = [
+    ...(exceeded === undefined
+      ? []
+      : [`its quota admits all new pods, although it is too small now (${exceeded})`]),
+    ...replacementAssumption(new Set(victims), snapshot),
+    ...(victims.length > 0 && !('workloads' in plan) ? changes.flatMap(autoscalerAssumption) : []),
+    ...changes.flatMap(pressureAssumption),
+  ];
+  return assumptions.length === 0
+    ? plan
+    : { ...plan, assumptions: [...(plan.assumptions ?? []), ...assumptions] };
+}
+
+/** A DaemonSet's pod and a static one can only return to the node that they have just lost. */
+function isRecreatedElsewhere({ controllerKind, preemptionPolicy }: SchedulingPod): boolean {
+  return ![undefined, 'DaemonSet', 'Node'].includes(controllerKind) && preemptionPolicy !== 'Never';
+}
+
+function replacementAssumption(victims: ReadonlySet<string>, { pods }: ClusterSnapshot): readonly string[] {
+  if (victims.size === 0) return [];
+  const lowest = pods
+    .filter((pod) => pod.nodeName !== undefined && !isFinished(pod) && !victims.has(podName(pod)))
+    .reduce((priority, pod) => Math.min(priority, priorityOf(pod)), Infinity);
+  const names = pods
+    .filter((pod) => victims.has(podName(pod)) && isRecreatedElsewhere(pod) && priorityOf(pod) > lowest)
+    .map(podName);
+  return names.length === 0
+    ? []
+    : [`what a controller creates in place of ${truncatedList(names)} does not preempt a lower pod in turn`];
+}
+
+/** The orders of a chart already vary when a replica arrives. */
+function autoscalerAssumption({ isAutoscaled, count }: WorkloadChange): readonly string[] {
+  return isAutoscaled === true && count > 1
+    ? [
+        'all replicas arrive at once; if its autoscaler adds some after the first victims have gone, others may be chosen',
+      ]
+    : [];
+}
+
+/** A DaemonSet's pods tolerate these taints, but a kubelet admits only critical pods while it has the condition. */
+const PRESSURE_TAINTS: readonly string[] = [
+  'node.kubernetes.io/disk-pressure',
+  'node.kubernetes.io/pid-pressure',
+];
+
+function pressureAssumption(change: WorkloadChange): readonly string[] {
+  const { template, snapshot } = change;
+  if (template.controllerKind !== 'DaemonSet' || isCritical(template)) return [];
+  const targets = new Set(daemonWorkOf(change)?.targets);
+  const names = snapshot.nodes
+    .filter(
+      ({ name, taints }) => targets.has(name) && taints.some(({ key }) => PRESSURE_TAINTS.includes(key)),
+    )
+    .map(({ name }) => name);
+  return names.length === 0
+    ? []
+    : [
+        `the pressure on ${truncatedList(names)} ends; until then, the kubelet rejects the pod of ${podName(template)}`,
+      ];
+}

@@ -1,0 +1,36 @@
+// Helm's hooks: objects of a chart that Helm creates before or after the others, or not at all.
+
+import { Fields } from '#agent/observe/files/fields.ts';
+import type { ManifestObject } from '#agent/observe/files/manifest-objects.ts';
+import { asString } from '#config/text/plain-value.ts';
+
+export interface HelmHook {
+  /** Such as `pre-install` or `test`. */
+  readonly events: readonly string[];
+  /** Hooks of one event run by ascending weight, and then by name. */
+  readonly weight: number;
+}
+
+export type HelmOperation = 'install' | 'upgrade';
+
+/** Undefined for any other object. Helm ignores the case of an event, and a weight that is no number. Throws FieldFault. */
+export function helmHookOf({ value, path }: ManifestObject): HelmHook | undefined {
+  const annotations = new Fields(value, path).map('metadata').map('annotations');
+  const events = asString(annotations.plain('helm.sh/hook'));
+  if (events === undefined) return undefined;
+  const weight = Number(annotations.plain('helm.sh/hook-weight'));
+  return {
+    events: events.split(',').map((event) => event.trim().toLowerCase()),
+    weight: Number.isInteger(weight) ? weight : 0,
+  };
+}
+
+/** When an operation runs the hook: before it creates the release's objects, afterwards, at both times or never. */
+export function timesOf({ events }: HelmHook, operation: HelmOperation): readonly ('pre' | 'post')[] {
+  return (['pre', 'post'] as const).filter((time) => events.includes(`${time}-${operation}`));
+}
+
+/** Whether neither an install nor an upgrade creates it, as with a test. */
+export function isIdle(hook: HelmHook | undefined): boolean {
+  return hook !== undefined && timesOf(hook, 'install').length + timesOf(hook, 'upgrade').length === 0;
+}
