@@ -182,6 +182,18 @@ function excess(
   };
 }
 
+/** Thresholds of over half the capacity. A threshold is what has to stay available, and such a one is usually meant as a level of usage. */
+export function invertedThresholds(settings: BothSettings, capacities: Capacities): readonly SettingFault[] {
+  return Object.values(scopesOf(settings, capacities)).flatMap(({ configuration, thresholds }) =>
+    thresholds.flatMap(({ type, signal, value, derived }): readonly SettingFault[] => {
+      const percent = 'percentage' in value ? Math.round(value.percentage * 100) : 0;
+      if (percent <= 50 || derived) return [];
+      const message = `${percent}% has to stay available, so pods are evicted once ${100 - percent}% is used; to evict at a usage of ${percent}%, write ${100 - percent}%`;
+      return [{ configuration, path: [...PATHS[configuration][type], signal], message }];
+    }),
+  );
+}
+
 /** Soft thresholds that a hard one always precedes on this node. Two amounts of one kind are compared when they are read. */
 export function unreachableSoftThresholds(
   settings: BothSettings,

@@ -128,7 +128,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await expect.poll(async () => (await fetch(`${url}snapshot`)).ok, { timeout: 120_000 }).toBe(true);
     const { page, faults } = await openTab(browser, url);
     const picture = (name: string) => page.screenshot({ path: `reports/page-${name}.png` });
-    await shows(page, '#next', /No pressure\s+Nothing at risk/);
+    await shows(page, '#next', /No pressure\s+No shortage/);
     await picture('calm');
 
     started('fake-tree', '--dir', root, '--grow', 'batch');
@@ -138,7 +138,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await shows(page, '#decisions', 'was evicted for allocatableMemory.available');
     await shows(page, '#badges', /MemoryPressure clears in \d+ (?:min|s)/);
     await shows(page, '#history-title', 'allocatableMemory.available');
-    await shows(page, '#next', /Recovered\s+Nothing at risk/);
+    await shows(page, '#next', /Recovered\s+No shortage/);
     await picture('after');
     await expectUsable(page);
     expect(faults).toEqual([]);

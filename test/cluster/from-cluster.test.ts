@@ -98,7 +98,7 @@ describe('--from-cluster', () => {
     const stats = ['--stats', `summary:${await get('summary.json', '--raw', `${NODE}/proxy/stats/summary`)}`];
     for (const [command, more, expected] of [
       [['plan', '--reservation-policy', 'TieredReservation'], stats, 'allocatable 9.5Gi before thresholds,'],
-      [['plan', '--throttling-factor', '0.9'], stats, 'would have room'],
+      [['plan', '--throttling-factor', '0.9'], stats, 'would stay below memory.high'],
       [['rank'], stats, 'team-lab/notebook-alice'],
       [['status'], stats, 'hard 500Mi'],
       [['advise'], stats, 'should be resized'],

@@ -100,7 +100,7 @@ describe('on a node', () => {
   default/cache (app) would only lose idle page cache: its memory.current is 1200Mi and it needs 200Mi under a memory.high of 1000Mi
 1 container would be near memory.high, at 90% or more:
   default/near (app) is close to being throttled: its memory.current is 900Mi and it needs 900Mi under a memory.high of 1000Mi
-1 container would have room: default/idle (app).
+1 container would stay below memory.high: default/idle (app).
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
 Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.
 `);

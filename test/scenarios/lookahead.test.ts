@@ -252,6 +252,14 @@ describe('eviction.lookahead of 2 s', () => {
     expect([fallbackOf(), fallbackOf(run({ isCache: true }).order)]).toEqual([undefined, 0]);
   });
 
+  it('gives the last fallback all the time that it needs', () => {
+    const outage = run().story;
+    outage.end(8.5, { kind: 'unreachable', why: 'it is down' });
+    const timeoutAmong = (fallbackCount: number) =>
+      planAttempt(outage.state, run({ isCache: true }).order, { atMs: 30_000, fallbackCount }).timeoutMs;
+    expect([timeoutAmong(1), timeoutAmong(2)]).toEqual([undefined, expect.any(Number)]);
+  });
+
   it('keeps the numbers of its cause across a restart', () => {
     const stored = pendingEvictions(story.state).map(printPending);
     expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.trigger).toEqual(order.trigger);

@@ -1,7 +1,7 @@
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
 import { locatedFault, readCapacities } from '#agent/inputs/possible-amounts.ts';
-import { unreachableSoftThresholds, withinCapacity } from '#config/eviction/capacity.ts';
+import { invertedThresholds, unreachableSoftThresholds, withinCapacity } from '#config/eviction/capacity.ts';
 import type { Finding } from '#config/finding.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 
@@ -25,12 +25,13 @@ export function capacityFindings(
   const soft = unreachableSoftThresholds(possible, capacities).map((fault) =>
     locatedFault(fault, node.texts),
   );
-  if (!mayBeOtherNode || hasNode) return { errors: impossible, warnings: soft };
+  const inverted = invertedThresholds(possible, capacities).map((fault) => locatedFault(fault, node.texts));
+  if (!mayBeOtherNode || hasNode) return { errors: impossible, warnings: [...soft, ...inverted] };
   const warnings = [...impossible, ...soft].map((finding) => ({
     ...finding,
     message: `${finding.message}. If the file is not for this machine, give --node FILE`,
   }));
-  return { errors: [], warnings };
+  return { errors: [], warnings: [...warnings, ...inverted] };
 }
 
 /** The files that the DaemonSet mounts are the node's own. */

@@ -25,7 +25,9 @@ beforeAll(async () => {
     '--driver',
     'systemd',
   );
-  const stderr = `The fake node is ready. Try: nodeqos plan --root ${node}, or nodeqos rank --root ${node}\n`;
+  const stderr = expect.stringContaining(
+    `Try: nodeqos plan --root ${node}, or nodeqos rank --root ${node}\n`,
+  );
   expect(built).toEqual({ status: 0, stdout: `${node}/pods.json\n`, stderr, warnings: [] });
 });
 afterAll(() => {

@@ -175,6 +175,20 @@ describe('--from-cluster', () => {
     expect(stderr.match(/statefulsets \S*\s?(?:shop|lab)/g)).toHaveLength(2);
   });
 
+  it('counts what may limit new pods, and still answers if a role does not allow all of it', async () => {
+    kubectl(`case "$2" in
+      nodes,*) echo '{kind: Node, metadata: {name: n1}, status: {allocatable: {memory: 1G, pods: 9}}}';;
+      resourcequotas) echo '{kind: ResourceQuota, metadata: {name: team}, spec: {hard: {pods: 0}}}';;
+      horizontalpodautoscalers|limitranges|jobs) echo 'Error from server (Forbidden)' >&2; exit 1;;
+      *) echo '{kind: List, items: []}';;
+    esac`);
+    const pod =
+      '{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: app, image: app}]}}';
+    const { stdout, warnings } = await run('preempt', '--cluster', '--pod', place.write('pod.yaml', pod));
+    expect(stdout).toContain('a quota admits no such pod');
+    expect(warnings.filter((one) => one.includes('permission denied'))).toHaveLength(3);
+  });
+
   it('does not take pods that kubectl cannot discover for an empty cluster', async () => {
     kubectl(`case "$2" in
       nodes,*) echo '{kind: Node, metadata: {name: n1}}';;

@@ -75,6 +75,8 @@ export interface Measurement {
   readonly failure: string | null;
   readonly tookMs: number;
   readonly lowestAvailableMib: number;
+  /** How often a task of the node had to reclaim for itself: `allocstall` in /proc/vmstat. */
+  readonly allocationStalls?: number;
   readonly agent: {
     readonly cpuMs: number;
     /** Null unless it was restarted. */

@@ -87,6 +87,8 @@ export interface PodRun extends PodResult {
   /** Without the CPU that a restart of the agent took from it, on this node with one CPU. Infinite if it never finished. */
   readonly jobMs: number;
   readonly systemOomKills: number;
+  /** Of the whole node. */
+  readonly allocationStalls?: number;
 }
 
 /** `results` are those of one LRU. */
@@ -99,7 +101,7 @@ export function podRuns(
   return results
     .filter((one) => one.story === playedStory(story, variant) && one.variant === variant)
     .filter((one) => whyInvalid(one) === undefined)
-    .flatMap(({ pods, isCut, agent }) =>
+    .flatMap(({ pods, isCut, agent, allocationStalls }) =>
       pods
         .filter((pod) => pod.name === name)
         .map((pod) => {
@@ -108,6 +110,7 @@ export function podRuns(
           return {
             ...pod,
             isCut,
+            allocationStalls,
             jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
             systemOomKills: agent?.systemOomKills ?? 0,
           };

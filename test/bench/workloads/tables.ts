@@ -70,7 +70,12 @@ const TABLES: readonly Table[] = [
     title: 'Two databases and a system service under a steady load',
     aims: ['steady'],
     base: 'none',
-    columns: { ...COMMON, ...MEMORY, Queries: least((run) => run.transactions) },
+    columns: {
+      ...COMMON,
+      ...MEMORY,
+      'Allocation stalls': plain((run) => run.allocationStalls),
+      Queries: least((run) => run.transactions),
+    },
   },
   {
     title: 'Servers beside a neighbour; ratios to `alone`',

@@ -80,7 +80,7 @@ describe('the lock', () => {
     held(acquireLock(state, 'apply', NOW));
     expect(acquireLock(state, 'reset', NOW + 1)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}: nodeqos apply (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}: nodeqos apply (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, so try again when it has ended`,
     });
     expect(readdirSync(state)).toEqual(['lock']);
     expect(holder()['command']).toBe('apply');
@@ -108,7 +108,7 @@ describe('the lock', () => {
     lockedBy({ pidNamespace: 'pid:[1]', pid: 7 });
     expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}: nodeqos run (PID 7) has held the lock since ${SINCE}, in a PID namespace that is not visible from here; remove ${lockPath(state)} if it is gone; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}: nodeqos run (PID 7) has held the lock since ${SINCE}, in a PID namespace that is not visible from here; remove ${lockPath(state)} if it is gone; only one may write, so stop that agent first`,
     });
   });
 
@@ -183,7 +183,7 @@ describe('taking over', () => {
     writeFileSync(`${lockPath(state)}.takeover`, JSON.stringify(taker));
     expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'busy',
-      message: `${lockPath(state)}.takeover: nodeqos reset (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, try again when it has ended`,
+      message: `${lockPath(state)}.takeover: nodeqos reset (PID ${process.pid}) has held the lock since ${SINCE}; only one may write, so try again when it has ended`,
     });
     expect(holder()['token']).toBe('other');
   });

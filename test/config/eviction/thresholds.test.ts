@@ -162,7 +162,7 @@ describe('readThresholds', () => {
     [
       'an unknown signal',
       { hard: { 'mem.available': '1Gi' } },
-      [`hard.mem.available: ${unsupported('mem.available')}`],
+      ['hard.mem.available: "mem.available" is not an eviction signal; did you mean memory.available?'],
     ],
     [
       'a negative amount',
@@ -199,7 +199,7 @@ describe('readThresholds', () => {
     [
       'one that is good and one that is unknown',
       { hard: { 'memory.available': '150Mi', 'mem.available': '150Mi' } },
-      [`hard.mem.available: ${unsupported('mem.available')}`],
+      ['hard.mem.available: "mem.available" is not an eviction signal; did you mean memory.available?'],
     ],
     [
       'a threshold of 0',

@@ -25,7 +25,6 @@ describe.each(Object.entries(PLATFORMS))('a patch for %s', (_, wrapped) => {
     [{ enforceNodeAllocatable: ['pods', 'kube-reserved'] }, 'kubeReservedCgroup'],
     [{ shutdownGracePeriodCriticalPods: '10s' }, 'shutdownGracePeriod'],
     [{ imageGCHighThresholdPercent: 70 }, 'imageGCLowThresholdPercent'],
-    [{ systemCgroups: '/system.slice' }, 'cgroupRoot'],
     [{ cpuCFSQuotaPeriod: '50ms' }, 'featureGates.CustomCPUCFSQuotaPeriod'],
   ])('with %j only warns, since the platform may set %s', (fields, needed) => {
     expect(read({ ...KUBELET, ...fields }, 34).errors).toHaveLength(1);

@@ -151,7 +151,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'unknown choices': [
     'cgroupDriver: cgroup\nconfigMapAndSecretChangeDetectionStrategy: Poll\nhairpinMode: x\nmemoryReservationPolicy: HardReservation\ntopologyManagerPolicy: x\ntopologyManagerScope: x',
     [
-      'f:3:1: cgroupDriver: "cgroup" is not supported; write cgroupfs or systemd',
+      'f:3:1: cgroupDriver: "cgroup" is not supported; did you mean cgroupfs?',
       'f:4:1: configMapAndSecretChangeDetectionStrategy: "Poll" is not supported; write Get or Cache or Watch',
       'f:5:1: hairpinMode: "x" is not supported; write none or hairpin-veth or promiscuous-bridge',
       'f:6:1: memoryReservationPolicy: "HardReservation" is not supported; write None or TieredReservation (the field is ignored by 1.33, 1.34, 1.35: see --kubelet-version)',

@@ -157,7 +157,7 @@ describe('run that does not start', () => {
     const second = nodeqos(['run', '--once', '--root', on.node.root, '--listen', 'none']);
     expect([second.status, second.stdout]).toEqual([75, '']);
     expect(normalised(second.stderr.split('\n').at(-2) ?? '', on.node.root)).toBe(
-      `nodeqos: NODE/var/lib/nodeqos/lock: nodeqos run (PID N) has held the lock since TIME; only one may write, try again when it has ended`,
+      `nodeqos: NODE/var/lib/nodeqos/lock: nodeqos run (PID N) has held the lock since TIME; only one may write, so stop that agent first`,
     );
     expect(second.stderr).toContain(`PID ${pid}`);
     expect(on.records('start')).toHaveLength(1);

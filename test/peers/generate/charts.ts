@@ -117,3 +117,35 @@ function autoscaler(name: string, { replicas }: Version): Manifest {
     },
   };
 }
+
+/**
+ * A chart with hooks, for one node that has 1Gi left beside three pods of 1Gi. The two pre-install hooks and the application each
+ * have to preempt, and would cost more pods side by side than one after another.
+ */
+export function hookedChartCase(dice: Dice): WorkloadCluster {
+  const sized = (kind: Kind, name: string, memoryMi: number): Manifest =>
+    workload({ kind, name, spec: {}, podSpec: {} }, { replicas: 1, memoryMi, image: 'app:1' });
+  const hook = (name: string, events: string, memoryMi: number): Manifest => {
+    const job = sized('Job', name, memoryMi);
+    return { ...job, metadata: { ...job.metadata, annotations: { 'helm.sh/hook': events } } };
+  };
+  const pods = [1, 2, 3].map((priority) => ({
+    name: `${WORKLOAD_NAMESPACE}/p${priority}`,
+    node: 'n1',
+    priority,
+    requests: { memory: '1Gi' },
+  }));
+  return {
+    nodes: [{ name: 'n1', allocatable: { cpu: '8', memory: '4Gi', pods: '110' } }],
+    pods,
+    objects: [],
+    isChart: true,
+    applied: [
+      sized('Deployment', 'app', dice.whole(1100, 3000)),
+      hook('migrate', 'pre-install,pre-upgrade', dice.whole(1100, 2000)),
+      hook('seed', 'Pre-Install', dice.whole(1100, 2000)),
+      hook('cleanup', 'pre-upgrade', 5000),
+      hook('ping', 'test', 5000),
+    ],
+  };
+}

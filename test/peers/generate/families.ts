@@ -1,5 +1,5 @@
 import type { CaseCluster } from '../case.ts';
-import { chartCase } from './charts.ts';
+import { chartCase, hookedChartCase } from './charts.ts';
 import {
   affinity,
   antiAffinity,
@@ -174,6 +174,7 @@ export const FAMILIES: readonly Family[] = [
     shortCount: 0,
     generate: (dice) => chartCase(dice, 1),
   },
+  { name: 'helm-hooks', peer: 'controllers', fullCount: 5, shortCount: 1, generate: hookedChartCase },
   { name: 'templates', peer: 'revisions', fullCount: 300, shortCount: 3, generate: templateCase },
   { name: 'no-execute', peer: 'taint-controller', fullCount: 400, generate: taintedNode },
 ];

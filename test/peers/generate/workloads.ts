@@ -18,6 +18,8 @@ export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 export interface WorkloadCluster extends CaseCluster {
   readonly applied?: readonly Manifest[];
   readonly installed?: readonly Manifest[];
+  /** Helm installs `applied`, instead of kubectl. */
+  readonly isChart?: true;
 }
 
 export type Kind = 'Deployment' | 'Job' | 'StatefulSet' | 'DaemonSet';

@@ -8,7 +8,7 @@ import { type Labels, type Manifest, type ManifestCase, nodeManifest, podManifes
 import { ZONE } from '../generate/draft.ts';
 import type { Params } from '../generate/families.ts';
 import { WORKLOAD_NAMESPACE } from '../generate/workloads.ts';
-import { apply, create, isObserved, pathOf, remove, trimmed } from './objects.ts';
+import { apply, create, install, isObserved, pathOf, remove, trimmed } from './objects.ts';
 import type { Peer } from './peer.ts';
 
 const RATES = { kubeconfig: 'kubeconfig', 'kube-api-qps': 1000, 'kube-api-burst': 1000 };
@@ -81,9 +81,10 @@ class Trial {
     ];
     const neighbours = pods.filter((pod) => before.some((one) => nameOf(one) === pod.name));
     this.#preempted.clear();
-    await apply(this.#plane, applied);
-    const after = await this.#settled(applied);
-    await this.#clear(applied, setting);
+    const created = this.#params.isChart ? await this.#install(applied) : applied;
+    if (!this.#params.isChart) await apply(this.#plane, applied);
+    const after = await this.#settled(created);
+    await this.#clear(created, setting);
     const gone = neighbours.map((pod) => pod.name).filter((one) => !after.map(nameOf).includes(one));
     const victims = [...new Set([...gone, ...this.#preempted])];
     const outcome = victims.length > 0 ? 'planned' : 'not-needed';
@@ -95,6 +96,20 @@ class Trial {
       applied,
       expected: { outcome: after.some(isPending) ? 'no-candidate' : outcome, victims },
     };
+  }
+
+  /** Plays the kubelets while Helm runs, and lets each hook succeed. Returns the objects that Helm has created. */
+  async #install(chart: readonly Manifest[]): Promise<readonly Manifest[]> {
+    const installing = install(this.#plane, this.#params.name, chart).then(() => true);
+    while (!(await Promise.race([installing, sleep(QUIET_MS, false)]))) {
+      const pods = await this.#list(PODS, 'Pod');
+      for (const pod of pods.filter(isPreempted)) this.#preempted.add(nameOf(pod));
+      await this.#advance(pods.filter((pod) => 'deletionTimestamp' in pod.metadata || isStarting(pod)));
+      for (const pod of pods.filter(isRunningJob))
+        await this.#api.send('PATCH', `${pathOf(pod)}/status`, { status: { phase: 'Succeeded' } });
+    }
+    const statuses = await Promise.all(chart.map((object) => this.#api.status(pathOf(object))));
+    return chart.filter((_, at) => statuses[at] === 200);
   }
 
   async #list(path: string, kind: string): Promise<readonly Stored[]> {
@@ -206,6 +221,10 @@ function isPending({ spec }: Manifest): boolean {
 
 function isStarting(pod: Manifest): boolean {
   return !isPending(pod) && pod.status?.['phase'] === 'Pending';
+}
+
+function isRunningJob({ spec, status }: Manifest): boolean {
+  return spec?.['restartPolicy'] === 'Never' && status?.['phase'] === 'Running';
 }
 
 function isWorkload({ spec = {} }: Manifest): boolean {

@@ -1,8 +1,9 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Api } from '#test/cluster/api.ts';
 import type { ControlPlane } from '#test/cluster/control-plane.ts';
-import type { Manifest } from '../case.ts';
+import { helm } from '#test/cluster/helm.ts';
+import { type Manifest, manifestText } from '../case.ts';
 
 function collectionOf({ apiVersion, kind, metadata: { namespace } }: Manifest): string {
   const group = apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`;
@@ -41,6 +42,28 @@ export async function apply(plane: ControlPlane, items: readonly Manifest[]): Pr
   const file = join(plane.folder, 'applied.json');
   writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
   await plane.kubectl('apply', '--validate=false', '--filename', file);
+}
+
+/** Installs the objects as a chart. Helm returns once its hooks have ended and the other objects exist. */
+export async function install(
+  { folder }: ControlPlane,
+  release: string,
+  items: readonly Manifest[],
+): Promise<void> {
+  const chart = join(folder, release);
+  mkdirSync(join(chart, 'templates'), { recursive: true });
+  writeFileSync(join(chart, 'Chart.yaml'), `apiVersion: v2\nname: ${release}\nversion: 1.0.0\n`);
+  writeFileSync(join(chart, 'objects.json'), manifestText(items));
+  writeFileSync(join(chart, 'templates/objects.yaml'), '{{ .Files.Get "objects.json" }}\n');
+  await helm(
+    folder,
+    'upgrade',
+    '--install',
+    release,
+    chart,
+    '--namespace',
+    items[0]?.metadata.namespace ?? 'default',
+  );
 }
 
 /** Whether a workload's controller has seen its latest version. */

@@ -104,13 +104,19 @@ export function gainIn(history: readonly Sample[], { lengthMs, peakMs }: GainWin
   return hasEnded ? NO_GAIN : { gainedBytes: now.bytes - earlier.bytes, overMs };
 }
 
-/** The same gain, timed from the last sample at which the pod had at most a hundredth of it. A window may begin long before that. */
+/**
+ * The same gain, timed from where it began, since a window may begin long before that. It began between the last sample with at
+ * most a hundredth of the gain and the next one. Old samples lie far apart, so the pace since then places it.
+ */
 export function fromItsStart(history: readonly Sample[], gain: Gain): Gain {
   const now = history.at(-1);
   if (now === undefined) return gain;
-  const flatBytes = now.bytes - gain.gainedBytes + gain.gainedBytes / 100n;
-  const start = history.findLast(({ atMs, bytes }) => atMs < now.atMs && bytes <= flatBytes);
-  return { ...gain, overMs: Math.min(gain.overMs, now.atMs - (start?.atMs ?? -Infinity)) };
+  const baseBytes = now.bytes - gain.gainedBytes;
+  const index = history.findLastIndex(({ bytes }) => bytes <= baseBytes + gain.gainedBytes / 100n);
+  const [flat, risen] = [history[index], history[index + 1]];
+  if (flat === undefined || risen === undefined) return gain;
+  const atThatPaceMs = Number(gain.gainedBytes) / Math.max(0, bytesPerMs(risen, now));
+  return { ...gain, overMs: Math.round(Math.min(gain.overMs, now.atMs - flat.atMs, atThatPaceMs)) };
 }
 
 /**

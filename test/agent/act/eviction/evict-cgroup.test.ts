@@ -160,6 +160,13 @@ describe('a pod is evicted through its cgroup', () => {
     expect(killedAtMs).toBeLessThan(Math.min(lastsMs, 1000) + 200);
   });
 
+  it('asks a container that has been restarted since the pod was listed, and still not the sandbox', async () => {
+    const restarted = scene();
+    restarted.kernel.usedBytes.set(`${POD}/${APP}`, 2 ** 30);
+    const { log } = await evict(restarted, { pod: podWith(['dead0000', PROXY]) });
+    expect(log.filter((line) => line.includes('SIGTERM'))).toEqual(['0 SIGTERM 20', '0 SIGTERM 30']);
+  });
+
   it('asks in every cgroup of the pod where none of its containers is known', async () => {
     const { log } = await evict(scene(), { pod: podWith(['cccc3333']) });
     expect(log.filter((line) => line.includes('SIGTERM'))).toEqual([

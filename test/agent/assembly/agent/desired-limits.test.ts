@@ -137,8 +137,8 @@ it("leaves kswapd some of the pods' page cache while that is all that the node c
   const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protection: 'safe' } as const;
   const desired = desiredLimits({ ...inputs, policy }, tree)(pods, 0);
   let { values } = desired;
-  const rootLowMi = (freeableMi: bigint, servicesMi = 0n) => {
-    const left = { freeableBytes: freeableMi << 20n, servicesCacheBytes: servicesMi << 20n };
+  const rootLowMi = (budgetMi: bigint) => {
+    const left = { cacheBudget: { bytes: budgetMi << 20n, slabInUseBytes: 0n } };
     values = desired.followUsage?.(1000, left) ?? values;
     return (
       Number(
@@ -147,7 +147,5 @@ it("leaves kswapd some of the pods' page cache while that is all that the node c
       2 ** 20
     );
   };
-  expect([rootLowMi(664n), rootLowMi(640n), rootLowMi(643n), rootLowMi(680n, 56n), rootLowMi(2000n)]).toEqual(
-    [1024, 1000, 1000, 984, 1024],
-  );
+  expect([664n, 640n, 643n, 600n, 2000n].map(rootLowMi)).toEqual([1024, 1000, 1000, 960, 1024]);
 });

@@ -150,7 +150,7 @@ describe('a pod in sentences', () => {
     const protection = { effective: { min: 1024n, low: 2048n }, effectiveNow: { min: 0n, low: 0n } };
     const cgroups = [ENTRY, { ...ENTRY, container: null, ...protection }];
     expect(said({ pod: withoutContainers, cgroups }).slice(4)).toEqual([
-      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki in any case.',
+      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki even if nothing else can be reclaimed.',
     ]);
   });
   it.each([

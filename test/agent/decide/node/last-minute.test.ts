@@ -42,7 +42,7 @@ it('names who grew where the node ran out, but in an Event only within the names
   const containers = [VICTIM, { ...other, pod: { ...other.pod, namespace: 'lab' } }];
   const kill = withOomFigures({ ...KILL, limit: { of: 'node' } }, { containers, earlier: EARLIER }, 12_000);
   expect(oomText(kill)).toContain(
-    'Just before, lab/leak grew by 2Gi in 12 s and shop/web grew by 880Mi in 12 s',
+    'Just before, lab/leak grew by 2Gi within 12 s and shop/web grew by 880Mi within 12 s',
   );
   const event = oomKillEvent({ event: { kind: 'oom-kill', ...kill }, mode: 'enforce', wallMs: 0 }, 'n1');
   expect(event?.message).toMatch(/The node ran out of memory.*700Mi anonymous.*Just before, shop\/web grew/);

@@ -195,7 +195,7 @@ describe("the owner's report", () => {
 
   it('names the pod that grew', async () => {
     expect(await reportOf({ namespace: 'a', name: 'leak', uid: 'l' })).toMatch(
-      /a\/leak grew by 360Mi in 60 s.*What to change\n {2}- Tell the owner of a\/leak/s,
+      /a\/leak grew by 360Mi within 60 s.*What to change\n {2}- Tell the owner of a\/leak/s,
     );
   });
 

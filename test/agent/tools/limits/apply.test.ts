@@ -198,7 +198,7 @@ describe('what keeps apply from writing', () => {
     const { status, stderr, stdout } = await run('apply');
     expect([status, stdout]).toEqual([75, '']);
     expect(stderr).toBe(
-      `nodeqos: ${join(node.state, 'lock')}: nodeqos run (PID ${process.pid}) has held the lock since 1970-01-01T00:00:00.000Z; only one may write, try again when it has ended\n`,
+      `nodeqos: ${join(node.state, 'lock')}: nodeqos run (PID ${process.pid}) has held the lock since 1970-01-01T00:00:00.000Z; only one may write, so stop that agent first\n`,
     );
     expect(node.cgroups()).toEqual(before);
     if (lock.kind === 'taken') lock.release();

@@ -72,7 +72,7 @@ it('shortens a long name in the middle, and has all of it in the explanation', (
 it.each([
   ['end', /-60 of 60 (?:.*\n)+>60 default\/p60 /],
   ['end down home up', /^> 1 /m],
-  ['s', /NOTHING AT RISK {2}first in a shortage: default\/p1\n(?:.*\n)+.*by usage.*\n.*\n>60 /],
+  ['s', /NO SHORTAGE {2}first in a shortage: default\/p1\n(?:.*\n)+.*by usage.*\n.*\n>60 /],
   ['/ P 4 q backspace 2 enter enter', /Turn +42 of 60/],
   ['/ x enter enter', /No pod matches/],
   ['/ x escape', /^> 1 /m],

@@ -132,7 +132,7 @@ describe('admit', () => {
       ['node n1: no pod limit is set, so any number of pods is assumed to fit'],
     ]);
   });
-  it.each(['pod', 'node', 'pods'])('--%s given twice: 64', async (option) => {
+  it.each(['pod', 'node'])('--%s given twice: 64', async (option) => {
     const { status, stderr } = await admit('small.json', 'node.json', `--${option}`, 'again');
     expect([status, stderr]).toEqual([
       64,

@@ -1,5 +1,6 @@
 // Runs in the machine: plays the story of each entry, and answers with what it saw.
 
+import { readFileSync } from 'node:fs';
 import { listPods, meminfoMib, serveEntries } from '#test/bench/support/guest.ts';
 import { HAS_PSI, sleep } from '#test/kernel/guest/machine.ts';
 import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
@@ -19,6 +20,11 @@ const HELD_TOO_LONG_MS = 20_000;
 /** For any other hang. */
 const LONGEST_MS = 500_000;
 
+function allocationStalls(): number {
+  const counters = readFileSync('/proc/vmstat', 'utf8').matchAll(/^allocstall_\w+ (\d+)$/gm);
+  return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
 /** Samples the containers until the story is over or hangs. */
 async function watch(
   pods: readonly Container[],
@@ -30,6 +36,7 @@ async function watch(
     !plan.isExtra &&
     throttledMs.reduce((sum, ms) => sum + ms, 0) >
       (aim === 'held' || aim === 'saws' ? HELD_TOO_LONG_MS : HUNG_MS);
+  const stallsBefore = allocationStalls();
   let lowestMib = Number.POSITIVE_INFINITY;
   for (;;) {
     const failure = await Promise.race([
@@ -46,6 +53,7 @@ async function watch(
         failure: failure ?? null,
         tookMs,
         lowestAvailableMib: Math.round(lowestMib),
+        allocationStalls: allocationStalls() - stallsBefore,
       };
   }
 }

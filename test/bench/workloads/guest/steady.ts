@@ -16,17 +16,20 @@ interface Scene {
   readonly load: string;
   /** The ballast grows until so much is available. Without it the node is roomy. */
   readonly leftMib?: number;
+  /** A BestEffort pod named `bystander` holds so much anonymous memory. */
+  readonly bystanderMib?: number;
   /** A service named `leaker` takes so much during the story. */
   readonly leakMib?: number;
 }
 
-export function steadyQueries({ seconds, load, leftMib, leakMib }: Scene): Play {
+export function steadyQueries({ seconds, load, leftMib, bystanderMib, leakMib }: Scene): Play {
   return async (stage) => {
     const databases = [podOf(stage, 'guaranteed'), podOf(stage, 'burstable')];
     const neighbour = podOf(stage, 'neighbour');
     void podOf(stage, 'service').start(`exec python3 scripts/load.py code ${CODE_MIB}`);
     // PostgreSQL forks for each probe, which would take most of the one CPU.
     for (const [index, database] of databases.entries()) await startDatabase(database, index, 2, false);
+    if (bystanderMib !== undefined) await grow(podOf(stage, 'bystander'), bystanderMib, 2000);
     if (leftMib !== undefined) await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
     // Reclaim begins with the queries, however much was free.
     const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);

@@ -18,6 +18,8 @@ interface Sequence {
   readonly steps: readonly Step[];
   /** Placing may end without it. */
   readonly isOptional?: true;
+  /** Its pods run for longer than these take to create the pods that wait for nothing. */
+  readonly outlasts?: readonly Sequence[];
   done: number;
 }
 
@@ -40,11 +42,12 @@ export function placeAll(
   const before = sequenceOf(hookSteps(workloads, 'pre'));
   placing.run([before], []);
   if (before.done < before.steps.length) return placing.cycles;
-  const others = workloads.filter(({ hook }) => hook === undefined);
+  const others = workloads
+    .flatMap(({ hook, sequences }) => (hook === undefined ? sequences : []))
+    .map(sequenceOf);
   // Helm does not wait for the release's pods before it creates the post-hooks.
-  const sequences = [...others.flatMap((one) => one.sequences), hookSteps(workloads, 'post')];
   placing.run(
-    sequences.map(sequenceOf),
+    [...others, { ...sequenceOf(hookSteps(workloads, 'post')), outlasts: others }],
     workloads.flatMap(({ mayLeave }) => mayLeave),
   );
   return placing.cycles;
@@ -52,6 +55,11 @@ export function placeAll(
 
 function sequenceOf(steps: readonly Step[]): Sequence {
   return { steps, done: 0 };
+}
+
+function isStarting({ steps, done }: Sequence): boolean {
+  const next = steps[done];
+  return next !== undefined && (done === 0 || next.waits !== true);
 }
 
 /** The pods of each hook arrive, run and end before those of the next. */
@@ -104,9 +112,9 @@ class Placing {
   #isReady(sequence: Sequence): boolean {
     if (sequence === VICTIMS_END) return this.#hasChanged && this.#waiting.length > 0;
     const step = sequence.steps[sequence.done];
-    return (
-      step !== undefined && !(step.waits === true && this.#waiting.some((one) => one.sequence === sequence))
-    );
+    if (step?.waits !== true) return step !== undefined;
+    if (step.leave !== undefined && sequence.outlasts?.some(isStarting) === true) return false;
+    return !this.#waiting.some((one) => one.sequence === sequence);
   }
 
   #advance(sequence: Sequence): void {

@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest';
+import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
+
+const low = (resource: string) =>
+  `The node was low on resource: ${resource}. Threshold quantity: 100, available: 12. `;
+const OVER = `${low('memory')}Container app was using 4194304Ki, request is 1Gi, has larger consumption of memory. `;
+
+/** The kubelet has evicted ledger-old. Its successor is well within its request. */
+function afterEviction(message: string, request = '1Gi', status = {}) {
+  const owned = (pod: ReturnType<typeof runningPod>) => ({
+    ...pod,
+    metadata: {
+      ...pod.metadata,
+      ownerReferences: [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'ledger', controller: true }],
+    },
+  });
+  const old = runningPod('ledger-old', '1Gi', {
+    status: { phase: 'Failed', reason: 'Evicted', message, ...status },
+  });
+  return BuiltNode.of({
+    pods: [old, runningPod('ledger-new', request)].map(owned),
+    usage: { 'ledger-new/app': '500Mi' },
+  });
+}
+
+it.each([
+  [
+    'Pod was rejected: The node had condition: [DiskPressure]. ',
+    'never ran: its node refused it for DiskPressure',
+    'operator',
+  ],
+  [OVER, 'ran low on memory', 'request it'],
+  [low('ephemeral-storage'), 'ran low on disk space', 'emptyDir'],
+  [low('inodes'), 'ran low on inodes', 'small files'],
+  [low('pids'), 'ran low on process IDs', 'podPidsLimit'],
+  [
+    'Usage of EmptyDir volume "tmp" exceeds the limit "1Gi". ',
+    'its own limit on disk space',
+    'Raise the limit',
+  ],
+  [
+    'Container app exceeded its local ephemeral storage limit "1Gi". ',
+    'its own limit on disk space',
+    'Raise the limit',
+  ],
+])('explain after "%s"', async (message, title, advice) => {
+  const { stdout } = await (await afterEviction(message)).run('explain', 'ledger-old');
+  expect(stdout.split('\n')[0]).toContain(title);
+  expect(stdout).toContain(advice);
+  for (const ofMemory of ['leak', 'Memory request']) expect(stdout.includes(ofMemory)).toBe(message === OVER);
+});
+
+describe('advise', () => {
+  const adviceAfter = async (...args: Parameters<typeof afterEviction>) =>
+    (await (await afterEviction(...args)).ask('advise')).advice.filter(
+      ({ container }) => container !== undefined,
+    );
+
+  it('counts an eviction for memory like an OOM kill', async () => {
+    const [entry] = await adviceAfter(OVER);
+    expect(entry).toMatchObject({
+      code: 'evicted',
+      severity: 'high',
+      workload: { name: 'ledger' },
+      evidence: { evictedAtBytes: 4 * GI },
+    });
+    expect(entry.suggested.requestBytes).toBeGreaterThan(4 * GI);
+  });
+
+  it('forgets it once the request covers it, and after a week', async () => {
+    const conditions = [
+      { type: 'DisruptionTarget', status: 'True', lastTransitionTime: '2020-01-01T00:00:00Z' },
+    ];
+    expect(await adviceAfter(OVER, '5Gi')).toEqual([]);
+    expect(await adviceAfter(OVER, '1Gi', { conditions })).toEqual([]);
+  });
+
+  it('does not take disk space for memory', async () => {
+    expect(await adviceAfter(OVER.replaceAll('memory', 'ephemeral-storage'))).toEqual([]);
+  });
+});

@@ -1,0 +1,202 @@
+/** What controllers and admission do to a manifest: modelled, or named in the answers that it could change. */
+
+import { describe, expect, it } from 'vitest';
+import { commands, installed, job, low, node, pod, STORED, spec, workload } from './applied-manifests.ts';
+
+const { file, run, ask, apply } = commands();
+
+const CROWDED = [node('a'), low('low', '3Gi', 'a')];
+const deployment = (memory: string, more = {}, podSpec = {}) =>
+  workload('Deployment', spec(memory, podSpec), more);
+const core = (kind: string, fields: object) => ({
+  apiVersion: 'v1',
+  kind,
+  metadata: { name: 'team', ...STORED },
+  ...fields,
+});
+
+async function assumed(cluster: readonly object[], ...manifest: object[]) {
+  return (await ask(cluster, '--pod', file(manifest))).assumptions?.join('\n') ?? '';
+}
+
+describe('a ResourceQuota', () => {
+  const quota = (hard: object, used = {}, more = {}) =>
+    core('ResourceQuota', { spec: { hard, ...more }, status: { used } });
+  const forClass = (operator: string) => ({
+    scopeSelector: { matchExpressions: [{ scopeName: 'PriorityClass', operator, values: ['high'] }] },
+  });
+  const high = deployment('2Gi', {}, { priorityClassName: 'high' });
+  const HIGH = {
+    apiVersion: 'scheduling.k8s.io/v1',
+    kind: 'PriorityClass',
+    metadata: { name: 'high' },
+    value: 100,
+  };
+
+  it.each([
+    ['with room', quota({ 'requests.memory': '5Gi' }, { 'requests.memory': '3Gi' }), 'planned low'],
+    ['without room', quota({ memory: '4Gi' }, { memory: '3Gi' }), 'not-eligible'],
+    ['for its class', quota({ pods: '0' }, {}, forClass('In')), 'not-eligible'],
+    ['for other classes', quota({ pods: '0' }, {}, forClass('NotIn')), 'planned low'],
+    ['for BestEffort pods', quota({ pods: '0' }, {}, { scopes: ['BestEffort'] }), 'planned low'],
+    ['for pods with a deadline', quota({ pods: '0' }, {}, { scopes: ['Terminating'] }), 'planned low'],
+    ['on other objects', quota({ services: '0' }), 'planned low'],
+    ['on a limit that it does not state', quota({ 'limits.memory': '64Gi' }), 'not-eligible'],
+  ])('%s', async (_, one, expected) => {
+    const cluster = [...CROWDED, HIGH, one];
+    expect(await apply(cluster, high)).toBe(expected);
+    expect(await apply(cluster, pod('single', high.spec.template.spec))).toBe(expected);
+    expect(
+      await apply(cluster, high, workload('Deployment', high.spec.template.spec, { replicas: 0 }, 'off')),
+    ).toBe(expected);
+  });
+
+  it('is named where it admits only some of the pods, or depends on old ones', async () => {
+    const two = deployment('100Mi', { replicas: 2 });
+    expect(await assumed([node('a'), quota({ pods: '1' })], two)).toContain('pods: 2 needed, 1 left');
+    const running = [node('a'), quota({ pods: '1' }, { pods: '1' }), ...installed(deployment('1Gi'), 'a')];
+    expect(await assumed(running, deployment('2Gi'))).toContain('ResourceQuota default/team');
+  });
+
+  it('has the limits of the manifest and the usage of the cluster', async () => {
+    const raised = (pods: string) => ({ ...quota({ pods }), metadata: { name: 'team' }, status: undefined });
+    const cluster = [...CROWDED, quota({ pods: '1' }, { pods: '1' })];
+    expect(await apply(cluster, raised('2'), deployment('2Gi'))).toBe('planned low');
+    expect(await apply(cluster, raised('1'), deployment('2Gi'))).toBe('not-eligible');
+  });
+
+  it('does not concern a pod that exists', async () => {
+    const pending = { ...pod('waiting', spec('2Gi'), STORED), status: { phase: 'Pending' } };
+    expect((await ask([...CROWDED, quota({ pods: '0' }), pending], '--pod', 'waiting')).outcome).toBe(
+      'planned',
+    );
+  });
+});
+
+it.each([
+  [{ limits: { 'nvidia.com/gpu': 1 } }, true],
+  [{}, false],
+])('with the resources %j, the hint at ExtendedResourceToleration is %s', async (resources, isGiven) => {
+  const { status } = node('a');
+  const gpuNode = {
+    ...node('a'),
+    spec: { taints: [{ key: 'nvidia.com/gpu', effect: 'NoSchedule' }] },
+    status: { allocatable: { ...status.allocatable, 'nvidia.com/gpu': '1' } },
+  };
+  const trainer = deployment('1Gi', {}, { containers: [{ name: 'main', image: 'x', resources }] });
+  const { stdout } = await run('preempt', '--snapshot', file([gpuNode]), '--pod', file([trainer]));
+  expect(stdout.includes('ExtendedResourceToleration')).toBe(isGiven);
+});
+
+it("a victim's replacement is named only if a lower pod is left for it to preempt", async () => {
+  const search = installed(workload('Deployment', spec('3Gi', { priority: 50 }), {}, 'search'), 'a');
+  const db = deployment('3Gi', {}, { nodeSelector: { pool: 'big' } });
+  const cluster = [node('a', { pool: 'big' }), node('b'), ...search];
+  expect(await assumed(cluster, db)).toBe('');
+  expect(await assumed([...cluster, low('report', '3Gi', 'b')], db)).toContain(
+    'in place of default/search-0',
+  );
+});
+
+describe('an autoscaler', () => {
+  const scaled = (kind: string, apiVersion: string, fields: object, annotations = {}) => ({
+    apiVersion,
+    kind,
+    metadata: { name: 'app', annotations },
+    spec: { scaleTargetRef: { kind: 'Deployment', name: 'app' }, ...fields },
+  });
+  const hpa = scaled('HorizontalPodAutoscaler', 'autoscaling/v2', { minReplicas: 2, maxReplicas: 9 });
+  const keda = (fields = {}, annotations = {}) =>
+    scaled('ScaledObject', 'keda.sh/v1alpha1', { minReplicaCount: 2, ...fields }, annotations);
+
+  it('is named where its later replicas could meet other victims', async () => {
+    expect(await assumed(CROWDED, deployment('1Gi'), hpa)).toContain('its autoscaler adds some');
+    expect(await assumed([node('a')], deployment('1Gi'), hpa)).not.toContain('autoscaler');
+    expect(await assumed(CROWDED, deployment('1Gi', { replicas: 2 }), hpa)).not.toContain('autoscaler');
+  });
+
+  it.each([
+    [hpa, 'not-needed'],
+    [keda(), 'planned low'],
+    [keda({ idleReplicaCount: 0 }), 'not-needed'],
+    [keda({}, { 'autoscaling.keda.sh/paused': 'true' }), 'not-needed'],
+  ])('raises 0 replicas only if it is an active one of KEDA: %#', async (autoscaler, expected) => {
+    expect(await apply(CROWDED, deployment('1Gi', { replicas: 0 }), autoscaler)).toBe(expected);
+  });
+});
+
+describe('a Job', () => {
+  const seed = job(1, spec('2Gi'));
+  const done = {
+    ...seed,
+    metadata: { name: 'app', ...STORED },
+    status: { conditions: [{ type: 'Complete', status: 'True' }] },
+  };
+
+  it('that has finished runs again only as a hook', async () => {
+    const asHook = { ...seed, metadata: { name: 'app', annotations: { 'helm.sh/hook': 'pre-install' } } };
+    expect(await apply([...CROWDED, done], seed)).toBe('not-needed');
+    expect(await apply([...CROWDED, done], asHook)).toBe('planned low');
+  });
+
+  it('of another controller is not known', async () => {
+    expect(await apply(CROWDED, job(1, spec('2Gi'), { managedBy: 'example.com/queue' }))).toBe('not-known');
+  });
+});
+
+it("a LimitRange is named for the manifest's pods, and not for the cluster's other workloads", async () => {
+  const range = core('LimitRange', {
+    spec: { limits: [{ type: 'Container', defaultRequest: { cpu: '1' } }] },
+  });
+  const cluster = [node('a'), range, ...installed(workload('Deployment', spec('1Gi'), {}, 'other'), '')];
+  const { warnings } = await ask(cluster, '--pod', file([deployment('1Gi')]));
+  expect(warnings).toMatchObject([
+    { message: expect.stringContaining('would make default/app request more cpu;') },
+  ]);
+});
+
+it('-n without any effect is noticed', async () => {
+  const stated = { ...deployment('1Gi'), metadata: { name: 'app', namespace: 'default' } };
+  const codes = async (one: object) => (await ask([node('a')], '--pod', file([one]), '-n', 'shop')).warnings;
+  expect(await codes(stated)).toMatchObject([{ code: 'namespace-not-used' }]);
+  expect(await codes(deployment('1Gi'))).toEqual([]);
+});
+
+it("an overhead that is not its RuntimeClass's is rejected", async () => {
+  const kata = {
+    apiVersion: 'node.k8s.io/v1',
+    kind: 'RuntimeClass',
+    metadata: { name: 'kata' },
+    handler: 'kata',
+    overhead: { podFixed: { memory: '160Mi' } },
+  };
+  const status = async (memory: string) => {
+    const manifest = file([deployment('1Gi', {}, { runtimeClassName: 'kata', overhead: { memory } })]);
+    return (await run('preempt', '--snapshot', file([node('a'), kata]), '--pod', manifest)).status;
+  };
+  expect([await status('160Mi'), await status('120Mi')]).toEqual([0, 65]);
+});
+
+it('a DaemonSet is told that a kubelet under disk pressure rejects its pod', async () => {
+  const pressed = {
+    ...node('b'),
+    spec: { taints: [{ key: 'node.kubernetes.io/disk-pressure', effect: 'NoSchedule' }] },
+  };
+  expect(await assumed([node('a'), pressed], workload('DaemonSet', spec('1Mi')))).toContain(
+    'the pressure on b ends',
+  );
+});
+
+it("a chart's new budget gets a warning only if it covers a pod", async () => {
+  const budget = {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { name: 'app' },
+    spec: { selector: { matchLabels: { app: 'app' } } },
+  };
+  const manifest = file([deployment('1Gi'), budget]);
+  expect((await ask([node('a')], '--pod', manifest)).warnings).toEqual([]);
+  expect(
+    (await ask([node('a'), ...installed(deployment('1Gi'), 'a')], '--pod', manifest)).warnings,
+  ).toMatchObject([{ code: 'budget-without-status' }]);
+});
