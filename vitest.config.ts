@@ -97,6 +97,7 @@ export default defineConfig({
     testTimeout: OWN_RUN === 'cluster' ? 900_000 : 180_000,
     hookTimeout: 600_000,
     expect: { poll: { timeout: 30_000 } },
-    reporters: ['default', ['json', { outputFile: REPORT }]],
+    // `npm test` prints only what fails, and the counts.
+    reporters: [PART === 'quick' ? 'minimal' : 'default', ['json', { outputFile: REPORT }]],
   },
 });

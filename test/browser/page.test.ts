@@ -12,7 +12,7 @@ import { BuiltNode } from '../fakes/node/built-node.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
 import { run } from '../fakes/program/run-command.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
-import { CHROMIUM, DESKTOP, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
+import { CHROMIUM, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
 import { demoNight } from './night.ts';
 
 const isSkipped = CHROMIUM === undefined && process.env['CI'] !== 'true';
@@ -175,7 +175,37 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     }
   });
 
-  it("moves through a trace; UPDATE=1 takes the documentation's picture", async () => {
+  it("shows who grows in the guide's example; UPDATE=1 takes the documentation's picture", async () => {
+    const place = new TempFolder();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const [root, socket] = [place.path('node'), place.path('page.sock')];
+    const inputs = ['--pods', 'examples/eviction/pods.yaml', '--usage', 'examples/eviction/usage.yaml'];
+    await run('fake-tree', '--dir', root, '--memory-capacity', '4Gi', ...inputs);
+    started(
+      'run',
+      '--root',
+      root,
+      '--profile',
+      'protect',
+      '--enforce',
+      '--listen',
+      'none',
+      '--page',
+      `unix:${socket}`,
+    );
+    const url = await forwarded(socket);
+    await expect.poll(async () => (await fetch(`${url}snapshot`)).ok, { timeout: 120_000 }).toBe(true);
+    const { page, faults } = await openTab(browser, url);
+    started('fake-tree', '--dir', root, '--grow', 'web');
+    await shows(page, '#next', /Next to be evicted.*default\/web.*Growing\s+default\/web/s);
+    if (process.env['UPDATE'] === '1') await page.screenshot({ path: 'docs/images/page.png' });
+    await shows(page, '#decisions', /default\/web was evicted/);
+    expect(faults).toEqual([]);
+  });
+
+  it('moves through a trace', async () => {
     const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
@@ -189,12 +219,6 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await page.keyboard.press('End');
     await shows(page, '#next', /nightly-report.*lowest priority/s);
     await shows(page, '#outcome', 'nightly-report');
-    if (process.env['UPDATE'] === '1') {
-      await page.locator('#moment').blur();
-      const row = await page.locator('tbody tr').nth(3).boundingBox();
-      const clip = { x: 0, y: 0, width: DESKTOP.width, height: row?.y ?? DESKTOP.height };
-      await page.screenshot({ path: 'docs/images/page.png', fullPage: true, clip });
-    }
 
     await tabTo(page, '#all-pods');
     await page.keyboard.press('Enter');

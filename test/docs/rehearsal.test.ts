@@ -25,11 +25,34 @@ function sessionsOf(page: string): readonly (readonly Step[])[] {
   );
 }
 
-/** The README's alias and its fake tree, then its session with the daemon. */
+/** The README's alias, then its session with the daemon. */
 function stepsOf(readme: string): readonly Step[] {
   const [first = [], second = []] = sessionsOf(readme);
-  return [...first.slice(0, 2), ...second];
+  return [...first.slice(0, 1), ...second];
 }
+
+const GROWTH = /grew by ([\d.]+)Mi in [\d.]+ \w+(?:, and is ([\d.]+)Mi over)?/g;
+
+/** Its amounts depend on when a tick comes. */
+function withoutGrowth(text: string): string {
+  return text.replaceAll(GROWTH, 'grew');
+}
+
+function firstGrowthIn(text: string) {
+  const [, gainedMib, overMib = 0] = [...text.matchAll(GROWTH)][0] ?? [];
+  return { gainedMib: Number(gainedMib), overMib: Number(overMib) };
+}
+
+/** A late tick raises the gain and the excess alike, so their difference is exact. */
+function isAsShown(output: string, page: string): boolean {
+  const [real, shown] = [firstGrowthIn(output), firstGrowthIn(page)];
+  const lateMib = real.gainedMib - shown.gainedMib;
+  const isExcessRight = shown.overMib === 0 || Math.abs(real.overMib - shown.overMib - lateMib) < 1;
+  return isExcessRight && Math.abs(lateMib) < shown.gainedMib / 3;
+}
+
+/** The guide asks for that pause, since a gain is measured over at most half of the time that the agent has watched. */
+const BEFORE_GROWTH_MS = 30_000;
 
 /** Types each command into one bash, and waits for what the README shows of its output. Returns all output. */
 async function typed(steps: readonly Step[]): Promise<string> {
@@ -44,8 +67,9 @@ async function typed(steps: readonly Step[]): Promise<string> {
   const endMs = performance.now() + PATIENCE_MS;
   try {
     for (const { command, shown } of steps) {
+      if (command.includes('--grow')) await sleep(BEFORE_GROWTH_MS);
       shell.stdin.write(`${command}\n`);
-      while (!shown.every((line) => output.includes(line))) {
+      while (!shown.every((line) => withoutGrowth(output).includes(withoutGrowth(line)))) {
         if (shell.exitCode !== null || performance.now() > endMs)
           throw new Error(`${command} did not print ${shown.join(' and ')}:\n${output}`);
         await sleep(50);
@@ -60,60 +84,65 @@ async function typed(steps: readonly Step[]): Promise<string> {
 
 function inDryRun(readme: string): string {
   return readme
-    .replace(' --enforce &', ' &')
-    .replace('9 written', '9 would be written')
-    .replace(/^wrote (.*): 870Mi/m, 'would write $1: max')
-    .replace(/^evicting/m, 'would evict')
-    .replace(/^default\/batch is gone.*/m, 'No pod was evicted, and default/batch/job is back at 300Mi.');
+    .replace(' --enforce --listen', ' --listen')
+    .replace(/^wrote /m, 'would write ')
+    .replace(/^evicting/m, 'would evict');
 }
 
 it.concurrent.for([
-  { profile: 'kubelet', mode: 'enforce', left: ['db', 'web'] },
-  { profile: 'protect', mode: 'enforce', left: ['db', 'web'] },
-  { profile: 'kubelet', mode: 'dry-run', left: ['batch', 'db', 'web'] },
-  { profile: 'protect', mode: 'dry-run', left: ['batch', 'db', 'web'] },
+  { mode: 'enforce', left: ['db', 'batch'] },
+  { mode: 'dry-run', left: ['db', 'web', 'batch'] },
 ])(
-  "the README's daemon picks only the growing pod, without an error: $profile, $mode",
-  async ({ profile, mode, left }, { expect, onTestFinished }) => {
+  "the README's daemon picks only the growing pod, without an error: $mode",
+  async ({ mode, left }, { expect, onTestFinished }) => {
     const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
     });
-    const readme = readFileSync('README.md', 'utf8')
-      .replaceAll('/dev/shm/node', place.path('tree'))
-      .replace('$ nodeqos run', profile === 'protect' ? '$& --profile protect' : '$&');
+    const readme = readFileSync('README.md', 'utf8').replaceAll('/dev/shm/leak', place.path('tree'));
     const output = await typed(stepsOf(mode === 'enforce' ? readme : inDryRun(readme)));
     expect(output).not.toMatch(/\b(?:error|crit): |^nodeqos: |drift in /m);
-    expect(new Set(output.match(/(?<=(?:evicting|would evict) default\/)\w+/g))).toEqual(new Set(['batch']));
-    expect(output.includes('this node has no kubelet')).toBe(profile === 'protect');
+    expect(new Set(output.match(/(?<=(?:evicting|would evict) default\/)\w+/g))).toEqual(new Set(['web']));
+    expect(isAsShown(output, readme), output).toBe(true);
     expect(JSON.parse(readFileSync(place.path('tree/pods.json'), 'utf8'))).toMatchObject({
       items: left.map((name) => ({ metadata: { name } })),
     });
   },
 );
 
+it("the guide's worked gain is that of its first example", ({ expect }) => {
+  const guide = readFileSync('docs/guide/eviction.md', 'utf8').replaceAll(/\s+/g, ' ');
+  const worked =
+    /requests (\d+)Mi, has used (\d+)Mi all day, and then climbs to (\d+)Mi\. It has gained (\d+)Mi, and is (\d+)Mi over/;
+  const [request = 0, before = 0, now = 0, gained, over] = worked.exec(guide)?.slice(1).map(Number) ?? [];
+  const { gainedMib, overMib } = firstGrowthIn(guide);
+  expect([gained, over]).toEqual([now - before, now - request]);
+  expect([gained, over]).toEqual([gainedMib, overMib].map(Math.round));
+});
+
 it.concurrent.for([
   { example: 'a leak', index: 0, victim: 'web' },
   { example: 'a peak', index: 1, victim: 'batch' },
 ])(
-  "after the README's commands, $example in the guide to eviction costs $victim, and has one figure for its growth",
+  '$example in the guide to eviction costs $victim, and has the figure that it shows',
   async ({ index, victim }, { expect, onTestFinished }) => {
     const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
     });
-    const guide = readFileSync('docs/guide/eviction.md', 'utf8')
-      .replaceAll('/dev/shm/node', place.path('tree'))
-      .replaceAll(/grew by \d.*/g, 'grew by');
-    const [node = [], agent = [], ...examples] = sessionsOf(guide);
-    const [readme = []] = sessionsOf(
-      readFileSync('README.md', 'utf8').replaceAll('/dev/shm/node', place.path('tree')),
+    const guide = readFileSync('docs/guide/eviction.md', 'utf8').replaceAll(
+      '/dev/shm/leak',
+      place.path('tree'),
     );
+    const [node = [], agent = [], ...examples] = sessionsOf(guide);
+    const example = examples[index] ?? [];
+    const alias = stepsOf(readFileSync('README.md', 'utf8')).slice(0, 1);
     const explain = {
       command: `nodeqos explain ${victim} --evicted --root ${place.path('tree')}`,
       shown: ['Why this pod'],
     };
-    const output = await typed([...readme, ...node, ...agent, ...(examples[index] ?? []), explain]);
+    const output = await typed([...alias, ...node, ...agent, ...example, explain]);
+    expect(isAsShown(output, example.flatMap(({ shown }) => shown).join()), output).toBe(true);
     expect(new Set(output.replaceAll(/\s+/g, ' ').match(/grew by \S+ in \S+/g)).size, output).toBe(1);
     expect(output.match(/(?<=evicting default\/)\w+/g)).toEqual([victim]);
   },

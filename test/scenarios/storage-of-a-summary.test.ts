@@ -1,10 +1,11 @@
 import { renameSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, sidecar } from '../fakes/cluster/pods.ts';
 import { BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
+import { PATIENCE_MS } from '../fakes/program/running-nodeqos.ts';
 
 const BUILD = runningPod('build', '1Gi', {
   spec: {
@@ -55,12 +56,16 @@ describe('a limit on local storage', () => {
     const io = new RecordingIo();
     const argv = ['--root', node.root, '--listen', 'none', '--interval', '100ms', stats(node, undefined)];
     const agent = runProgram(['run', ...argv], io);
-    const log = () => expect.poll(() => io.stdout + io.stderr, { timeout: 20_000 });
+    const untilLogged = (text: string, meanwhile = () => stats(node, undefined)) =>
+      vi.waitFor(() => {
+        // A summary is stale after 300 ms, so a late tick would miss one that is written only once.
+        meanwhile();
+        expect(io.stdout + io.stderr).toContain(text);
+      }, PATIENCE_MS);
     try {
-      await log().toContain('statistics of no pod');
-      await log().toContain('is older than');
-      stats(node, FULL_VOLUME);
-      await log().toContain('would evict default/build');
+      await untilLogged('statistics of no pod');
+      await untilLogged('is older than', () => '');
+      await untilLogged('would evict default/build', () => stats(node, FULL_VOLUME));
     } finally {
       io.stop.abort();
       await agent;

@@ -161,7 +161,7 @@ describe('a fake node', () => {
     );
     expect([again.status, again.stderr]).toEqual([
       0,
-      expect.stringMatching(/^The fake node is ready\. .*\n$/),
+      expect.stringMatching(/^The fake node is ready\b.*\n$/),
     ]);
     expect(read(`${WEB}/memory.low`)).toBe('4096\n');
     expect(statSync(join(mount, WEB)).ino).toBe(inode);
