@@ -9,7 +9,7 @@ export const CHROMIUM: string | undefined = (process.env['PATH'] ?? '')
   .flatMap((directory) => ['chromium', 'chromium-browser'].map((name) => join(directory, name)))
   .find((path) => existsSync(path));
 
-export const DESKTOP = { width: 1280, height: 900 } as const;
+const DESKTOP = { width: 1280, height: 900 } as const;
 const PHONE = { width: 360, height: 740 } as const;
 
 export async function launch(): Promise<Browser> {

@@ -7,6 +7,7 @@ import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { nodeObjectOf } from '#agent/inputs/machine.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';
 import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
+import type { DeviceSnapshot } from '#agent/model/device.ts';
 import type { NodeObject, Taint } from '#agent/model/node.ts';
 import { readNodeText } from '#agent/observe/manifests/node-object.ts';
 import { counted } from '#agent/text/human.ts';
@@ -232,17 +233,20 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
   const report = taintReport(node, pods, edits);
   if (!report.ok) throw new Failure(EXIT.badData, `${machine.nodeFile ?? node.name}: ${report.message}`);
   const found = args.snapshot && readDevices(args.snapshot);
-  const isNewer = isNewerRelease(files.kubeletMinor ?? parseMinor(node.kubeletVersion ?? ''));
   return {
     report: report.value,
-    devices:
-      found &&
-      deviceReport(isNewer ? asNewerControllerReads(found.snapshot) : found.snapshot, node.name, pods),
+    devices: found && deviceReport(asReadBy(files.kubeletMinor, node, found.snapshot), node.name, pods),
     warnings: [
       ...withTolerationWarnings([...read.warnings, ...cordonStays(node, edits)], pods),
       ...(found?.warnings ?? []),
     ],
   };
+}
+
+/** The devices as the controller of the node's release reads them. */
+function asReadBy(minor: number | undefined, node: NodeObject, snapshot: DeviceSnapshot): DeviceSnapshot {
+  const isNewer = isNewerRelease(minor ?? parseMinor(node.kubeletVersion ?? ''));
+  return isNewer ? asNewerControllerReads(snapshot) : snapshot;
 }
 
 function blankNode(name = 'example'): NodeObject {
