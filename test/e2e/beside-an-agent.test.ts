@@ -25,8 +25,8 @@ const protection = async (node: BuiltNode) =>
 it('an agent with --config', async () => {
   const { node, config } = await withAgent((path) => ['--config', path]);
   for (const command of [['plan'], ['rank'], ['explain', 'web'], ['advise']]) {
-    expect((await node.run(...command)).stderr, command[0]).toContain(`add --config ${config} to match it`);
-    expect((await node.run(...command, '--config', config)).stderr).not.toContain('the running agent');
+    expect((await node.run(...command)).warnings.join(), command[0]).toContain(`add --config ${config} to match it`);
+    expect((await node.run(...command, '--config', config)).warnings.join()).not.toContain('the running agent');
   }
   const thresholds = async (...options: string[]) => (await node.ask('status', ...options)).thresholds;
   expect(await thresholds()).toEqual(await thresholds('--config', config));
@@ -41,7 +41,7 @@ it('an agent with --config', async () => {
 it('an agent with --profile and a factor', async () => {
   const { node } = await withAgent(() => ['--profile', 'protect', '--throttling-factor', '0.7']);
   expect((await protection(node)).works).not.toBe('no');
-  expect((await node.run('plan', '--profile', 'protect')).stderr).toContain(
+  expect((await node.run('plan', '--profile', 'protect')).warnings.join()).toContain(
     'add --throttling-factor 0.7 to match it',
   );
 });

@@ -22,6 +22,7 @@ async function overbooked({ slabMi = 0, servicesMi = 0, bestEffortMi = 0 }) {
       [`${cgroup}/memory.stat`]: stat({ active_file: 600, slab_reclaimable: slabMi }),
     });
   node.writeCgroup('system.slice/memory.stat', stat({ active_file: servicesMi, file_mapped: servicesMi }));
+  node.writeCgroup('init.scope/memory.stat', stat({}));
   node.edit('proc/meminfo', (text) => text.replace(/^MemAvailable:.*/m, `MemAvailable: ${560 * 1024} kB`));
   return node;
 }

@@ -265,6 +265,7 @@ const NODE_STATUS = z.looseObject({
       capacity: bytes,
       honestBytes: bytes.optional(),
       activeCacheBytes: bytes.optional(),
+      servicesCacheBytes: bytes.optional(),
       lowProtectedBytes: bytes.optional(),
       swappableBytes: bytes.optional(),
       stallUs: bytes.optional(),
