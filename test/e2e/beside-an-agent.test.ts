@@ -25,8 +25,12 @@ const protection = async (node: BuiltNode) =>
 it('an agent with --config', async () => {
   const { node, config } = await withAgent((path) => ['--config', path]);
   for (const command of [['plan'], ['rank'], ['explain', 'web'], ['advise']]) {
-    expect((await node.run(...command)).warnings.join(), command[0]).toContain(`add --config ${config} to match it`);
-    expect((await node.run(...command, '--config', config)).warnings.join()).not.toContain('the running agent');
+    expect((await node.run(...command)).warnings.join(), command[0]).toContain(
+      `add --config ${config} to match it`,
+    );
+    expect((await node.run(...command, '--config', config)).warnings.join()).not.toContain(
+      'the running agent',
+    );
   }
   const thresholds = async (...options: string[]) => (await node.ask('status', ...options)).thresholds;
   expect(await thresholds()).toEqual(await thresholds('--config', config));

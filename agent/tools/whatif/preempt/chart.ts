@@ -48,7 +48,10 @@ export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<C
   }
   if (snapshot.nodes.length === 0) return refused(NO_NODES);
   const context = { params, operation, read, changes };
-  const workloads = params.workloads.map((listed) => chartWorkload(listed, context));
+  const isStopped = [...changes].some(
+    ([listed, change]) => isPreHook(listed, operation) && refusalOf(listed, change, context) !== undefined,
+  );
+  const workloads = params.workloads.map((listed) => chartWorkload(listed, context, isStopped));
   const placed = params.workloads.flatMap((listed, at) =>
     workloads[at]?.decided === undefined ? (changes.get(listed) ?? []) : [],
   );
@@ -76,6 +79,21 @@ function operationAssumption(listed: readonly ListedWorkload[], operation: HelmO
 
 function isCreated({ hook }: ListedWorkload, operation: HelmOperation): boolean {
   return hook === undefined || timesOf(hook, operation).length > 0;
+}
+
+function isPreHook({ hook }: ListedWorkload, operation: HelmOperation): boolean {
+  return hook !== undefined && timesOf(hook, operation).includes('pre');
+}
+
+/** A pre-hook comes before the release's own quotas, and before any of its old pods ends. */
+function refusalOf(
+  listed: ListedWorkload,
+  change: WorkloadChange,
+  { operation, read, changes }: ChartContext,
+): string | undefined {
+  return isPreHook(listed, operation)
+    ? quotaRefusal(change, [change], { ...read, quotas: read.quotas.filter(({ isNew }) => !isNew) })
+    : quotaRefusal(change, [...changes.values()], read);
 }
 
 function workloadFor(
@@ -110,12 +128,17 @@ interface ChartContext {
   readonly changes: ReadonlyMap<ListedWorkload, WorkloadChange>;
 }
 
-function chartWorkload(listed: ListedWorkload, context: ChartContext): ChartWorkload {
+/** `isStopped`: a quota refuses a pre-hook, so Helm goes no further. */
+function chartWorkload(listed: ListedWorkload, context: ChartContext, isStopped: boolean): ChartWorkload {
   const { kind, namespace, name, hook } = listed;
   const { operation, changes } = context;
   const idle = { ...NO_ARRIVALS, id: { kind, namespace, name }, isInSteps: false };
   if (!isCreated(listed, operation)) {
     const reason = `it is a Helm hook for ${hook?.events.join(', ') ?? ''}, which an ${operation} does not create`;
+    return { ...idle, decided: { outcome: 'not-needed', reason, victims: [] } };
+  }
+  if (isStopped && !isPreHook(listed, operation)) {
+    const reason = 'Helm does not get as far as this, since a quota refuses an earlier hook';
     return { ...idle, decided: { outcome: 'not-needed', reason, victims: [] } };
   }
   const change = changes.get(listed);
@@ -125,7 +148,7 @@ function chartWorkload(listed: ListedWorkload, context: ChartContext): ChartWork
   }
   const { template } = change;
   const arrivals = arrivalsOf(change);
-  const decided = arrivals.newPods.length === 0 ? nothingNew(change) : notPlaced(change, context);
+  const decided = arrivals.newPods.length === 0 ? nothingNew(change) : notPlaced(listed, change, context);
   if (decided !== undefined)
     return { ...idle, mayLeave: [...change.surplusPods, ...change.oldPods], template, decided };
   // Helm waits until a Job or a Pod has ended. Any other hook runs on beside the release.
@@ -142,11 +165,12 @@ function nothingNew(change: WorkloadChange): WorkloadOutcome {
 
 /** The outcome of a workload whose new pods are not placed here; undefined if they are. */
 function notPlaced(
+  listed: ListedWorkload,
   change: WorkloadChange,
-  { params, read, changes }: ChartContext,
+  context: ChartContext,
 ): WorkloadOutcome | undefined {
   const { template, snapshot, unknown, count } = change;
-  const refusal = quotaRefusal(change, [...changes.values()], read);
+  const refusal = refusalOf(listed, change, context);
   if (refusal !== undefined) return { outcome: 'not-eligible', reason: refusal, victims: [] };
   const skipped = whyNotAttempted(template, new GroupTree(snapshot));
   if (skipped !== undefined && template.podGroupName === undefined)
@@ -164,7 +188,7 @@ function notPlaced(
       detail:
         count > MAX_REPLICAS ? `it has more than ${MAX_REPLICAS} new pods; ask about it alone` : undefined,
     },
-    ...unmodelledIn(template, params.schedulerName ?? DEFAULT_SCHEDULER),
+    ...unmodelledIn(template, context.params.schedulerName ?? DEFAULT_SCHEDULER),
   ].flatMap(({ subject, detail }) => (detail === undefined ? [] : { subject, detail }));
   return unknowns.length === 0 ? undefined : notKnown(...unknowns);
 }

@@ -12,7 +12,15 @@ import { emptyGroupPlan } from '../rules/group/group-plan.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { JUST_CREATED, type Planner } from '../rules/preempt/replicas.ts';
-import { isInSteps, noPodReason, ROLLOUT, startOf, withPods } from '../rules/preempt/workload-change.ts';
+import {
+  isInSteps,
+  noPodReason,
+  ROLLOUT,
+  startOf,
+  type WorkloadChange,
+  withPods,
+} from '../rules/preempt/workload-change.ts';
+import { withModelLimits } from './model-limits.ts';
 
 /** Of one workload. A gang cannot be judged by a part of its members. */
 const MAX_MEMBERS = 10_000;
@@ -39,6 +47,7 @@ export function planWithMembers(
   );
   let { snapshot } = read;
   const idle: string[] = [];
+  const changes: WorkloadChange[] = [];
   for (const workload of workloads) {
     const change = changeOf(workload, snapshot, MAX_MEMBERS);
     const label = workloadLabel(workload.template);
@@ -54,8 +63,12 @@ export function planWithMembers(
       );
     const members = change.newPods.map((pod, index) => ({ ...pod, createdAt: JUST_CREATED + BigInt(index) }));
     snapshot = withPods(startOf(change), members);
+    changes.push(change);
   }
-  if (idle.length === 0 || idle.length < workloads.length) return planOn(snapshot);
+  if (idle.length === 0 || idle.length < workloads.length) {
+    const plan = planOn(snapshot);
+    return plan.ok ? parsed(withModelLimits(plan.value, changes, read)) : plan;
+  }
   const reason = [...new Set(idle)].join('; ');
   return parsed({ ...emptyGroupPlan('not-needed', reason), notModelled: [], warnings: [] });
 }

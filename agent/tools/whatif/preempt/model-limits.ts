@@ -4,6 +4,7 @@
 import { isCritical, isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { Fields } from '#agent/observe/files/fields.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
@@ -11,22 +12,36 @@ import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import type { WorkloadChange } from '../rules/preempt/workload-change.ts';
 import { exceededQuota, type NewPods, unstatedForQuota } from '../rules/quota.ts';
 
-/**
- * Why the API server would create none of a workload's new pods; undefined if it may. `all` is everything that is applied with
- * it: a pod that any of them ends gives its share back.
- */
+/** Why the API server would create none of a workload's new pods; undefined if it may. `all` is everything that is applied with it. */
 export function quotaRefusal(
   change: WorkloadChange,
   all: readonly WorkloadChange[],
-  { quotas, limitRanges }: SnapshotRead,
+  { quotas, limitRanges }: Pick<SnapshotRead, 'quotas' | 'limitRanges'>,
 ): string | undefined {
   const { template } = change;
   if (newPodsOf(change).count === 0) return undefined;
-  const endsPods = all.some(({ oldPods, surplusPods }) => oldPods.length + surplusPods.length > 0);
+  const mayGetDefaults = limitRanges.some(
+    ({ value }) => (new Fields(value).map('metadata').plain('namespace') ?? 'default') === template.namespace,
+  );
+  const atBest = mayUsageFall(change, all) ? quotas.map((one) => ({ ...one, used: new Map() })) : quotas;
   const why =
-    (limitRanges.length > 0 ? undefined : unstatedForQuota(quotas, template)) ??
-    (endsPods ? undefined : exceededQuota(quotas, [{ template, count: 1 }]));
+    (mayGetDefaults ? undefined : unstatedForQuota(quotas, template)) ??
+    exceededQuota(atBest, [{ template, count: 1 }]);
   return why && `a quota admits no such pod, so none is created (${why})`;
+}
+
+/** A pod gives its share back if it is replaced, is terminating, or is preempted by another workload. */
+function mayUsageFall(change: WorkloadChange, all: readonly WorkloadChange[]): boolean {
+  const others = all.filter((one) => one !== change && newPodsOf(one).count > 0);
+  const highest = Math.max(...others.map(({ template }) => priorityOf(template)));
+  return (
+    all.some(({ oldPods, surplusPods }) => oldPods.length + surplusPods.length > 0) ||
+    change.snapshot.pods.some(
+      (pod) =>
+        pod.namespace === change.template.namespace &&
+        (pod.terminating || (pod.nodeName !== undefined && priorityOf(pod) < highest)),
+    )
+  );
 }
 
 function newPodsOf(change: WorkloadChange): NewPods {
@@ -53,9 +68,13 @@ export function withModelLimits<Plan extends PreemptionPlan>(
     ...(victims.length > 0 && !('workloads' in plan) ? changes.flatMap(autoscalerAssumption) : []),
     ...changes.flatMap(pressureAssumption),
   ];
-  return assumptions.length === 0
-    ? plan
-    : { ...plan, assumptions: [...(plan.assumptions ?? []), ...assumptions] };
+  if (assumptions.length === 0) return plan;
+  const atRisk = exceeded === undefined ? plan.atRisk : withNothingCertain(plan.atRisk);
+  return { ...plan, atRisk, assumptions: [...(plan.assumptions ?? []), ...assumptions] };
+}
+
+function withNothingCertain(atRisk: PreemptionPlan['atRisk']): PreemptionPlan['atRisk'] {
+  return atRisk && { preempts: false, certain: [], possible: [...atRisk.certain, ...atRisk.possible] };
 }
 
 /** A DaemonSet's pod and a static one can only return to the node that they have just lost. */

@@ -76,10 +76,7 @@ export function simulatePreemption(
   const answer = (): Parsed<PreemptionPlan> => {
     if (params.kind === 'chart') return planWorkloads(params, { ...read, snapshot: asRead(snapshot) });
     const planOn: Planner = (cluster) => planFor(params, asRead(cluster));
-    if (params.kind === 'group') {
-      const plan = planWithMembers(params.group, read, planOn);
-      return plan.ok ? parsed(withModelLimits(plan.value, [], read)) : plan;
-    }
+    if (params.kind === 'group') return planWithMembers(params.group, read, planOn);
     const pod = snapshot.pods.find((one) => podName(one) === podName(params.pod));
     const resize = isNewer && params.kind === 'pod' ? deferredResizePlan(pod) : undefined;
     if (resize !== undefined) return parsed(resize);

@@ -13,6 +13,7 @@ export function readQuota(object: Fields, isManifest: boolean, other?: ResourceQ
     ...namespacedName(object, 'ResourceQuota'),
     hard: spec.quantities('hard'),
     used: new Map([...(other?.used ?? []), ...object.map('status').quantities('used')]),
+    isNew: isManifest && (other?.isNew ?? true),
     scopes: [
       ...spec.textItems('scopes').map((name) => ({ name, operator: 'Exists', values: [] })),
       ...selected.map((one) => ({
@@ -22,5 +23,5 @@ export function readQuota(object: Fields, isManifest: boolean, other?: ResourceQ
       })),
     ],
   };
-  return other === undefined || isManifest ? read : { ...other, used: read.used };
+  return other === undefined || isManifest ? read : { ...other, used: read.used, isNew: false };
 }

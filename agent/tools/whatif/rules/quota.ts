@@ -15,6 +15,8 @@ export interface ResourceQuota {
   readonly name: string;
   readonly hard: Resources;
   readonly used: Resources;
+  /** Only the manifest has it. */
+  readonly isNew: boolean;
   /** A pod counts if it is in all of them. */
   readonly scopes: readonly Scope[];
 }

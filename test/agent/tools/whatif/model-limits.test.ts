@@ -58,6 +58,28 @@ describe('a ResourceQuota', () => {
     expect(await assumed(running, deployment('2Gi'))).toContain('ResourceQuota default/team');
   });
 
+  it('refuses nothing while a terminating pod can give its share back, unless no pod could ever fit', async () => {
+    const leaving = pod('leaving', spec('1Mi', { nodeName: 'a' }), {
+      deletionTimestamp: '2026-01-01T00:00:00Z',
+    });
+    const under = (pods: string) =>
+      apply([node('a'), leaving, quota({ pods }, { pods: '1' })], deployment('1Gi'));
+    expect([await under('1'), await under('0')]).toEqual(['not-needed', 'not-eligible']);
+  });
+
+  it("stops a release at its pre-hook, but only if it is the cluster's", async () => {
+    const metadata = { name: 'migrate', annotations: { 'helm.sh/hook': 'pre-install' } };
+    const hook = { ...job(1, spec('9Mi'), {}, 'migrate'), metadata };
+    const small = quota({ 'requests.memory': '8Mi' });
+    const ofChart = { ...small, metadata: { name: 'team' }, status: undefined };
+    expect(await apply([node('a')], ofChart, hook, deployment('1Mi'))).toBe('not-needed');
+    const { workloads } = await ask([node('a'), small], '--pod', file([hook, deployment('1Mi')]));
+    expect(workloads).toMatchObject([
+      { outcome: 'not-eligible' },
+      { reason: expect.stringContaining('does not get as far') },
+    ]);
+  });
+
   it('has the limits of the manifest and the usage of the cluster', async () => {
     const raised = (pods: string) => ({ ...quota({ pods }), metadata: { name: 'team' }, status: undefined });
     const cluster = [...CROWDED, quota({ pods: '1' }, { pods: '1' })];
