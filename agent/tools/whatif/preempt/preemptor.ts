@@ -47,7 +47,7 @@ const WORKLOAD_HINT = 'pass the manifest of a pod or a workload';
  * have a pod template. Throws Failure 65 if none is of a known kind, or all are hooks that applying the chart does not create.
  */
 export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
-  const { snapshot, workloads } = readSnapshotTexts([withoutCluster(manifest)], WORKLOAD_HINT);
+  const { snapshot, workloads } = readSnapshotTexts([allowingUnknownFields(manifest)], WORKLOAD_HINT);
   const known = new Set([
     ...snapshot.pods.map((pod) => `Pod ${podName(pod)}`),
     ...workloads.map(({ template }) => workloadLabel(template)),
@@ -76,7 +76,7 @@ export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
 }
 
 /** Whether the API knows a field is judged later, together with the cluster. */
-function withoutCluster(manifest: SnapshotFile): SnapshotFile {
+function allowingUnknownFields(manifest: SnapshotFile): SnapshotFile {
   return { ...manifest, isForNewer: true };
 }
 
@@ -109,7 +109,7 @@ export function choicesOf(workloads: readonly ListedWorkload[]): readonly string
 /** The one group of a manifest that has no parent there. A Job with `spec.scheduling` makes one. Throws Failure 65. */
 export function groupIn(manifest: SnapshotFile): PodReference {
   const { snapshot } = readSnapshotTexts(
-    [withoutCluster(manifest)],
+    [allowingUnknownFields(manifest)],
     'pass the manifest of a group and its members',
   );
   const groups = [...snapshot.podGroups, ...snapshot.compositePodGroups];
