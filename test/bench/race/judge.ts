@@ -183,7 +183,7 @@ function enders(pods: readonly PodFate[]): string {
   return counts.join(', ') || '-';
 }
 
-const STALLING: readonly StoryName[] = ['stall', 'killed-agent', 'step-back'];
+const STALLING: readonly StoryName[] = ['stall', 'killed-agent', 'step-back', 'step-back-smaller'];
 
 function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;

@@ -135,6 +135,7 @@ const SIX_SMALL = lowPods(6, 100);
 const THREE_LEVELS = [...lowPods(3, 110), { ...LARGE, name: 'middle', requestMib: 300, heldMib: 350 }];
 const HELD_BY_BUDGET = [{ ...SCAVENGER, hasBudget: true }] as const;
 const FOUR_SMALL = lowPods(4, 95);
+const FOUR_WITH_BUDGETS = FOUR_SMALL.map((pod): Workload => ({ ...pod, hasBudget: true }));
 const NOT_LOW = ALL_BUT_LARGE.filter(({ priority }) => priority !== 'low');
 
 interface Peak {
@@ -259,10 +260,8 @@ export const STORIES = {
     ...peakBeside(FOUR_SMALL, { mibPerSecond: 10, goalMib: 390, leftMib: 430 }),
     restMs: 40_000,
   },
-  'step-back': peakBeside(
-    FOUR_SMALL.map((pod) => ({ ...pod, hasBudget: true })),
-    { mibPerSecond: 40, goalMib: 295, leftMib: 300 },
-  ),
+  'step-back': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 295, leftMib: 300 }),
+  'step-back-smaller': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 275, leftMib: 300 }),
   'killed-agent': { ...peakBeside([SCAVENGER], FAST), killsAgent: true },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),
