@@ -23,7 +23,9 @@ describe.each([...Object.keys(SHELL_LINES), 'a named pipe'])('a configuration fr
     const node = nodeWithPods();
     const fifo = node.path('pipe');
     execFileSync('mkfifo', [fifo]);
-    onTestFinished(() => node.remove());
+    onTestFinished(() => {
+      node.remove();
+    });
     const start = (args: readonly string[], text = SETTINGS, option = '--config') => {
       const line = SHELL_LINES[kind];
       const command =
@@ -31,7 +33,9 @@ describe.each([...Object.keys(SHELL_LINES), 'a named pipe'])('a configuration fr
           ? new RunningNodeqos([...args, option, fifo])
           : new RunningNodeqos(args, ['bash', '-c', line, 'bash'], { OPTION: option, TEXT: text });
       if (line === undefined) void writeFile(fifo, text);
-      onTestFinished(async () => void (await command.kill()));
+      onTestFinished(async () => {
+        await command.kill();
+      });
       return command;
     };
     return { node, fifo, start, state: node.path('var/lib/other') };

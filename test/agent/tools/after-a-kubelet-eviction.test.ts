@@ -10,7 +10,7 @@ function afterEviction(message: string, request = '1Gi', status = {}) {
   const owned = (pod: ReturnType<typeof runningPod>) => ({
     ...pod,
     metadata: {
-      ...pod.metadata,
+      ...(pod['metadata'] as object),
       ownerReferences: [{ apiVersion: 'apps/v1', kind: 'ReplicaSet', name: 'ledger', controller: true }],
     },
   });

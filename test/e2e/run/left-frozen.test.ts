@@ -43,7 +43,9 @@ async function nodeWithFrozenPod() {
   });
   const start = (...args: string[]) => {
     const agent = new RunningNodeqos([...args, '--root', node.root]);
-    onTestFinished(async () => void (await agent.kill()));
+    onTestFinished(async () => {
+      await agent.kill();
+    });
     return agent;
   };
   const isFrozen = () => readFileSync(`${pod}/cgroup.freeze`, 'utf8') === '1\n';
@@ -98,7 +100,9 @@ it.each([
 ])('a start with %s thaws it only once no other agent runs', async (_, more, code) => {
   const { node, start, isFrozen } = await nodeWithFrozenPod();
   const other = new RunningNodeqos(['run', '--dry-run', '--listen', 'none', ...argumentsFor(node)]);
-  onTestFinished(async () => void (await other.kill()));
+  onTestFinished(async () => {
+    await other.kill();
+  });
   await other.says('starts (dry-run');
   const config = node.write('own.yaml', `${HEAD}mode: enforce\n${more}`);
   const args = ['run', '--once', '--config', config, '--pods', node.path('pods.json')];

@@ -48,11 +48,8 @@ describe.each([
 
 it('a chart names in full the pods that go in every order, and those that go in some', async () => {
   const full = (name: string, pool: string) => [node(name, { pool }), low(`on-${name}`, '4Gi', name)];
-  const cluster = [
-    ...[...'abcdef'].flatMap((name) => full(name, 'many')),
-    ...full('x', 'two'),
-    ...full('y', 'two'),
-  ];
+  const many = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const cluster = [...many.flatMap((name) => full(name, 'many')), ...full('x', 'two'), ...full('y', 'two')];
   const chart = file([
     workload('DaemonSet', spec('100Mi', { nodeSelector: { pool: 'many' } }), {}, 'logs'),
     workload('Deployment', spec('1Gi', { nodeSelector: { pool: 'two' } }), {}, 'web'),
@@ -61,7 +58,7 @@ it('a chart names in full the pods that go in every order, and those that go in 
   const text = stdout.replaceAll(/\s+/g, ' ');
   expect(status).toBe(1);
   expect(text).toContain('The file preempts, but its victims are known only in part');
-  expect(text).toContain(`in any case: ${[...'abcdef'].map((name) => `default/on-${name}`).join(', ')}.`);
+  expect(text).toContain(`in any case: ${many.map((name) => `default/on-${name}`).join(', ')}.`);
   expect(text).toContain('Also at risk: default/on-x, default/on-y.');
 });
 
