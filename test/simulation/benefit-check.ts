@@ -2,7 +2,7 @@ import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import type { Threshold } from '#config/signal.ts';
+import { isProtectThreshold, type Threshold } from '#config/signal.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
 import type { SimKernel, Truth } from '../fakes/simulation/sim-kernel.ts';
 import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
@@ -50,6 +50,8 @@ const LONGEST_HOLD_MS = 600_000;
 const UNENDED_MS = 20_000;
 /** No leaker may run the node to zero after the agent has had this long to evict it. */
 const PATIENCE_MS = 12_000;
+/** For this long after a request was refused or has failed, `protect` may leave every leak to the kubelet. */
+const STEP_BACK_MS = 120_000;
 
 /**
  * The tenth promise, that an eviction must help, and its converse. They are judged by what the simulated node really holds and
@@ -69,6 +71,7 @@ export class BenefitCheck {
   readonly #toldIn = new Map<string, SimCgroup | undefined>();
   /** Since when each leaker has been the agent's to evict, with nothing in the way and nobody else going. */
   #dueSinceMs = new Map<SimCgroup, number>();
+  #refusedAtMs = -Infinity;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -77,6 +80,7 @@ export class BenefitCheck {
   /** The agent has died or is stopping. */
   forget(): void {
     this.#settings = undefined;
+    this.#refusedAtMs = -Infinity;
     this.#dueSinceMs.clear();
     this.#causes.clear();
     this.#toldIn.clear();
@@ -103,6 +107,11 @@ export class BenefitCheck {
   requested(pod: Pod): void {
     if ((this.#causes.get(nameOf(pod))?.ticksOver ?? 0) >= 2 && !pod.terminating)
       this.#parts.broken(`an eviction must help: ${nameOf(pod)} is requested after its cause has ended`);
+  }
+
+  /** A request to end a pod was refused or has failed. */
+  refused(): void {
+    this.#refusedAtMs = this.#parts.time.nowMs;
   }
 
   /** Somebody was accepted for eviction or was killed: the agent is at work. */
@@ -267,7 +276,10 @@ export class BenefitCheck {
     if (node.cgroups.some((one) => one.temper === 'undying' && this.#toldIn.get(nameOf(one.pod)) === one))
       return false;
     if ([...kubelet.deletions.values()].some(({ dueAtMs }) => time.nowMs > dueAtMs + 1000)) return false;
-    return settings.policy.thresholds.some(
+    const { thresholds, isLastResort } = settings.policy;
+    const mayStepBack = isLastResort !== true && time.nowMs - this.#refusedAtMs < STEP_BACK_MS;
+    const binding = mayStepBack ? thresholds.filter((one) => !isProtectThreshold(one)) : thresholds;
+    return binding.some(
       ({ signal, type, value }) =>
         signal === 'memory.available' &&
         type === 'hard' &&

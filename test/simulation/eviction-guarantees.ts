@@ -141,6 +141,7 @@ export class EvictionGuarantees {
     if (this.#running.get(name) !== target) return;
     this.#running.delete(name);
     this.#ended.set(name, { outcome, atMs: this.#parts.nowMs() });
+    if (outcome.kind === 'refused' || outcome.kind === 'unreachable') this.#parts.benefit.refused();
   }
 
   /** Something was done to a cgroup or to a process in it. */
