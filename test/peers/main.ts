@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { EXIT } from '#agent/exit.ts';
 import { missingBinaries } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
+import { IS_FULL } from '../tools/sizes.ts';
 import { readCases, snapshotText } from './case.ts';
 import { compare } from './compare.ts';
 import { NAMESPACES } from './generate/draft.ts';
@@ -72,7 +73,7 @@ function optionsOf(args: string[]): Options {
     },
   });
   const names = FAMILIES.map(({ name }) => name);
-  const { full = false, cases, seed = '1', family: wanted = names, record, replay } = values;
+  const { full = IS_FULL, cases, seed = '1', family: wanted = names, record, replay } = values;
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown !== undefined) throw new Error(`--family ${unknown}: give one of ${names.join(', ')}`);
   if (![cases ?? '1', seed].every((number) => /^[1-9]\d{0,8}$/.test(number))) {
