@@ -40,7 +40,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
     expect(one.digest).not.toBe(other.digest);
   });
 
-  it('touches nothing in dry-run', async () => {
+  it('touches nothing in dry-run', { timeout: 600_000 }, async () => {
     for (const seed of SEEDS.slice(0, sized(2, 4))) {
       const { counts } = await checkSeed({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);

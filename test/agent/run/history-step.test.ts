@@ -322,7 +322,7 @@ describe('the stored history', () => {
     expect(Object.keys(stored).filter((name) => name.startsWith('lasting'))).toHaveLength(100);
     // That of the first two nights is forgotten.
     expect(stored['backup']).toMatchObject({ kind: 'CronJob', heldBytes: mi(500 - 48) });
-  }, 120_000);
+  });
 });
 
 const ONE_OFF = podNamed('run', 'Workflow');
