@@ -25,6 +25,12 @@ it('a pod is said to grow within its request from 100Mi', () => {
   expect([named(99), named(100)]).toEqual([undefined, 'a']);
 });
 
+it('of several such pods, the one that has gained the most is named, in whatever order they are listed', () => {
+  const [a, b, c] = [150, 600, 600].map((gain) => [0, gain, { memory: '1Gi' }]);
+  expect(growth({ pods: { a, b, c } }).withinRequest?.name).toBe('b');
+  expect(growth({ pods: { c, b, a } }).withinRequest?.name).toBe('b');
+});
+
 it('growth outside the pods counts from the same amount', () => {
   expect([99, 100].map((fall) => growth({ left: [130 + fall, 130], pods: { a: [5, 5] } }).isOutside)).toEqual(
     [false, true],
