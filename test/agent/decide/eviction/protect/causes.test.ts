@@ -25,10 +25,10 @@ it('a pod is said to grow within its request from 100Mi', () => {
   expect([named(99), named(100)]).toEqual([undefined, 'a']);
 });
 
-it('of several such pods, the one that has gained the most is named, in whatever order they are listed', () => {
-  const [a, b, c] = [150, 600, 600].map((gain) => [0, gain, { memory: '1Gi' }]);
-  expect(growth({ pods: { a, b, c } }).withinRequest?.name).toBe('b');
-  expect(growth({ pods: { c, b, a } }).withinRequest?.name).toBe('b');
+it('of several such pods, the same is named, whichever is listed first or has gained more', () => {
+  const [less, more] = [150, 160].map((gain) => [0, gain, { memory: '1Gi' }]);
+  expect(growth({ pods: { a: more, b: less } }).withinRequest?.name).toBe('a');
+  expect(growth({ pods: { b: more, a: less } }).withinRequest?.name).toBe('a');
 });
 
 it('growth outside the pods counts from the same amount', () => {
