@@ -17,6 +17,7 @@ export const AUDIT_POLICY = {
 export interface AuditedRequest {
   /** Such as `create pods/eviction`. */
   readonly permission: string;
+  readonly user: string | undefined;
   readonly uri: string;
   readonly name: string | undefined;
   readonly status: number | undefined;
@@ -79,6 +80,7 @@ export class ServerAudit {
     const resource = [objectRef?.resource, objectRef?.subresource].filter((part) => part !== undefined);
     this.#requests.set(event.auditID, {
       permission: `${event.verb} ${resource.join('/')}`,
+      user: event.user.username,
       uri: decodeURIComponent(event.requestURI),
       name: objectRef?.name,
       status: event.responseStatus?.code,

@@ -1,6 +1,6 @@
 import type { AuditedRequest } from '#test/cluster/server-audit.ts';
 import { briefRecords } from '../support/guest.ts';
-import { type ContestantName, type Entry, THRESHOLD_MIB } from './stories.ts';
+import { type ContestantName, type Entry, isNodeqos, THRESHOLD_MIB } from './stories.ts';
 
 /** The parts of a pod that tell what became of it. */
 export interface RacePod {
@@ -36,7 +36,7 @@ export interface Evidence {
   readonly others: readonly RacePod[];
   /** All pods once the API server has caught up. */
   readonly after: readonly RacePod[];
-  /** Requests to the Eviction API. Only nodeqos makes any. */
+  /** nodeqos' requests to evict or delete a pod. */
   readonly evictions: readonly AuditedRequest[];
   /** The output of the steps `trace` and `evidence` of race-node.sh. */
   readonly trace: string;
@@ -55,7 +55,7 @@ export interface PodFate {
   readonly notes: readonly string[];
   /** Each time that it was frozen. */
   readonly freezes: readonly { readonly forMs: number; readonly end: 'thawed' | 'ended' | 'stayed' }[];
-  /** The requests to evict it, as the API server has answered them. */
+  /** The requests to evict or delete it, as the API server has answered them. */
   readonly requests: readonly { readonly status: number | undefined; readonly tookMs: number }[];
 }
 
@@ -160,6 +160,8 @@ export function containerId({ status }: RacePod): string {
   return String(status.containerStatuses?.[0]?.containerID?.split('//')[1]);
 }
 
+/** The answers to a deletion and to an eviction. */
+const ACCEPTED = [200, 201];
 const KILLED_OR_TERMINATED = [137, 143];
 
 /** The kernel comes first: a pod that it killed while the pod was being evicted was evicted too late. */
@@ -169,10 +171,11 @@ function enderOf(pod: RacePod, evidence: Evidence, oomKills: readonly string[]):
   if (!isEnded(pod, evidence.after)) return null;
   const now = evidence.after.find(({ metadata }) => metadata.uid === uid);
   if (now?.status.reason === 'Evicted') return 'kubelet';
-  if (evidence.evictions.some((one) => one.name === name && one.status === 201)) return 'nodeqos';
+  if (evidence.evictions.some((one) => one.name === name && ACCEPTED.includes(one.status ?? 0)))
+    return 'nodeqos';
   // Nobody but the contestant sends signals.
   if (now === undefined || !KILLED_OR_TERMINATED.includes(exitOf(now)?.exitCode ?? 0)) return 'itself';
-  return evidence.contestant === 'protect' ? 'nodeqos' : evidence.contestant;
+  return isNodeqos(evidence.contestant) ? 'nodeqos' : evidence.contestant;
 }
 
 export function exitOf({ status }: RacePod): ContainerState['terminated'] {

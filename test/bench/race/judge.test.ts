@@ -82,6 +82,19 @@ describe('the race beside a kubelet', () => {
     ['it crashes', run('steady', { evictions: [], after: [exited('leaker', 1), BYSTANDER] }), 'invalid'],
     ['a budget leaves it to the kernel', run('budget', REFUSED), 'won'],
     ['it is killed in spite of its budget', run('budget', { ...REFUSED, noted: STARTED }), 'lost'],
+    [
+      'it is deleted, with budgets overridden',
+      run('budget', {
+        contestant: 'override-budgets',
+        evictions: [request('leaker', 429), request('leaker', 200)],
+      }),
+      'won',
+    ],
+    [
+      'the kernel kills it, with budgets overridden',
+      run('budget', { ...REFUSED, contestant: 'override-budgets' }),
+      'lost',
+    ],
     ['a burst survives', run('fast-burst', DONE), 'won'],
     ['a burst is evicted', run('fast-burst'), 'lost'],
     ['a burst that fits costs a neighbour', run('fast-burst', evicting('large')), 'lost'],

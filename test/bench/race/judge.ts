@@ -3,6 +3,7 @@ import type { Ender, PodFate, Result } from './evidence.ts';
 import {
   CONTESTANTS,
   type Entry,
+  isNodeqos,
   neighboursOf,
   STORIES,
   type Story,
@@ -21,20 +22,29 @@ const ENDERS: Readonly<Record<Exclude<Story['aim'], 'loop'>, readonly (Ender | n
   survive: [],
 };
 
+/** What a story asks of this contestant. One that overrides budgets has to do as well as if there were none. */
+function storyOf({ story: name, contestant }: Entry): Story {
+  const story: Story = STORIES[name];
+  if (contestant !== 'override-budgets') return story;
+  const neighbours = story.neighbours?.map((one) => ({ ...one, hasBudget: undefined }));
+  return story.aim === 'spare' ? { ...story, aim: 'end', also: undefined } : { ...story, neighbours };
+}
+
 /** A run is invalid if its story did not take place, such as a leaker that never leaked. Nobody wins that. */
 export function verdict(result: Result): Verdict {
-  const { story, pods, oomKills } = result;
-  const { aim, makeRoom, killsAgent }: Story = STORIES[story];
+  const { pods, oomKills } = result;
+  const story = storyOf(result);
+  const { aim, makeRoom, killsAgent } = story;
   const actors = pods.filter(({ isActor }) => isActor);
   const lost = pods.filter(({ isActor, endedBy }) => !isActor && endedBy !== null);
   if (aim === 'loop') return verdictOfLoop(result, lost);
   if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
   // The agent is killed only once it has frozen a pod.
   const isUnfrozen = pods.every(({ freezes }) => freezes.length === 0);
-  if (killsAgent && result.contestant === 'protect' && isUnfrozen) return 'invalid';
+  if (killsAgent && isNodeqos(result.contestant) && isUnfrozen) return 'invalid';
   if (lost.length > (makeRoom?.length ?? 1)) return 'lost';
-  if (lost.some(({ name }) => !mayBeLost(STORIES[story]).includes(name))) return 'lost';
-  const mayBeOomKilled = [...actors, ...lost.filter(({ name }) => isHeldByBudget(name, STORIES[story]))];
+  if (lost.some(({ name }) => !mayBeLost(story).includes(name))) return 'lost';
+  const mayBeOomKilled = [...actors, ...lost.filter(({ name }) => isHeldByBudget(name, story))];
   if (oomKills.length > mayBeOomKilled.filter(({ endedBy }) => endedBy === 'kernel').length) return 'lost';
   if (actors.every(({ endedBy }) => endedBy === null)) return verdictIfAllLive(result, actors);
   const isRight = ({ notes, endedBy, hasHitOwnLimit }: PodFate): boolean =>
@@ -84,7 +94,7 @@ const ALSO: Readonly<Record<NonNullable<Story['also']>, (actor: PodFate, result:
 
 /** Whether what the story asks for besides has held. */
 export function holdsAlso(result: Result): boolean {
-  const { also }: Story = STORIES[result.story];
+  const { also } = storyOf(result);
   return also === undefined || result.pods.every((pod) => !pod.isActor || ALSO[also](pod, result));
 }
 
@@ -183,11 +193,18 @@ function enders(pods: readonly PodFate[]): string {
   return counts.join(', ') || '-';
 }
 
-const STALLING: readonly StoryName[] = ['stall', 'killed-agent', 'step-back', 'step-back-smaller'];
+const STALLING: readonly StoryName[] = [
+  'stall',
+  'killed-agent',
+  'step-back',
+  'step-back-smaller',
+  'step-back-larger',
+  'step-back-hidden',
+];
 
 function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
-  const { aim, also }: Partial<Story> = first === undefined ? {} : STORIES[first.story];
+  const { aim, also }: Partial<Story> = first === undefined ? {} : storyOf(first);
   if (aim === 'loop') return loopCell(runs);
   if (first !== undefined && STALLING.includes(first.story))
     return `stalled for ${spread(

@@ -4,8 +4,8 @@ import { EXIT } from '#agent/exit.ts';
 import { appendResult, readResults } from '../support/results-file.ts';
 import type { Result } from './evidence.ts';
 import { byMachine, holdsAlso, remainingEntries, resultTable, type Selection, verdict } from './judge.ts';
-import { RaceNode } from './race-node.ts';
-import { CONTESTANTS, STORIES, type StoryName } from './stories.ts';
+import { EndedInSetup, RaceNode } from './race-node.ts';
+import { CONTESTANTS, type Entry, STORIES, type StoryName } from './stories.ts';
 import { interruption, lackOfStoryNode, type StoryNodeOptions } from './story-node.ts';
 
 const STORY_NAMES = Object.keys(STORIES) as StoryName[];
@@ -69,10 +69,20 @@ async function race(
     const entries = remainingEntries(selection, readResults(file));
     for (const [index, entry] of entries.entries()) {
       if (interrupt.aborted) return;
-      const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
-      appendResult(file, result);
-      const outcome = `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
+      const outcome = await play(entry, node, file);
       console.error(`${index + 1}/${entries.length} ${Object.values(entry).join(' ')}: ${outcome}`);
     }
   });
+}
+
+/** Plays one run, saves its result, and returns its outcome in words. */
+async function play(entry: Entry, node: RaceNode, file: string): Promise<string> {
+  try {
+    const result: Result = { ...entry, ...(await node.run(entry)), hostLoad: loadavg()[0] ?? 0 };
+    appendResult(file, result);
+    return `${verdict(result)}${holdsAlso(result) ? '' : ', without what else it asks for'}`;
+  } catch (error) {
+    if (error instanceof EndedInSetup) return `not played, since ${error.message}`;
+    throw error;
+  }
 }

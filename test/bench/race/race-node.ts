@@ -3,6 +3,7 @@ import {
   containerId,
   type Evidence,
   endedActors,
+  exitOf,
   isEnded,
   joinRounds,
   measure,
@@ -13,6 +14,7 @@ import type { Selection } from './judge.ts';
 import { seededStory } from './plans.ts';
 import {
   type Entry,
+  isNodeqos,
   NEIGHBOURS,
   NODE_MIB,
   neighboursOf,
@@ -44,6 +46,9 @@ interface Cast {
   readonly actors: readonly RacePod[];
   readonly others: readonly RacePod[];
 }
+
+/** A pod ended before its story began, as happens if the story starts at a contestant's threshold. */
+export class EndedInSetup extends Error {}
 
 /** A node with a kubelet and one contestant, which stays up from run to run. */
 export class RaceNode {
@@ -77,7 +82,7 @@ export class RaceNode {
     const kept = (story.neighbours ?? NEIGHBOURS).filter((one) => this.#reusable.includes(one));
     await this.#clear(kept);
     // A container that was killed before would be restarted later each time.
-    if (story.killsAgent && entry.contestant === 'protect') await this.#node.replaceAgent();
+    if (story.killsAgent && isNodeqos(entry.contestant)) await this.#node.replaceAgent();
     const startMs = Date.now();
     const neighbours = await this.#neighbours(story, kept);
     if (story.aim === 'loop') return await this.#loop(story, neighbours, { ...entry, startMs });
@@ -243,10 +248,14 @@ export class RaceNode {
   async #requireRunning(started: readonly RacePod[]): Promise<void> {
     const pods = await this.#node.pods();
     const failed = started.find((pod) => isEnded(pod, pods));
-    if (failed !== undefined)
-      throw new Error(
-        `a pod ended before the story began: ${failed.metadata.name}, ${JSON.stringify(failed.status)}`,
-      );
+    if (failed === undefined) return;
+    const last = pods.find(({ metadata }) => metadata.uid === failed.metadata.uid) ?? failed;
+    const exit = exitOf(last);
+    const how = last.status.reason ?? (exit === undefined ? 'deleted' : `exit code ${exit.exitCode}`);
+    // The next run starts from an empty node.
+    this.#reusable = [];
+    await this.#node.removeAllBut([]);
+    throw new EndedInSetup(`the pod ${failed.metadata.name} ended during the setup (${how})`);
   }
 
   async #areBudgetsKnown(): Promise<boolean> {

@@ -7,8 +7,12 @@ export const RESERVED_MIB = 1024;
 /** On this node both what `protect` derives and earlyoom's default of 10%. The kubelet's is 100. */
 export const THRESHOLD_MIB = 300;
 
-export const CONTESTANTS = ['protect', 'earlyoom', 'kubelet'] as const;
+export const CONTESTANTS = ['protect', 'override-budgets', 'earlyoom', 'kubelet'] as const;
 export type ContestantName = (typeof CONTESTANTS)[number];
+
+export function isNodeqos(contestant: ContestantName): contestant is 'protect' | 'override-budgets' {
+  return contestant === 'protect' || contestant === 'override-budgets';
+}
 
 export interface Story {
   /**
@@ -133,6 +137,10 @@ function lowPods(count: number, heldMib: number): readonly Workload[] {
 
 const SIX_SMALL = lowPods(6, 100);
 const THREE_LEVELS = [...lowPods(3, 110), { ...LARGE, name: 'middle', requestMib: 300, heldMib: 350 }];
+const ONE_TINY_POD: readonly Workload[] = [
+  ...SIX_SMALL.map((pod) => ({ ...pod, priority: undefined })),
+  { ...SCAVENGER, name: 'tiny', heldMib: 12 },
+];
 const HELD_BY_BUDGET = [{ ...SCAVENGER, hasBudget: true }] as const;
 const FOUR_SMALL = lowPods(4, 95);
 const FOUR_WITH_BUDGETS = FOUR_SMALL.map((pod): Workload => ({ ...pod, hasBudget: true }));
@@ -262,6 +270,9 @@ export const STORIES = {
   },
   'step-back': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 295, leftMib: 300 }),
   'step-back-smaller': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 275, leftMib: 300 }),
+  'step-back-larger': peakBeside(FOUR_WITH_BUDGETS, FAST),
+  'step-back-hidden': { ...peakBeside(FOUR_WITH_BUDGETS, FAST), hiddenMib: 150 },
+  'one-tiny-pod': { ...peakBeside(ONE_TINY_POD, SLOW), makeRoom: ONE_TINY_POD.map(({ name }) => name) },
   'killed-agent': { ...peakBeside([SCAVENGER], FAST), killsAgent: true },
   'slow-burst': burst(20, 32_000),
   'fast-burst': burst(100, 16_000),

@@ -10,7 +10,7 @@ import { builtImage } from '#test/package/support/built.ts';
 import { isEnded, isRunning, type RacePod } from './evidence.ts';
 import { javaFiles } from './jvm.ts';
 import { racePrograms } from './programs.ts';
-import { type ContestantName, NODE_MIB } from './stories.ts';
+import { type ContestantName, isNodeqos, NODE_MIB } from './stories.ts';
 import {
   BUDGETS,
   DEPLOYMENTS,
@@ -23,6 +23,7 @@ import {
 
 const AGENTS = '/api/v1/namespaces/nodeqos/pods';
 const AGENT_SET = '/apis/apps/v1/namespaces/nodeqos/daemonsets/nodeqos';
+const AGENT_USERS = 'system:serviceaccount:nodeqos:';
 const POLL_MS = 250;
 
 export interface StoryNodeOptions {
@@ -63,7 +64,7 @@ export class StoryNode {
   /** Starts one for `act`, which starts over on a new machine if this one breaks. */
   static async use(options: StoryNodeOptions, act: (node: StoryNode) => Promise<void>): Promise<void> {
     const { contestant, linux, lru, reservedMib, hasJava } = options;
-    const images = contestant === 'protect' ? [builtImage()] : [];
+    const images = isNodeqos(contestant) ? [builtImage()] : [];
     const plane = await ControlPlane.startWhole();
     try {
       for (const [name, value] of Object.entries(PRIORITIES))
@@ -114,10 +115,12 @@ export class StoryNode {
     return await this.api.list<RacePod>(PODS);
   }
 
+  /** The agent's requests to evict or delete a pod. The kubelet and the controllers delete pods too. */
   evictionsSince(startMs: number): readonly AuditedRequest[] {
     return this.#plane.audit
       .requests()
-      .filter(({ permission, atMs }) => permission === 'create pods/eviction' && atMs >= startMs);
+      .filter(({ user, atMs }) => user?.startsWith(AGENT_USERS) === true && atMs >= startMs)
+      .filter(({ permission }) => permission === 'create pods/eviction' || permission === 'delete pods');
   }
 
   async whileApiIsPaused(during: () => Promise<void>): Promise<void> {
@@ -190,9 +193,10 @@ export class StoryNode {
   }
 
   /** As docs/guide/install.md has it. */
-  async #installChart(image: string, { linux }: StoryNodeOptions): Promise<void> {
+  async #installChart(image: string, { contestant, linux }: StoryNodeOptions): Promise<void> {
     await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
     const values = ['--create-namespace', '--set', 'profile=protect', '--set', 'mode=enforce'];
+    if (contestant === 'override-budgets') values.push('--set', 'evict.overrideBudgets=true');
     // A machine that broke has left its release and its agent behind.
     await this.api.send('DELETE', `${AGENTS}?gracePeriodSeconds=0`);
     await helm(this.#plane.folder, 'upgrade', '--install', 'nodeqos', CHART, '-n', 'nodeqos', ...values);
