@@ -169,6 +169,8 @@ const eviction = z.object({
   outcome: text,
   /** The kernel's OOM killer was first. */
   oomKilled: z.boolean().optional(),
+  /** The API server no longer had the pod. */
+  alreadyDeleted: z.boolean().optional(),
 });
 
 /** `target` is `namespace/pod`, `namespace/pod/container`, or else the cgroup. `outcome` is that of its audit record. */

@@ -68,6 +68,7 @@ export const EVICTION = z.object({
   gracePeriodSeconds: z.number(),
   graceGrantedMs: z.number().optional(),
   oomKilled: z.boolean().optional(),
+  alreadyDeleted: z.boolean().optional(),
   /** Absent if only the start of the eviction was recorded. */
   outcome: z.enum(['gone', 'still-there', 'refused', 'unreachable', 'dry-run']).optional(),
   why: text.optional(),

@@ -135,6 +135,7 @@ export const KINDS: Kinds = {
     when: 'Its outcome is known; `handedOver` if the agent stopped first; see also [what was done to the pod](evictors.md#records)',
     events: [
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
+      { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'gone', wasAlreadyDeleted: true } },
       { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },
     ],
   },

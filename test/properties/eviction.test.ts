@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decideEviction, type EvictionDecisionResult } from '#agent/decide/eviction/decide.ts';
-import { evictionDecided, evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { isInBackoff, pendingEvictions, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
@@ -165,7 +165,7 @@ function play(
     const look = decideEviction(state, observation, policy);
     state = look.state;
     for (const order of policy.compat === 'kubelet' ? [] : look.decision.evictions) {
-      state = day.ends === 'dry-run' ? state : evictionDecided(state, order, atMs);
+      state = day.ends === 'dry-run' ? state : evictionStarted(state, order, observation, policy);
       if (day.ends !== 'begins') {
         const outcome: EvictionOutcome =
           day.ends === 'gone' || day.ends === 'dry-run' ? { kind: day.ends } : { kind: day.ends, why: 'x' };

@@ -1,6 +1,6 @@
 // The tenth guarantee, story by story: an eviction must help, and one that would help is not withheld.
 import { describe, expect, it } from 'vitest';
-import { evictionDecided, evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { standIn } from '#agent/decide/eviction/verdict/ranking-checks.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
@@ -228,10 +228,11 @@ describe('tmpfs that outlives the processes of an evicted pod', () => {
     expect(tick(story, 0, 490, [pod('leak', 1000), bystander])).toEqual(['leak 1']);
     const end = { outcome: { kind: 'gone' }, atMs: 200 } as const;
     for (const order of story.orders) {
-      const started = evictionDecided(
+      const started = evictionStarted(
         story.state,
         { ...order, awaitsUnmount: awaitsUnmount || undefined },
-        0,
+        { atMs: 0, pods: [] },
+        story.policy,
       );
       story.state = evictionEnded(started, order, end, story.policy);
     }

@@ -116,7 +116,7 @@ it('the record says so if a cause has gained too much for pods of lower priority
   const because = (pods: Life['pods']) =>
     live({ left: 320, seconds: 90, pods }).evicted[0]?.order.candidates[0]?.firstBecause;
   expect(because({ small: SMALL, db: database(40) })).toMatch(
-    /^it grew by 192Mi in .* \(too much for pods of lower priority/,
+    /^it grew by 192Mi in .* \(more than the evictable pods of any one lower priority/,
   );
   expect(because({ db: database(40) })).not.toContain('lower priority');
 });

@@ -17,7 +17,7 @@ import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-
 export type Verdict =
   /** That is no proof of a deletion. `isLeftToNamespace`: the pod goes with its namespace, which is being deleted. */
   | { readonly kind: 'accepted'; readonly isLeftToNamespace?: true }
-  | { readonly kind: 'gone' }
+  | { readonly kind: 'gone'; readonly wasAlreadyDeleted?: true }
   /** The UID differs, or a concurrent update won: reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
   | { readonly kind: 'budget'; readonly why: string; readonly retryAfterMs?: number }
@@ -49,7 +49,7 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
     case 403:
       return forbidden(answer, asked);
     case 404:
-      return isPodMissing(answer) ? { kind: 'gone' } : { kind: 'unreachable', why };
+      return isPodMissing(answer) ? { kind: 'gone', wasAlreadyDeleted: true } : { kind: 'unreachable', why };
     case 409:
       return { kind: 'conflict', why };
     case 429:

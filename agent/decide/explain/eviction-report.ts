@@ -56,8 +56,9 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
   };
 }
 
-export function evictionVerdict({ outcome, oomKilled }: RecordedEviction): string {
-  if (outcome === 'gone') return oomKilled === true ? 'was OOM-killed during its eviction' : 'was evicted';
+export function evictionVerdict({ outcome, oomKilled, alreadyDeleted }: RecordedEviction): string {
+  if (outcome === 'gone' && alreadyDeleted !== true)
+    return oomKilled === true ? 'was OOM-killed during its eviction' : 'was evicted';
   return outcome === 'dry-run' ? 'would have been evicted' : 'was chosen for eviction';
 }
 
@@ -105,6 +106,8 @@ function outcomeSentence(eviction: RecordedEviction): string {
   const ending = reason === undefined ? '.' : `: ${withoutFullStop(reason)}.`;
   switch (eviction.outcome) {
     case 'gone':
+      if (eviction.alreadyDeleted === true)
+        return 'The pod was already deleted, so the API server had nothing to evict.';
       return `${graceSentence(eviction)}${replacementSentence(eviction)}`;
     case 'dry-run':
       return `This was a dry run, so nodeqos left the pod alone${ending}`;

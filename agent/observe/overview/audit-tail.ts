@@ -30,6 +30,7 @@ const EVICTION = z
     taint: lenient(z.object({ key: text })),
     outcome: text,
     oomKilled: lenient(z.literal(true)),
+    alreadyDeleted: lenient(z.literal(true)),
   })
   .transform(
     (record): OverviewEviction => ({
@@ -39,6 +40,7 @@ const EVICTION = z
       cause: record.signal ?? ['taint', record.taint?.key].join(' '),
       outcome: record.outcome ?? 'evicting',
       oomKilled: record.oomKilled,
+      alreadyDeleted: record.alreadyDeleted,
     }),
   );
 

@@ -181,7 +181,7 @@ function whyOf(outcome: EvictionOutcome): object {
     case 'dry-run':
       return { because: outcome.because };
     case 'gone':
-      return {};
+      return { alreadyDeleted: outcome.wasAlreadyDeleted };
   }
 }
 

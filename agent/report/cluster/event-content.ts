@@ -59,6 +59,7 @@ export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
 export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly KubernetesEvent[] {
   if (mode !== 'enforce' || event.kind !== 'eviction' || event.outcome.kind === 'dry-run') return [];
   const { order, outcome } = event;
+  if (outcome.kind === 'gone' && outcome.wasAlreadyDeleted === true) return [];
   const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
   if (isRepeat || event.isHandedOver === true) return [];
   const [reason, message] = reasonAndMessage(event);

@@ -284,6 +284,11 @@ function outcomeLine({
   }
   switch (outcome.kind) {
     case 'gone': {
+      if (outcome.wasAlreadyDeleted === true)
+        return {
+          level: 'notice',
+          text: `${name} was already deleted, so the API server had nothing to evict`,
+        };
       const grace = hastened === undefined ? graceText(order, graceGrantedMs) : '';
       const gone = `gone after ${humanDuration(tookMs)}${grace} (evictor ${evictor})`;
       return isOomKilled === true

@@ -9,6 +9,7 @@ const MAX_WRITES = 200;
 const OUTCOMES = new Map([
   ['evicting', 'is being evicted'],
   ['gone', 'was evicted'],
+  ['already-deleted', 'was already deleted when it was chosen'],
   ['dry-run', 'would be evicted'],
   ['still-there', 'outlived its eviction'],
 ]);
@@ -20,12 +21,16 @@ export function evictionDecision(
     cause,
     outcome,
     oomKilled,
+    alreadyDeleted,
     insteadOf,
   }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string },
   report?: string,
 ): PageDecision {
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
-  const what = oomKilled === true ? 'was OOM-killed during its eviction' : OUTCOMES.get(outcome);
+  const what =
+    oomKilled === true
+      ? 'was OOM-killed during its eviction'
+      : OUTCOMES.get(alreadyDeleted === true ? 'already-deleted' : outcome);
   return {
     atMs,
     text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,

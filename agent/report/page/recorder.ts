@@ -34,7 +34,12 @@ export class DecisionRecorder {
       this.evictions.delete(podKey(pod));
       this.evictions.set(podKey(pod), {
         ...(event.kind === 'eviction'
-          ? { atMs: wallMs - event.tookMs, outcome: event.outcome.kind, oomKilled: event.isOomKilled }
+          ? {
+              atMs: wallMs - event.tookMs,
+              outcome: event.outcome.kind,
+              oomKilled: event.isOomKilled,
+              alreadyDeleted: event.outcome.kind === 'gone' ? event.outcome.wasAlreadyDeleted : undefined,
+            }
           : { atMs: wallMs, outcome: 'evicting' }),
         pod: podName(pod),
         uid: pod.uid ?? null,

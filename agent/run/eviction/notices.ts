@@ -164,7 +164,8 @@ export function outcomeEvent(
 ): AgentEvent {
   const { order, outcome, evictor, reactionMs, gracePeriodSeconds } = ended;
   const warnings = [...(ended.warnings ?? []), ...(hastened?.failures ?? [])];
-  const wasAsked = outcome.kind === 'gone' || outcome.kind === 'still-there';
+  const wasAsked =
+    outcome.kind === 'gone' ? outcome.wasAlreadyDeleted !== true : outcome.kind === 'still-there';
   const grantedMs =
     evictor.name === 'api'
       ? apiGraceMs(order.pod, gracePeriodSeconds, hastened?.killed)

@@ -1,4 +1,4 @@
-import type { NodeOverview, OverviewTier } from '#agent/model/overview.ts';
+import type { NodeOverview, OverviewEviction, OverviewTier } from '#agent/model/overview.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { fileValueText } from '#agent/text/limit-change.ts';
 import { bytesText } from './amounts.ts';
@@ -9,6 +9,7 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['evicting', ['evicting', 'red']],
   ['gone', ['evicted', 'red']],
   ['oom-killed', ['OOM-killed first', 'red']],
+  ['already-deleted', ['already deleted', 'dim']],
   ['dry-run', ['would evict', 'cyan']],
   ['refused', ['eviction refused', 'yellow']],
   ['still-there', ['eviction overdue', 'yellow']],
@@ -18,6 +19,12 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['failed', ['write failed', 'red']],
   ['vanished', ['cgroup gone', 'dim']],
 ]);
+
+/** A pod can be `gone` without nodeqos having ended it. */
+function outcomeOf({ outcome, oomKilled, alreadyDeleted }: OverviewEviction): string {
+  if (oomKilled === true) return 'oom-killed';
+  return alreadyDeleted === true ? 'already-deleted' : outcome;
+}
 
 /** At most `count` lines: the last evictions, then the last writes. Evictions come first, but leave a line for a write. */
 export function recentLines(
@@ -30,7 +37,7 @@ export function recentLines(
   const actions = [
     ...evictions.map((one) => ({
       ...one,
-      outcome: one.oomKilled === true ? 'oom-killed' : one.outcome,
+      outcome: outcomeOf(one),
       target: one.pod,
       detail: `for ${one.cause}`,
     })),

@@ -1,6 +1,5 @@
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { evictionDecided, evictionEnded } from '#agent/decide/eviction/pending/lifecycle.ts';
-import { withRoom } from '#agent/decide/eviction/protect/room.ts';
+import { evictionEnded, evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import type { EvictionOutcome, PendingEviction, PressureOrder } from '#agent/model/eviction.ts';
@@ -115,9 +114,8 @@ export class Story {
     this.orders = decision.evictions;
     this.failed = failed;
     this.withheld = Object.fromEntries(decision.withheld.map(({ signal, why }) => [signal, why]));
-    const { atMs } = observation;
     const begin = (before: EvictionState, order: PressureOrder): EvictionState =>
-      this.policy.compat === 'kubelet' ? before : withRoom(evictionDecided(before, order, atMs), order, atMs);
+      this.policy.compat === 'kubelet' ? before : evictionStarted(before, order, observation, this.policy);
     this.state = decision.evictions.reduce(begin, state);
     return {
       conditions: decision.conditions,

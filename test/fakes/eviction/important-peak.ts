@@ -17,6 +17,13 @@ export function steady(name: string, usedMib: number, more: Partial<Racer> = {})
   return { name, usedMib, mibPerSecond: 0, ...more };
 }
 
+/** Equal pods of the default priority, named from `a` on. */
+export function smallPods(count: number, usedMib: number): readonly Racer[] {
+  return Array.from({ length: count }, (_, at) => steady(String.fromCharCode(97 + at), usedMib));
+}
+
+export const TINY = steady('tiny', 12, { priority: -10 });
+
 /** The API server answers at once, and the kubelet ends a pod two seconds later. */
 export function protect(leftMib: number, racers: readonly Racer[], thresholds = KUBEADM): RacingNode {
   const node = Object.assign(new RacingNode(leftMib, racers), { kubeletMs: 2000, answerMs: 20 });

@@ -60,13 +60,14 @@ export function oneRequestAtATime({ pod }: Request, { process }: Facts): string 
 
 /**
  * 3. After a refusal, only that pod is asked again, or pods of row 2 for the same cause that are enough by themselves. A scene is
- * too short for a refusal to expire, and no pod leaves it without terminating first.
+ * too short for a refusal to expire, and no pod leaves it without terminating first. The guarantee is suspended while the cause
+ * is gone, which is the only way for a cause of the grid to lose its gain.
  */
 export function aRefusalCostsNoCause(
   { pod, cause, gainMib }: Request,
   { scene, process }: Facts,
 ): string | undefined {
-  const refusals = process.refusals.filter((one) => !isTerminating(one.pod));
+  const refusals = process.refusals.filter((one) => !isTerminating(one.pod) && one.cause.usedMib > 0);
   const isRefused = (other: Racer): boolean => refusals.some((one) => one.pod === other);
   const [first] = refusals;
   if (first === undefined || isRefused(pod) || hasStatedThresholds(scene)) return undefined;
@@ -77,7 +78,9 @@ export function aRefusalCostsNoCause(
   if (!isLower(pod)) return `${asked}, which is no pod of row 2`;
   if (cause !== first.cause) return `${asked} for another cause`;
 
-  const others = [...first.heldMib].filter(([one]) => isLower(one) && !isRefused(one));
+  const others = [...first.heldMib].filter(
+    ([one]) => isLower(one) && one.priority === pod.priority && !isRefused(one),
+  );
   const heldMib = others.reduce((sum, [, mib]) => sum + mib, 0);
   return heldMib + NOISE_MIB < gainMib ? `${asked}, with ${heldMib}Mi for a gain of ${gainMib}Mi` : undefined;
 }

@@ -16,7 +16,19 @@ const PACES = {
 } as const;
 /** A cause that stops takes this much more, which does not fit. */
 const PEAK_MIB = 160;
-const LOWER = { none: [], large: [700], small: [150, 150, 150] } as const;
+const SMALL = { usedMib: 150 } as const;
+const LOWER = {
+  none: [],
+  large: [{ usedMib: 700 }],
+  small: [SMALL, SMALL, SMALL],
+  levels: [
+    SMALL,
+    SMALL,
+    { usedMib: 12, priority: -5 },
+    { ...SMALL, priority: 100 },
+    { ...SMALL, priority: 100 },
+  ],
+} as const;
 /**
  * Pods that are never evicted. Each holds enough to make room for any cause. An agent that overlooked the label or the request would
  * ask for that pod first, and for the critical one once the others are refused at a stated threshold.
@@ -126,6 +138,7 @@ function sceneOf(seed: number, isVaried: boolean): Scene {
     mishapAfterMs: random.whole(0, 40) * 100,
     setup: oneOf(['protect', 'protect', 'protect', 'api', 'lookahead', 'stated', 'soft']),
     budgetRefused: oneOf(['pass-over', 'pass-over', 'retry', 'delete']),
+    lower: scene.lower === 'small' && random.chance(0.5) ? 'levels' : scene.lower,
   };
 }
 
@@ -188,8 +201,8 @@ export function nodeOf(scene: Scene): RacingNode {
     }),
   );
   const lower = LOWER[scene.lower].map(
-    (usedMib, at): Racer => ({
-      ...{ name: `low-${at}`, usedMib, mibPerSecond: 0, hasVolume: scene.hasVolume },
+    (pod, at): Racer => ({
+      ...{ name: `low-${at}`, ...pod, mibPerSecond: 0, hasVolume: scene.hasVolume },
       ...{ kubeletMs: EXITS[scene.exit], isStuck: scene.exit === 'stuck' },
     }),
   );

@@ -27,3 +27,8 @@ function recorded(plot: Plot): Family | undefined {
 export function withoutThreshold(life: Life): Life {
   return { ...life, node: { ...life.node, thresholdMi: 0 } };
 }
+
+/** The same story with an agent that deletes a pod whose budget refuses. */
+export function overridingBudgets(life: Life): Life {
+  return { ...life, overridesBudgets: true };
+}

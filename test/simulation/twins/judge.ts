@@ -24,8 +24,14 @@ const SAME_SHORTAGE_MS = { least: 110_000, most: 130_000 } as const;
 
 /** The pods that have certainly gone for one cause in its shortage, and when the last one did. */
 interface Room {
-  readonly victims: number;
+  readonly victims: ReadonlySet<PodWorkload>;
   readonly atMs: number;
+}
+
+/** A cause for which a refused pod may have been asked, and what it held then. */
+interface KeptCause {
+  readonly cause: PodWorkload;
+  readonly heldMi: number;
 }
 
 export class Judge {
@@ -35,7 +41,7 @@ export class Judge {
   #maybeSpared: { readonly pod: PodWorkload; readonly atMs: number }[] = [];
   readonly #rooms = new Map<PodWorkload, Room>();
   /** The pods that were refused in this shortage, each with the causes for which it may have been asked. */
-  readonly #refused = new Map<PodWorkload, readonly PodWorkload[]>();
+  readonly #refused = new Map<PodWorkload, readonly KeptCause[]>();
   #requestedAtMs = -Infinity;
   #evictedAtMs = -Infinity;
   #sparedPodWentAtMs = -Infinity;
@@ -58,16 +64,17 @@ export class Judge {
 
   /** A request to evict this pod is sent. Only a budget refuses one, and a refusal in row 3 keeps no cause. */
   requested(victim: PodWorkload): void {
-    const { life, kubelet, time } = this.#twin;
+    const { kubelet, time } = this.#twin;
     this.#requestedAtMs = time.nowMs;
     if (kubelet.isEnding(victim)) return;
     const possible = [...this.#makesRoomFor(victim), ...(this.#hasGain(victim) ? [victim] : [])];
     const causes = this.#mayHaveBeenSpared(victim) ? [] : possible;
     const [cause, ...others] = causes;
-    if (life.budgets.includes(victim.spec.owner)) {
-      this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), ...causes]);
+    if (this.#isKeptByBudget(victim)) {
+      const kept = causes.map((one) => ({ cause: one, heldMi: one.heldMi }));
+      this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), ...kept]);
     } else if (cause !== undefined && others.length === 0) {
-      this.#rooms.set(cause, { victims: this.#victimsFor(cause) + 1, atMs: time.nowMs });
+      this.#rooms.set(cause, { victims: new Set([...this.#victimsFor(cause), victim]), atMs: time.nowMs });
     }
   }
 
@@ -98,11 +105,21 @@ export class Judge {
     const { kubelet } = this.#twin;
     if (this.#refused.has(victim)) return this.#ofMoment();
     const causes = this.#makesRoomFor(victim);
-    const kept = [...this.#refused].flatMap(([pod, itsCauses]) => (kubelet.isEnding(pod) ? [] : itsCauses));
+    const kept = this.#keptCauses;
     const isHeld = kept.length > 0 && !kubelet.isEnding(victim);
     if (isHeld && !kept.some((cause) => this.#yieldsTo(victim, cause)))
       return 'it goes in place of a refused pod';
     return causes.length > 0 ? this.#ofMoment() : this.#ofCause(victim);
+  }
+
+  /** The possible causes of the step backs that certainly stand. One may be suspended once its cause has shrunk or gone. */
+  get #keptCauses(): readonly PodWorkload[] {
+    const { kernel, kubelet } = this.#twin;
+    const holdsItsGain = ({ cause, heldMi }: KeptCause): boolean =>
+      kernel.pods.includes(cause) && cause.heldMi >= heldMi;
+    return [...this.#refused]
+      .filter(([pod, kept]) => !kubelet.isEnding(pod) && kept.every(holdsItsGain))
+      .flatMap(([, kept]) => kept.map(({ cause }) => cause));
   }
 
   #forgetPastRefusals(): void {
@@ -149,26 +166,30 @@ export class Judge {
     );
   }
 
-  /** If all pods of the lowest priority together hold the gain, a few of them go in the kubelet's order. */
+  /** A few pods go, in the kubelet's order, of the lowest priority whose pods together hold the gain. */
   #goesInGroup(victim: PodWorkload, cause: PodWorkload, lower: readonly PodWorkload[]): boolean {
-    if (this.#victimsFor(cause) >= FEW_PODS) return false;
+    if (this.#victimsFor(cause).size >= FEW_PODS) return false;
     // Once the first of them has gone, the others follow without a new comparison, unless one was refused.
     const follows = this.#twin.time.nowMs - this.#evictedAtMs < SAME_SHORTAGE_MS.most;
-    if (follows && [...this.#refused.values()].flat().length === 0) return true;
+    if (follows && this.#keptCauses.length === 0) return true;
     const { priority } = victim.spec;
+    const heldAtMi = (level: number, pods: readonly PodWorkload[]): number =>
+      sumOf(pods, (pod) => (pod.spec.priority === level ? pod.heldMi : 0));
+    const inLine = lower.filter((pod) => this.#mayBeEvicted(pod) && pod.excessMi - pod.activeMi > 1);
+    // The rule counts at most 100Mi of a gain below the request.
+    const mostGainMi = cause.excessMi + MIN_GAIN_MI + 2;
     const isAhead = (pod: PodWorkload): boolean =>
-      pod.spec.priority <= priority &&
-      pod.excessMi - pod.activeMi > (pod.spec.priority < priority ? 0 : victim.excessMi) + 1;
-    if (lower.some((pod) => this.#mayBeEvicted(pod) && isAhead(pod))) return false;
-    const group = lower.filter((pod) => pod.spec.priority === priority);
-    return sumOf(group, (pod) => pod.heldMi) >= this.#leastGainMi(cause);
+      pod.spec.priority === priority
+        ? pod.excessMi - pod.activeMi > victim.excessMi + 1
+        : pod.spec.priority < priority && heldAtMi(pod.spec.priority, inLine) >= mostGainMi;
+    return !inLine.some(isAhead) && heldAtMi(priority, lower) >= this.#leastGainMi(cause);
   }
 
-  #victimsFor(cause: PodWorkload): number {
+  #victimsFor(cause: PodWorkload): ReadonlySet<PodWorkload> {
     const room = this.#rooms.get(cause);
     return room !== undefined && this.#twin.time.nowMs - room.atMs < SAME_SHORTAGE_MS.least
       ? room.victims
-      : 0;
+      : new Set();
   }
 
   /** What an agent must have seen a cause gain beyond its request, in the last five minutes or the last third of its history. */
@@ -256,8 +277,12 @@ export class Judge {
   }
 
   #mayBeEvicted(pod: PodWorkload): boolean {
-    const { life, kubelet } = this.#twin;
-    return !pod.isCritical && !life.budgets.includes(pod.spec.owner) && !kubelet.isEnding(pod);
+    return !pod.isCritical && !this.#isKeptByBudget(pod) && !this.#twin.kubelet.isEnding(pod);
+  }
+
+  #isKeptByBudget({ spec }: PodWorkload): boolean {
+    const { budgets, overridesBudgets } = this.#twin.life;
+    return overridesBudgets !== true && budgets.includes(spec.owner);
   }
 }
 

@@ -1,7 +1,8 @@
-// npm run twins -- [--family NAME] [--without-threshold] [--stories N] [--from SEED] [--accounts N]; --seed SEED tells one story.
+// npm run twins -- [--family NAME] [--without-threshold] [--override-budgets] [--stories N] [--from SEED] [--accounts N]
+// --seed SEED tells one story.
 import { parseArgs } from 'node:util';
 import { accountOf, compareTwins } from './compare.ts';
-import { FAMILIES, type Family, withoutThreshold } from './families.ts';
+import { FAMILIES, type Family, overridingBudgets, withoutThreshold } from './families.ts';
 import { NO_RECORDINGS } from './recordings.ts';
 import { COUNTS } from './totals.ts';
 
@@ -14,6 +15,7 @@ export async function main(args: string[]): Promise<number> {
     options: {
       family: { type: 'string', default: 'minutes' },
       'without-threshold': { type: 'boolean', default: false },
+      'override-budgets': { type: 'boolean', default: false },
       stories: { type: 'string', default: '2000' },
       from: { type: 'string', default: '1' },
       accounts: { type: 'string', default: '3' },
@@ -26,7 +28,10 @@ export async function main(args: string[]): Promise<number> {
     process.stderr.write(`--family ${values.family}: ${why}\n`);
     return 64;
   }
-  const storyOf: Family = values['without-threshold'] ? (seed) => withoutThreshold(family(seed)) : family;
+  const storyOf: Family = (seed) => {
+    const life = values['without-threshold'] ? withoutThreshold(family(seed)) : family(seed);
+    return values['override-budgets'] ? overridingBudgets(life) : life;
+  };
   if (values.seed !== undefined) {
     for (const seed of values.seed) say(accountOf(await compareTwins(storyOf(Number(seed)))));
     return 0;

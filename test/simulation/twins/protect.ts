@@ -137,6 +137,7 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
     },
   };
   const { minIntervalMs } = SETTINGS.loop;
+  const budgetRefused = twin.life.overridesBudgets ? 'delete' : SETTINGS.eviction.budgetRefused;
   const client = apiOf(twin, watcher).client(clock, () => undefined);
   return {
     mode: 'enforce',
@@ -147,7 +148,7 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
     ),
     eviction: {
       policy,
-      evictor: createApiEvictor({ client, clock, budgetRefused: SETTINGS.eviction.budgetRefused }),
+      evictor: createApiEvictor({ client, clock, budgetRefused }),
       mayKill: true,
       evictions: 'on',
       maxSampleAgeMs: 3 * SETTINGS.loop.intervalMs,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { accountOf, type Comparison, compareTwins } from './compare.ts';
-import { FAMILIES, withoutThreshold } from './families.ts';
+import { FAMILIES, overridingBudgets, withoutThreshold } from './families.ts';
 import { NO_RECORDINGS } from './recordings.ts';
 import { type Life, lifeOf } from './short-stories.ts';
 import { COUNTS } from './totals.ts';
@@ -42,6 +42,18 @@ it.for([
 it('evicts no bystander for a stall while the evicted leaker is still terminating', async () => {
   const { protect } = await compareTwins(lifeOf(1038));
   expect(protect.deaths.filter(({ by }) => by === 'agent')).toMatchObject([{ name: 'app-1' }]);
+});
+
+it('ends a leaker that has a budget only if budgets are overridden', async () => {
+  const life = lifeOf(1038);
+  const budgeted = { ...life, budgets: life.pods.map(({ owner }) => owner) };
+  const endedByAgent = async (story: Life) => {
+    const { protect, violations } = await compareTwins(story);
+    expect(violations).toEqual([]);
+    return protect.deaths.flatMap(({ by, name }) => (by === 'agent' ? name : []));
+  };
+  expect(await endedByAgent(budgeted)).toEqual([]);
+  expect(await endedByAgent(overridingBudgets(budgeted))).toEqual(['app-1']);
 });
 
 it('does not freeze a cause that stopped growing between two samples', async () => {

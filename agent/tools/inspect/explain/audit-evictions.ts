@@ -88,9 +88,18 @@ function withForecast(
 function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
   const last = evictions.at(-1);
   const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
-  const { outcome, why, handedOver, graceGrantedMs, oomKilled } = record;
+  const { outcome, why, handedOver, graceGrantedMs, oomKilled, alreadyDeleted } = record;
   if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
-  else evictions[evictions.length - 1] = { ...last, outcome, why, handedOver, graceGrantedMs, oomKilled };
+  else
+    evictions[evictions.length - 1] = {
+      ...last,
+      outcome,
+      why,
+      handedOver,
+      graceGrantedMs,
+      oomKilled,
+      alreadyDeleted,
+    };
 }
 
 function parsedOrUndefined(line: string): unknown {

@@ -76,7 +76,7 @@ describe('over the wire, the API evictor', () => {
   it('leaves a pod alone that was made again under the name', async () => {
     server.store.remove('pods', 'cache', 'shop');
     server.store.put('pods', { metadata: { ...CACHE, uid: 'u2' } });
-    expect(await evicted()).toEqual({ kind: 'gone' });
+    expect(await evicted()).toEqual({ kind: 'gone', wasAlreadyDeleted: true });
     expect(evictions.told).toEqual([]);
     expect(server.store.get('pods', 'cache', 'shop')?.metadata).toMatchObject({ uid: 'u2' });
     expect(server.store.get('pods', 'cache', 'shop')?.metadata).not.toHaveProperty('deletionTimestamp');

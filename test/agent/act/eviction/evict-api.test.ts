@@ -65,7 +65,7 @@ describe('the API evictor', () => {
 
   it('takes it for gone at once when the API does not have it', async () => {
     const { outcome, asked } = await play({ tell: [GONE] });
-    expect(outcome).toEqual({ kind: 'gone' });
+    expect(outcome).toEqual({ kind: 'gone', wasAlreadyDeleted: true });
     expect(asked).toEqual(['POST/eviction 0']);
   });
 
@@ -74,7 +74,7 @@ describe('the API evictor', () => {
       tell: [refusal(409, { message: 'uid' })],
       look: [there({ uid: 'u2' })],
     });
-    expect(outcome).toEqual({ kind: 'gone' });
+    expect(outcome).toEqual({ kind: 'gone', wasAlreadyDeleted: true });
     expect(asked).toEqual(['POST/eviction 0', 'GET 0']);
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { refusal } from '#test/fakes/api-server/scripted-api.ts';
+import { noAnswer, refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import {
@@ -100,10 +100,10 @@ describe('after a budget has refused', () => {
     node.protectedPods.add('batch');
     await untilAsked(node);
     await node.runFor(1000);
-    Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 500 });
+    Object.assign(node.pod('db').racer, { mibPerSecond: 0, usedMib: 610 });
     node.stepMs = 100;
     await node.runFor(100_000);
-    Object.assign(node.pod('leak').racer, { mibPerSecond: 100, peakMib: 520 });
+    Object.assign(node.pod('leak').racer, { mibPerSecond: 100, peakMib: 410 });
     await node.runFor(10_000);
     expect(requests(node), node.story).toEqual(['POST batch']);
     expect(node.lines.join('\n')).toMatch(
@@ -330,5 +330,73 @@ describe('no request is sent', () => {
     node.stopFile = undefined;
     await node.runUntil(() => node.evicted.length > 0);
     expect(node.evicted).toEqual(['batch']);
+  });
+});
+
+/** From now on, the pod list shows `db` changed. */
+function showDb(node: RacingNode, change: (pod) => object): void {
+  const { pods } = node.reader;
+  const changed = new WeakMap();
+  node.reader.pods = (...args) => {
+    const list = pods(...args);
+    if (!changed.has(list.pods))
+      changed.set(
+        list.pods,
+        list.pods.map((pod) => (pod.name === 'db' ? change(pod) : pod)),
+      );
+    return { ...list, pods: changed.get(list.pods) };
+  };
+}
+
+describe('a step back needs its cause', () => {
+  const shrink = (usedMib: number) => (node: RacingNode) => Object.assign(node.pod('db').racer, { usedMib });
+  const remove = (node: RacingNode) => Object.assign(node.pod('db').racer, { endsAtMs: node.clock.nowMs() });
+  const fail = (node: RacingNode) => {
+    shrink(0)(node);
+    showDb(node, (pod) => ({ ...pod, phase: 'Failed' }));
+    const { usage } = node.reader;
+    node.reader.usage = (...args) =>
+      new Map([...usage(...args)].filter(([uid]) => uid !== node.pod('db').uid));
+  };
+
+  it.each([
+    ['is back at its old size', ['web'], shrink(500)],
+    ['holds 90Mi of its gain', ['web'], shrink(590)],
+    ['holds 110Mi of its gain', [], shrink(610)],
+    ['is gone', ['web'], remove],
+    ['has failed, and is still listed', ['web'], fail],
+  ])('if that %s after a lost connection, the next leak costs %j', async (_, evicted, change) => {
+    const node = shipped(600, [db(100, { growsFromMs: 10_000 }), steady('batch', 600), steady('web', 100)]);
+    node.faults = [noAnswer('the connection was reset')];
+    await untilAsked(node);
+    await node.runFor(200);
+    node.pod('db').racer.mibPerSecond = 0;
+    change(node);
+    await node.runFor(5000);
+    node.pod('web').racer.mibPerSecond = 100;
+    await node.runFor(15_000);
+    expect(node.evicted, node.story).toEqual(evicted);
+    expect(node.leastLeftMib > 0).toBe(evicted.length > 0);
+  });
+
+  it('and keeps one that restarts and grows again, although it is hardly above its old size', async () => {
+    const node = shipped(430, [
+      db(10, { requestMib: 200, growsFromMs: 100_000 }),
+      steady('batch', 330),
+      steady('web', 100, { requestMib: 600, peakMib: 380 }),
+    ]);
+    node.protectedPods.add('batch');
+    await node.runUntil(() => node.leftMib < 1);
+    showDb(node, (pod) => ({
+      ...pod,
+      containers: pod.containers.map((one) => ({ ...one, past: { ...one.past, restarts: 1 } })),
+    }));
+    Object.assign(node.pod('db').racer, { usedMib: 10, mibPerSecond: 0, peakMib: 540 });
+    node.pod('web').racer.mibPerSecond = 100;
+    await node.runFor(3000);
+    node.pod('db').racer.mibPerSecond = 100;
+    const before = requests(node).length;
+    await node.runFor(20_000);
+    expect(new Set(requests(node).slice(before)), node.story).toEqual(new Set(['POST batch']));
   });
 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import {
   adoptPending,
-  evictionDecided,
   evictionEnded,
+  evictionStarted,
   evictionsAwaited,
   evictionsObserved,
   withEvent,
@@ -26,6 +26,9 @@ function orderFor(one: UsedPod): EvictionOrder {
   return ofThePod;
 }
 
+const startedAt = (state, order, atMs, place?) =>
+  evictionStarted(state, order, { atMs, pods: [] }, POLICY, place);
+
 const RELEASE: PendingEviction = {
   namespace: 'default',
   name: 'a',
@@ -39,7 +42,7 @@ const RELEASE: PendingEviction = {
 
 describe('an eviction that was begun', () => {
   it('has no UID where the pod has none', () => {
-    const state = evictionDecided(INITIAL_EVICTION_STATE, orderFor(used('a', { uid: '' })), 7);
+    const state = startedAt(INITIAL_EVICTION_STATE, orderFor(used('a', { uid: '' })), 7);
     expect(pendingEvictions(state)).toEqual([
       {
         namespace: 'default',
@@ -53,9 +56,9 @@ describe('an eviction that was begun', () => {
     ]);
   });
   it('is pending once, last of all, from its last beginning', () => {
-    const first = evictionDecided(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 1);
-    const second = evictionDecided(first, orderFor(memoryPod('b', 500)), 2);
-    const again = evictionDecided(second, orderFor(memoryPod('a', 500)), 7);
+    const first = startedAt(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 1);
+    const second = startedAt(first, orderFor(memoryPod('b', 500)), 2);
+    const again = startedAt(second, orderFor(memoryPod('a', 500)), 7);
     expect(pendingEvictions(again).map(({ name, evictedAtMs }) => [name, evictedAtMs])).toEqual([
       ['b', 2],
       ['a', 7],
@@ -65,7 +68,7 @@ describe('an eviction that was begun', () => {
 
 describe('an eviction that has ended', () => {
   const order = orderFor(memoryPod('a', 500));
-  const begun = evictionDecided(INITIAL_EVICTION_STATE, order, 7);
+  const begun = startedAt(INITIAL_EVICTION_STATE, order, 7);
   const withRecord = (record) => ({ ...INITIAL_EVICTION_STATE, evictions: new Map([['uid-a', record]]) });
   const ended = (state, outcome, its = order) =>
     evictionEnded(state, its, { outcome, atMs: 1000 }, POLICY).evictions.get('uid-a');
@@ -94,7 +97,7 @@ describe('an eviction that has ended', () => {
   it('gone for a limit of its own: no shortage waits for it', () => {
     const trigger = { kind: 'storage-limit', limit: 'emptydirfs.limit', message: 'm' } as const;
     const own = { ...order, trigger };
-    const started = evictionDecided(INITIAL_EVICTION_STATE, own, 7);
+    const started = startedAt(INITIAL_EVICTION_STATE, own, 7);
     expect(ended(started, { kind: 'gone' }, own)).toEqual({ stage: 'settled', backOffUntilMs: 61_000 });
   });
 
@@ -118,7 +121,7 @@ describe('an eviction that has ended', () => {
 
 describe('evictions of a former run', () => {
   it('are pending, and never from the future', () => {
-    const begun = evictionDecided(INITIAL_EVICTION_STATE, orderFor(memoryPod('b', 1)), 9);
+    const begun = startedAt(INITIAL_EVICTION_STATE, orderFor(memoryPod('b', 1)), 9);
     const late = { ...RELEASE, name: 'c', uid: 'uid-c', evictedAtMs: 11 };
     const state = adoptPending(begun, [RELEASE, late], 10);
     expect(pendingEvictions(state)).toEqual([
@@ -128,7 +131,7 @@ describe('evictions of a former run', () => {
     ]);
   });
   it('that are known already are not taken over', () => {
-    const begun = evictionDecided(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 9);
+    const begun = startedAt(INITIAL_EVICTION_STATE, orderFor(memoryPod('a', 500)), 9);
     expect(adoptPending(begun, [RELEASE], 10)).toEqual(begun);
   });
   it('keep this one from taking a second pod for the same shortage', () => {
@@ -153,7 +156,7 @@ describe('an eviction that is under way', () => {
   const place = { cgroup: 'kubepods/poduid-a', inode: 7n };
   const call = { order, place, evictedAtMs: 7, startedAtMs: 7, isThroughApi: true };
   const tell = (state, event) => withEvent(state, 'uid-a', { order, ...event });
-  const decided = evictionDecided(INITIAL_EVICTION_STATE, order, 7, place);
+  const decided = startedAt(INITIAL_EVICTION_STATE, order, 7, place);
   const asked = withEvent(decided, 'uid-a', { kind: 'called', call, isAnswered: false });
   const accepted = tell(asked, { kind: 'answered' });
   const pods = [order.pod];

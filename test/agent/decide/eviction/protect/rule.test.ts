@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { assess, type MemoryShortage, untilDue } from '#agent/decide/eviction/protect/rule.ts';
 import { rankCandidates } from '#agent/decide/eviction/ranking/rank.ts';
+import { whereFirst } from '#agent/text/ordered-by.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
 import { MI, memoryPod, rules, type UsedPod } from '#test/fakes/eviction/ranking.ts';
 
@@ -23,6 +24,8 @@ interface Scene extends Partial<MemoryShortage> {
   readonly cause?: UsedPod;
   /** The others rank before the cause, as `evict: first` makes them. */
   readonly isCauseLast?: boolean;
+  /** This pod ranks before all others. */
+  readonly first?: string;
   readonly left?: number;
   readonly untilLimits?: number;
   readonly miPerSecond?: number;
@@ -32,7 +35,9 @@ interface Scene extends Partial<MemoryShortage> {
 function assessed(others: readonly UsedPod[], scene: Scene = {}) {
   const { cause = peer('db', 400), left = 120, untilLimits, miPerSecond = 10 } = scene;
   const { pods, usage = new Map() } = observationOf(0, {}, { pods: [cause, ...others] });
-  const ranked = rankCandidates(pods, usage, rules('memory.available'));
+  const ranked = rankCandidates(pods, usage, rules('memory.available')).toSorted(
+    whereFirst(({ pod }) => pod.name === scene.first),
+  );
   const evictable = scene.isCauseLast ? ranked.toReversed() : ranked;
   const bytesPerMs = Number(mi(miPerSecond)) / 1000;
   const gain = {
@@ -177,6 +182,30 @@ describe('the rule of protect', () => {
       'a large pod has gone, and a group of a higher priority is left',
       [low('a', 150, 0), low('b', 150, 0)],
       after(1, false),
+      'a: lower-priority',
+    ],
+    [
+      'a tiny pod has a still lower priority',
+      [low('tiny', 12, -9), ...small(6, 50)],
+      {},
+      'small-0: lower-priority',
+    ],
+    [
+      'one pod is enough alone as well',
+      [low('tiny', 12, -9), ...small(6, 50), low('web', 300, 0)],
+      {},
+      'web: lower-priority',
+    ],
+    [
+      'two higher priorities are enough, and the higher one ranks first',
+      [low('tiny', 12, -9), ...small(2, 150), low('a', 150, 0), low('b', 150, 0)],
+      { first: 'a' },
+      'small-0: lower-priority',
+    ],
+    [
+      'three of another priority have gone',
+      [low('a', 150, 0), low('b', 150, 0)],
+      after(3, true),
       'db: growth',
     ],
     [
@@ -208,12 +237,6 @@ describe('the rule of protect', () => {
   ])('names the victim if %s', (_, others, scene, expected) => {
     const { victim, reason } = assessed(others, scene);
     expect(`${victim?.pod.name ?? 'nobody'}: ${reason}`).toBe(expected);
-  });
-
-  it('says whether the cause has outgrown pods of lower priority', () => {
-    expect(
-      [[low('batch', 50)], [peer('web', 50)]].map((others) => assessed(others).hasOutgrownOthers),
-    ).toEqual([true, false]);
   });
 
   it.each([

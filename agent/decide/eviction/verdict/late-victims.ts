@@ -1,0 +1,69 @@
+// What `profile: protect` does when an evicted pod is late: it is still there after its grace period, and memory is running out.
+//
+// Other profiles stop counting on such a pod's memory, and evict the next pod. Under `protect`, that would often be the very pod
+// for which the room was being made. So it keeps waiting, unless that would let a second leak go unchecked.
+
+import type { PendingEviction } from '#agent/model/eviction.ts';
+import type { Signal } from '#config/signal.ts';
+import { isKilledInTime } from '../hastening/hasten.ts';
+import { isGrowing } from '../history/gain.ts';
+import { comesInTime, hasLongGrace } from '../pending/in-time.ts';
+import type { Growth, PodGain } from '../protect/causes.ts';
+import { hasVictim, roomVictim } from '../protect/room.ts';
+import { mayStepBack } from '../protect/step-back.ts';
+import { pendingEvictions } from '../state/record.ts';
+import { podKey } from '../state/state.ts';
+import type { Context, Shortage } from './context.ts';
+import { isBlocked } from './pod-checks.ts';
+
+export interface LateVictims {
+  /** The late evictions whose memory still counts as about to be freed. */
+  readonly awaited: readonly PendingEviction[];
+  /** The growth for the rule to judge. */
+  readonly growth: Growth;
+}
+
+export function allowForLateVictims(
+  growth: Growth,
+  { signal, threshold }: Pick<Shortage, 'signal' | 'threshold'>,
+  context: Context,
+): LateVictims {
+  const late = lateEvictions(signal, context);
+  // A pod that nodeqos is about to kill frees its memory in a moment, so it is always awaited.
+  const killed = late.filter((one) => isKilledInTime(podKey(one), context));
+  // Any other is awaited if it makes room for a cause, or if the kubelet can take over should it never exit.
+  const hasKubeletBehind = mayStepBack(threshold, context.policy);
+  const stuck = late.filter(
+    (one) => !killed.includes(one) && (hasKubeletBehind || roomVictim(podKey(one), context.state)),
+  );
+  // A second leak cannot wait for those. The rule then sees only that leak, so the first cause stays.
+  const others = stuck.length === 0 ? [] : unhandledCauses(growth, stuck, context);
+  return others.length > 0
+    ? { awaited: killed, growth: { ...growth, causes: others } }
+    : { awaited: [...killed, ...stuck], growth };
+}
+
+function lateEvictions(
+  signal: Signal,
+  { state, observation: { atMs } }: Context,
+): readonly PendingEviction[] {
+  const now = { trend: state.history.trend, atMs };
+  return pendingEvictions(state).filter(
+    (one) => !hasLongGrace(one, atMs) && !comesInTime(one, { signal, type: 'hard' }, now),
+  );
+}
+
+/** The evictable causes that are still growing, except those that are being evicted, or for which a `stuck` pod makes room. */
+function unhandledCauses(
+  { causes }: Growth,
+  stuck: readonly PendingEviction[],
+  context: Context,
+): readonly PodGain[] {
+  const { state } = context;
+  const waiting = state.rooms.filter((room) => stuck.some((one) => hasVictim(room, podKey(one))));
+  const handled = new Set([...waiting.map(({ cause }) => cause), ...pendingEvictions(state).map(podKey)]);
+  return causes.filter(
+    ({ pod }) =>
+      !handled.has(podKey(pod)) && isGrowing(pod, state.history.samples) && !isBlocked(pod, context),
+  );
+}
