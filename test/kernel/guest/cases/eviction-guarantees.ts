@@ -158,12 +158,12 @@ async function needsNoNetwork(node: TestNode, notes: Notes): Promise<void> {
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
 const CASES: readonly (readonly [name: string, test: Test])[] = [
-  ['guarantee 4: a critical, static, mirror or protected pod never goes, whatever it uses', someNeverGo],
+  ['safety: a critical, static, mirror or protected pod never goes, whatever it uses', someNeverGo],
   [
-    'guarantee 5: records name what was seen, who could have gone and by which rule, of evictions and of refusals',
+    'safety: records name what was seen, who could have gone and by which rule, of evictions and of refusals',
     everythingIsRecorded,
   ],
-  ['guarantee 6: without any network limits are written and the right pod goes', needsNoNetwork],
+  ['safety: without any network limits are written and the right pod goes', needsNoNetwork],
 ];
 
 export const EVICTION_GUARANTEE_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({

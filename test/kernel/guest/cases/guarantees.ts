@@ -165,27 +165,27 @@ function turn(pods: string): void {
 
 export const GUARANTEE_CASES: readonly KernelCase[] = [
   {
-    name: 'guarantee 1: an agent that nobody has allowed to act changes nothing and ends nobody',
+    name: 'safety: an agent that nobody has allowed to act changes nothing and ends nobody',
     run: () => onNode(nothingUnasked),
   },
   {
-    name: 'guarantee 2: in dry-run no file below the cgroup mount is opened for writing',
+    name: 'safety: in dry-run no file below the cgroup mount is opened for writing',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => nothingOpened(node, notes)),
   },
   {
-    name: 'guarantee 3: killed between any two writes, it is undone by reset, or taken over by the next one',
+    name: 'safety: killed between any two writes, it is undone by reset, or taken over by the next one',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => killedAtAnyInstant(node, notes)),
   },
   {
-    name: 'guarantee 7: a number that could not be read is not zero: a blind agent says so and evicts nobody',
+    name: 'safety: a number that could not be read is not zero: a blind agent says so and evicts nobody',
     run: () => onNode(blindWaits),
   },
   {
-    name: 'guarantee 8: the same node gives the same answer, in whatever order its pods are listed',
+    name: 'safety: the same node gives the same answer, in whatever order its pods are listed',
     run: () => onNode(sameAnswers),
   },
 ];

@@ -144,13 +144,10 @@ type Test = (node: TestNode, notes: Notes) => Promise<void>;
 const CASES: readonly (readonly [name: string, test: Test])[] = [
   ['memory that is there again at the second look, right before the eviction, saves the pod', calledOff],
   [
-    'guarantee 4: a pod whose cgroup is made anew after it was chosen and before it is held is not touched',
+    'safety: a pod whose cgroup is made anew after it was chosen and before it is held is not touched',
     remadeBeforeHeld,
   ],
-  [
-    'guarantee 4: a process that gets a PID between the look at it and the signal is not signalled',
-    pidIsReused,
-  ],
+  ['safety: a process that gets a PID between the look at it and the signal is not signalled', pidIsReused],
   ['a process that gets the PID of one that has ended during the grace is not signalled', pidIsReusedInGrace],
 ];
 
