@@ -157,6 +157,7 @@ const STORIES = {
   'db-filled': steady(neighbour, podBallast(1152)),
   'db-limit': { ...steady(neighbour, podBallast(864)), reservedMib: 400 },
   'db-overbooked': steady({ ...neighbour, requestMib: 1100 }, systemBallast, bystander),
+  'db-watermarks': steady({ ...neighbour, requestMib: 1100 }, systemBallast, bystander),
   'db-service-stream': steady({ ...neighbour, isService: true }, podBallast(1152)),
   'db-service-leak': steady(neighbour, { ...systemBallast, name: 'leaker' }),
   'db-leak': steady({ ...neighbour, isCause: true }, podBallast(864)),

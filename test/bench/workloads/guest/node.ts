@@ -51,6 +51,11 @@ export function switchLru(lru: Lru): void {
     writeFileSync(LRU_SWITCH, lru === 'classic' ? 'n' : 'y');
 }
 
+/** In ten-thousandths of the memory. The kernel's default is 10. */
+export function scaleWatermarks(factor = 10): void {
+  writeFileSync('/proc/sys/vm/watermark_scale_factor', String(factor));
+}
+
 /** As a kubelet limits kubepods. */
 export function reserve(mib: number): void {
   writeCgroup(KUBEPODS, 'memory.max', String(Math.floor((meminfoMib('MemTotal') - mib) * MIB)));
@@ -63,6 +68,7 @@ export async function onFreshNode<Result>(swapMib: number, act: () => Promise<Re
     await succeed('sh', '-ec', `fallocate -l ${swapMib}M ${swap}; mkswap ${swap}; swapon ${swap}`);
   for (const cgroup of [...tiers('cgroupfs'), SERVICES]) makeGroup(cgroup);
   reserve(0);
+  scaleWatermarks();
   writeFileSync('/proc/sys/vm/drop_caches', '3');
   try {
     return await act();

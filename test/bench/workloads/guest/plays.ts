@@ -137,6 +137,13 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-filled': steadyQueries({ seconds: 120, load: REREAD, leftMib: 400 }),
   'db-limit': steadyQueries({ seconds: 120, load: REREAD, leftMib: 650 }),
   'db-overbooked': steadyQueries({ seconds: 30, load: REREAD, leftMib: 900, bystanderMib: 200 }),
+  'db-watermarks': steadyQueries({
+    seconds: 30,
+    load: REREAD,
+    leftMib: 900,
+    bystanderMib: 200,
+    watermarkScaleFactor: 1000,
+  }),
   'db-service-stream': steadyQueries({ seconds: 30, load: STREAM, leftMib: 400 }),
   'db-service-leak': steadyQueries({ seconds: 30, load: REREAD, leakMib: 750 }),
   'db-leak': steadyQueries({ seconds: 40, load: 'grow 2000 30', leftMib: 650 }),

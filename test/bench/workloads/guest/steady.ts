@@ -4,6 +4,7 @@ import { meminfoMib } from '#test/bench/support/guest.ts';
 import { sleep } from '#test/kernel/guest/machine.ts';
 import { outputOf, spawnInImage } from './container.ts';
 import { client, startDatabase } from './databases.ts';
+import { scaleWatermarks } from './node.ts';
 import { grow, growUntil } from './shortages.ts';
 import { type Play, podOf } from './stage.ts';
 
@@ -20,9 +21,12 @@ interface Scene {
   readonly bystanderMib?: number;
   /** A service named `leaker` takes so much during the story. */
   readonly leakMib?: number;
+  /** It is set once the ballast has grown, since it lowers MemAvailable. */
+  readonly watermarkScaleFactor?: number;
 }
 
-export function steadyQueries({ seconds, load, leftMib, bystanderMib, leakMib }: Scene): Play {
+export function steadyQueries(scene: Scene): Play {
+  const { seconds, load, leftMib, bystanderMib, leakMib, watermarkScaleFactor } = scene;
   return async (stage) => {
     const databases = [podOf(stage, 'guaranteed'), podOf(stage, 'burstable')];
     const neighbour = podOf(stage, 'neighbour');
@@ -31,6 +35,7 @@ export function steadyQueries({ seconds, load, leftMib, bystanderMib, leakMib }:
     for (const [index, database] of databases.entries()) await startDatabase(database, index, 2, false);
     if (bystanderMib !== undefined) await grow(podOf(stage, 'bystander'), bystanderMib, 2000);
     if (leftMib !== undefined) await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
+    if (watermarkScaleFactor !== undefined) scaleWatermarks(watermarkScaleFactor);
     // Reclaim begins with the queries, however much was free.
     const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);
     await neighbour.exec(`dd if=archive of=/dev/null bs=1M skip=60000 count=${freeMib}`);
