@@ -210,12 +210,14 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       protects: /Protection +on/.test(notes),
       throttles: /Throttling +on/.test(notes),
       evicts: /Evictions +before/.test(notes),
+      offersOverride: notes.includes('evict.overrideBudgets=true'),
       warnsOfCache: notes.includes('even for page cache'),
     }).toEqual({
       isDry: settings.mode === 'dry-run',
       protects: memoryQos.enabled && protectsRequests(policy),
       throttles: memoryQos.enabled && policy.memoryThrottlingFactor !== null,
       evicts,
+      offersOverride: evicts,
       warnsOfCache: evicts && eviction.availability === 'kubelet',
     });
   });
