@@ -9,6 +9,8 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
+  /** Its spec states a request equal to its limit, although DRA claims may add more to the limit than to the request. */
+  readonly isEqualWithoutClaims?: true;
   /** The cgroup that holds the container's processes, relative to the mount; null if unknown, or under gVisor or Kata. */
   readonly cgroup: string | null;
   /** The parent of `cgroup`; set only if crun runs the container in a sub-cgroup. */

@@ -47,7 +47,7 @@ export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | und
 
 const NO_SWAP = noSwap('memoryQos.swap is NoSwap');
 
-type Amounts = Pick<QosContainer, 'requestBytes' | 'limitBytes'>;
+type Amounts = Pick<QosContainer, 'requestBytes' | 'limitBytes' | 'isEqualWithoutClaims'>;
 
 function hasPodSwap({ podLevel }: QosPod, { policy }: QosInputs): boolean {
   return podLevel && releaseRules(policy).limitsSwapOfPods;
@@ -63,13 +63,14 @@ function podLevelOf({ requestBytes, overheadBytes = 0n, podLevelLimitBytes }: Qo
  */
 function limitedSwap(
   pod: QosPod,
-  { requestBytes, limitBytes }: Amounts,
+  { requestBytes, limitBytes, isEqualWithoutClaims }: Amounts,
   { node }: QosInputs,
 ): ExplainedLimit | undefined {
   if (pod.qosClass !== 'Burstable') return noSwap(`a ${pod.qosClass} pod does not swap`);
   if (pod.isCritical === true) return noSwap('a critical pod does not swap');
   if (requestBytes <= 0n) return noSwap('no memory request');
-  if (requestBytes === limitBytes) return noSwap(`request equals limit (${humanLimit(requestBytes)})`);
+  if (requestBytes === limitBytes || isEqualWithoutClaims === true)
+    return noSwap(`request equals limit (${humanLimit(requestBytes)})`);
   const { capacityBytes, swapTotalBytes, pageSizeBytes } = node;
   if (capacityBytes === undefined || swapTotalBytes === undefined) return undefined;
   if (requestBytes > capacityBytes) return noSwap("the request exceeds the node's memory");

@@ -58,7 +58,7 @@ function kubeletThrottling(
   inputs: QosInputs,
 ): ExplainedLimit {
   const { requestBytes, limitBytes } = container;
-  if (limitBytes === requestBytes) {
+  if (limitBytes === requestBytes || container.isEqualWithoutClaims === true) {
     return { limit: 'max', reason: `request equals limit (${humanLimit(requestBytes)})` };
   }
   const rule = { factor, pageSizeBytes: inputs.node.pageSizeBytes };

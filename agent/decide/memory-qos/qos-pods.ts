@@ -127,8 +127,16 @@ function qosContainer(pod: Pod, container: Container, cgroup: string | null, con
     name: container.name,
     requestBytes: notNegative(memoryRequestBytes(container)),
     limitBytes: memoryLimitBytes(container),
+    ...(isEqualWithoutClaims(container) ? { isEqualWithoutClaims: true } : {}),
     cgroup: cgroup === null ? null : containerCgroup(pod, container, cgroup, context),
   };
+}
+
+/** The kubelet compares request and limit before it adds DRA memory (generateLinuxContainerResources). */
+function isEqualWithoutClaims(container: Container): boolean {
+  if (container.claimed === undefined) return false;
+  const stated = { ...container, claimed: undefined };
+  return memoryRequestBytes(stated) === memoryLimitBytes(stated);
 }
 
 function containerCgroup(pod: Pod, container: Container, cgroup: string, context: Context): string | null {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
 import { asAllocated } from '#agent/decide/pods/allocated.ts';
 import {
   memoryLimitBytes,
@@ -11,9 +12,12 @@ import {
 import type { Pod } from '#agent/model/pod.ts';
 import { podDocument } from '#agent/report/trace/pod-document.ts';
 import { reservedAtKubelet, reservedRequest } from '#agent/tools/whatif/rules/fit/load.ts';
+import { swapMax } from '#cgroup/memory-qos/optional-files.ts';
+import { containerThrottling } from '#cgroup/memory-qos/throttling.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import { podOf } from '#test/fakes/memory-qos/planning.ts';
+import { POLICY, podOf } from '#test/fakes/memory-qos/planning.ts';
 
 const memory = (mib: number): PlainRecord => ({ memory: `${mib}Mi` });
 const mib = (bytes: bigint | null): number | null => (bytes === null ? null : Number(bytes >> 20n));
@@ -80,6 +84,39 @@ describe('memory through DRA', () => {
       [1220, 200],
     ]);
   });
+
+  it.each([OF_1_37, OF_1_38])(
+    'brings no memory.high or swap where the request equals the limit: %#',
+    (status) => {
+      const bytes = 1n << 32n;
+      const inputs = {
+        layout: cgroupLayout('systemd', '/'),
+        policy: { ...POLICY, swap: 'LimitedSwap' as const },
+        node: {
+          allocatableBytes: bytes,
+          capacityBytes: bytes,
+          swapTotalBytes: bytes,
+          pageSizeBytes: 4096,
+          reserved: [],
+        },
+      };
+      const { pods } = qosPods(
+        [claiming(status, { requests: memory(512), limits: memory(512) })],
+        inputs.layout,
+        undefined,
+      );
+      const values = pods.flatMap((pod) =>
+        pod.containers.map((one) => ({
+          isThrottled: containerThrottling(pod, one, inputs).limit !== 'max',
+          maySwap: swapMax(pod, one, inputs)?.limit !== 0n,
+        })),
+      );
+      expect(values).toEqual([
+        { isThrottled: true, maySwap: true },
+        { isThrottled: false, maySwap: false },
+      ]);
+    },
+  );
 
   const reporting = (allocatedMib: number): Pod =>
     claiming({
