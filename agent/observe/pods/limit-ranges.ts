@@ -18,14 +18,19 @@ export function limitRangeWarnings(
     .flatMap(({ value }) => unlessMalformed(() => warningOf(new Fields(value), pods)) ?? []);
 }
 
+/** The pod with the defaults of its namespace's LimitRanges. */
+export function withLimitRanges<T extends Pod>(pod: T, ranges: readonly ManifestObject[]): T {
+  const defaultsFor = (range: Fields): ResourceRequirements | undefined =>
+    namespacedName(range, 'LimitRange').namespace === pod.namespace ? defaultsOf(range) : undefined;
+  return ranges
+    .flatMap(({ value }) => unlessMalformed(() => defaultsFor(new Fields(value))) ?? [])
+    .reduce(withContainerDefaults<T>, pod);
+}
+
 function warningOf(range: Fields, pods: readonly Pod[]): Warning | undefined {
   const identity = namespacedName(range, 'LimitRange');
-  const item = range
-    .map('spec')
-    .maps('limits')
-    .find((one) => one.text('type') === 'Container');
-  if (item === undefined) return undefined;
-  const defaults = defaultsOf(item);
+  const defaults = defaultsOf(range);
+  if (defaults === undefined) return undefined;
   const changes = pods
     .filter(({ namespace, phase }) => namespace === identity.namespace && phase === undefined)
     .flatMap((pod) => changeOf(pod, withContainerDefaults(pod, defaults)) ?? []);
@@ -44,7 +49,12 @@ function changeOf(stated: Pod, admitted: Pod): string | undefined {
 }
 
 /** The default limit falls back to `max`, and the default request to that limit, then to `min` (API: SetDefaults_LimitRangeItem). */
-function defaultsOf(item: Fields): ResourceRequirements {
+function defaultsOf(range: Fields): ResourceRequirements | undefined {
+  const item = range
+    .map('spec')
+    .maps('limits')
+    .find((one) => one.text('type') === 'Container');
+  if (item === undefined) return undefined;
   const limits = new Map([...item.quantities('max'), ...item.quantities('default')]);
   return {
     limits,
@@ -52,7 +62,7 @@ function defaultsOf(item: Fields): ResourceRequirements {
   };
 }
 
-function withContainerDefaults(pod: Pod, { requests, limits }: ResourceRequirements): Pod {
+function withContainerDefaults<T extends Pod>(pod: T, { requests, limits }: ResourceRequirements): T {
   const containers = pod.containers.map((container) => ({
     ...container,
     requests: new Map([...requests, ...container.requests]),

@@ -9,7 +9,7 @@ import type { SnapshotWorkload } from '../read/collector.ts';
 import { type HelmOperation, timesOf } from '../read/helm-hooks.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { changeOf } from '../read/workload-change.ts';
-import { arrivalsOf, NO_ARRIVALS } from '../rules/chart/arrivals.ts';
+import { arrivalsOf, HOOK_ORDER, type Hook, NO_ARRIVALS } from '../rules/chart/arrivals.ts';
 import { type ChartPlan, type ChartWorkload, planChart } from '../rules/chart/plan-chart.ts';
 import { notKnown, type WorkloadOutcome } from '../rules/chart/workload-outcome.ts';
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
@@ -23,7 +23,7 @@ import {
   noPodReason,
   type WorkloadChange,
 } from '../rules/preempt/workload-change.ts';
-import { quotaRefusal, withModelLimits } from './model-limits.ts';
+import { beforeRelease, quotaRefusal, withModelLimits } from './model-limits.ts';
 import type { ListedWorkload } from './preemptor.ts';
 
 export interface ChartParams {
@@ -48,10 +48,14 @@ export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<C
   }
   if (snapshot.nodes.length === 0) return refused(NO_NODES);
   const context = { params, operation, read, changes };
-  const isStopped = [...changes].some(
-    ([listed, change]) => isPreHook(listed, operation) && refusalOf(listed, change, context) !== undefined,
-  );
-  const workloads = params.workloads.map((listed) => chartWorkload(listed, context, isStopped));
+  const [stop] = [...changes]
+    .filter(
+      ([listed, change]) => isPreHook(listed, operation) && refusalOf(listed, change, context) !== undefined,
+    )
+    .flatMap(([listed]) => hookOf(listed, operation) ?? [])
+    .filter(({ isAwaited }) => isAwaited)
+    .sort(HOOK_ORDER);
+  const workloads = params.workloads.map((listed) => chartWorkload(listed, context, stop));
   const placed = params.workloads.flatMap((listed, at) =>
     workloads[at]?.decided === undefined ? (changes.get(listed) ?? []) : [],
   );
@@ -92,7 +96,7 @@ function refusalOf(
   { operation, read, changes }: ChartContext,
 ): string | undefined {
   return isPreHook(listed, operation)
-    ? quotaRefusal(change, [change], { ...read, quotas: read.quotas.filter(({ isNew }) => !isNew) })
+    ? quotaRefusal(change, [change], beforeRelease(read))
     : quotaRefusal(change, [...changes.values()], read);
 }
 
@@ -128,8 +132,8 @@ interface ChartContext {
   readonly changes: ReadonlyMap<ListedWorkload, WorkloadChange>;
 }
 
-/** `isStopped`: a quota refuses a pre-hook, so Helm goes no further. */
-function chartWorkload(listed: ListedWorkload, context: ChartContext, isStopped: boolean): ChartWorkload {
+/** `stop` is the first pre-hook that Helm waits for in vain, since a quota refuses its pods. */
+function chartWorkload(listed: ListedWorkload, context: ChartContext, stop: Hook | undefined): ChartWorkload {
   const { kind, namespace, name, hook } = listed;
   const { operation, changes } = context;
   const idle = { ...NO_ARRIVALS, id: { kind, namespace, name }, isInSteps: false };
@@ -137,7 +141,8 @@ function chartWorkload(listed: ListedWorkload, context: ChartContext, isStopped:
     const reason = `it is a Helm hook for ${hook?.events.join(', ') ?? ''}, which an ${operation} does not create`;
     return { ...idle, decided: { outcome: 'not-needed', reason, victims: [] } };
   }
-  if (isStopped && !isPreHook(listed, operation)) {
+  const own = hookOf(listed, operation);
+  if (stop !== undefined && comesAfter(stop, own)) {
     const reason = 'Helm does not get as far as this, since a quota refuses an earlier hook';
     return { ...idle, decided: { outcome: 'not-needed', reason, victims: [] } };
   }
@@ -151,10 +156,19 @@ function chartWorkload(listed: ListedWorkload, context: ChartContext, isStopped:
   const decided = arrivals.newPods.length === 0 ? nothingNew(change) : notPlaced(listed, change, context);
   if (decided !== undefined)
     return { ...idle, mayLeave: [...change.surplusPods, ...change.oldPods], template, decided };
-  // Helm waits until a Job or a Pod has ended. Any other hook runs on beside the release.
-  const isAwaited = hook !== undefined && (kind === 'Job' || kind === 'Pod');
-  const awaited = isAwaited ? { name, weight: hook.weight, times: timesOf(hook, operation) } : undefined;
-  return { ...idle, ...arrivals, template, isInSteps: isInSteps(change), hook: awaited };
+  // Helm does not wait for the pods of a hook that it deletes, so they may still be terminating when the release's arrive.
+  const isDeleted = hook?.isDeleted === true && own?.isAwaited === false && !own.times.includes('post');
+  const mayLeave = [...arrivals.mayLeave, ...(isDeleted ? arrivals.newPods : [])];
+  return { ...idle, ...arrivals, mayLeave, template, isInSteps: isInSteps(change), hook: own };
+}
+
+function hookOf({ kind, name, hook }: ListedWorkload, operation: HelmOperation): Hook | undefined {
+  const isAwaited = kind === 'Job' || kind === 'Pod';
+  return hook && { name, weight: hook.weight, times: timesOf(hook, operation), isAwaited };
+}
+
+function comesAfter(preHook: Hook, own: Hook | undefined): boolean {
+  return own?.times.includes('pre') !== true || HOOK_ORDER(own, preHook) > 0;
 }
 
 function nothingNew(change: WorkloadChange): WorkloadOutcome {

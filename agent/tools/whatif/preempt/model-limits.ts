@@ -4,13 +4,18 @@
 import { isCritical, isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
-import { Fields } from '#agent/observe/files/fields.ts';
+import { withLimitRanges } from '#agent/observe/pods/limit-ranges.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import type { WorkloadChange } from '../rules/preempt/workload-change.ts';
-import { exceededQuota, type NewPods, unstatedForQuota } from '../rules/quota.ts';
+import { exceededQuota, type NewPods, tightObjectCounts, unstatedForQuota } from '../rules/quota.ts';
+
+/** The cluster as a pre-hook of Helm finds it. */
+export function beforeRelease(read: SnapshotRead): SnapshotRead {
+  return { ...read, quotas: read.earlierQuotas };
+}
 
 /** Why the API server would create none of a workload's new pods; undefined if it may. `all` is everything that is applied with it. */
 export function quotaRefusal(
@@ -20,13 +25,11 @@ export function quotaRefusal(
 ): string | undefined {
   const { template } = change;
   if (newPodsOf(change).count === 0) return undefined;
-  const mayGetDefaults = limitRanges.some(
-    ({ value }) => (new Fields(value).map('metadata').plain('namespace') ?? 'default') === template.namespace,
-  );
   const atBest = mayUsageFall(change, all) ? quotas.map((one) => ({ ...one, used: new Map() })) : quotas;
-  const why =
-    (mayGetDefaults ? undefined : unstatedForQuota(quotas, template)) ??
-    exceededQuota(atBest, [{ template, count: 1 }]);
+  const refusalOf = (pod: SchedulingPod): string | undefined =>
+    unstatedForQuota(quotas, pod) ?? exceededQuota(atBest, [{ template: pod, count: 1 }]);
+  // A LimitRange of the manifest may come after the pod, so a refusal is certain only if it holds either way.
+  const why = refusalOf(template) && refusalOf(withLimitRanges(template, limitRanges));
   return why && `a quota admits no such pod, so none is created (${why})`;
 }
 
@@ -56,20 +59,28 @@ function newPodsOf(change: WorkloadChange): NewPods {
 export function withModelLimits<Plan extends PreemptionPlan>(
   plan: Plan,
   changes: readonly WorkloadChange[],
-  { snapshot, quotas }: SnapshotRead,
+  { snapshot, quotas, limitRanges }: SnapshotRead,
 ): Plan {
   const victims = plan.workloadVictims ?? plan.victims.map(podName);
-  const exceeded = exceededQuota(quotas, changes.map(newPodsOf));
+  const pods = changes.map((one) => ({
+    ...newPodsOf(one),
+    template: withLimitRanges(one.template, limitRanges),
+  }));
+  const exceeded = exceededQuota(quotas, pods);
+  const tight = tightObjectCounts(quotas, pods);
   const assumptions = [
     ...(exceeded === undefined
       ? []
       : [`its quota admits all new pods, although it is too small now (${exceeded})`]),
+    ...tight.map(
+      (limit) => `${limit} refuses nothing, although it may be used up: only quotas on pods are modelled`,
+    ),
     ...replacementAssumption(new Set(victims), snapshot),
     ...(victims.length > 0 && !('workloads' in plan) ? changes.flatMap(autoscalerAssumption) : []),
     ...changes.flatMap(pressureAssumption),
   ];
   if (assumptions.length === 0) return plan;
-  const atRisk = exceeded === undefined ? plan.atRisk : withNothingCertain(plan.atRisk);
+  const atRisk = exceeded === undefined && tight.length === 0 ? plan.atRisk : withNothingCertain(plan.atRisk);
   return { ...plan, atRisk, assumptions: [...(plan.assumptions ?? []), ...assumptions] };
 }
 

@@ -5,6 +5,7 @@ import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
+import { isOnlyPreHook } from '../read/helm-hooks.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
 import { changeOf, isChanged, oneMorePod } from '../read/workload-change.ts';
 import { type GroupParams, planGroupPreemption } from '../rules/group/plan-group.ts';
@@ -23,7 +24,7 @@ import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replic
 import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
 import { planWithMembers, rootGroupOf } from './group-members.ts';
-import { quotaRefusal, withModelLimits } from './model-limits.ts';
+import { beforeRelease, quotaRefusal, withModelLimits } from './model-limits.ts';
 import { findPreemptor, type ListedWorkload, type PreemptorReference } from './preemptor.ts';
 
 /** Preemption by the scheduler for a pod, a group or several workloads, or by the kubelet of one node. */
@@ -35,6 +36,8 @@ type PreemptorParams =
       readonly pod: PreemptorReference;
       /** It was given as a file: all the replicas of a workload are asked about. */
       readonly isManifest?: boolean;
+      /** Helm creates it before the quotas of its file. */
+      readonly isPreHook?: boolean;
       readonly release: SchedulerRelease;
       readonly schedulerName?: string;
     }
@@ -48,7 +51,7 @@ export function manifestParams(
 ): PreemptionParams {
   const [pod] = workloads;
   return pod !== undefined && workloads.length === 1
-    ? { kind: 'pod', pod, isManifest: true, ...scheduler }
+    ? { kind: 'pod', pod, isManifest: true, isPreHook: isOnlyPreHook(pod.hook), ...scheduler }
     : { kind: 'chart', workloads, ...scheduler };
 }
 
@@ -84,7 +87,7 @@ export function simulatePreemption(
     const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn);
     const created = change?.change ?? (pod && changeOfPod(pod, snapshot));
     return plan.ok && created !== undefined && params.kind === 'pod'
-      ? parsed(withAdmission(plan.value, created, read))
+      ? parsed(withAdmission(plan.value, created, params.isPreHook === true ? beforeRelease(read) : read))
       : plan;
   };
   const plan = answer();

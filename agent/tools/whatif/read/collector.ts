@@ -17,11 +17,11 @@ import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
 import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-groups.ts';
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
 import { createdClaims, podGroupOf, replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
-import type { ResourceQuota } from '../rules/quota.ts';
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
+import { helmHookOf, isOnlyPreHook } from './helm-hooks.ts';
 import { isToApply, type Origin, Precedence } from './precedence.ts';
-import { readQuota } from './quotas.ts';
+import { type QuotaVersions, readQuota } from './quotas.ts';
 import { type RuntimeClass, readRuntimeClass } from './runtime-classes.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
@@ -65,7 +65,7 @@ export class SnapshotCollector {
   readonly runtimeClasses = new Map<string, RuntimeClass>();
   /** By the labels of their workloads. */
   readonly autoscalers = new Map<string, Autoscaler>();
-  readonly quotas = new Map<string, ResourceQuota>();
+  readonly quotas = new Map<string, QuotaVersions>();
   /** The labels of the workloads that the manifests' autoscalers name. */
   readonly scaledByManifests: string[] = [];
   /** The pods and templates that admission is yet to see, and whether they state an overhead. */
@@ -89,7 +89,7 @@ export class SnapshotCollector {
     const template = templatePod(object);
     if (template !== undefined) return this.#addWorkload(object, template, origin);
     if (group === undefined) return 'unused';
-    if (kind === 'ResourceQuota') return this.#addQuota(new Fields(object.value, object.path), origin);
+    if (kind === 'ResourceQuota') return this.#addQuota(object, origin);
     if (!this.#precedence.admits(object, origin)) return 'superseded';
     if (kind === 'LimitRange') this.limitRanges.push(object);
     else if (kind === 'Pod') return this.#addPod(object, origin);
@@ -155,9 +155,12 @@ export class SnapshotCollector {
     });
   }
 
-  #addQuota(object: Fields, { isManifest = false }: Origin): Collected {
-    const key = podName(namespacedName(object, 'ResourceQuota'));
-    this.quotas.set(key, readQuota(object, isManifest, this.quotas.get(key)));
+  #addQuota(object: ManifestObject, { isManifest = false }: Origin): Collected {
+    const quota = readQuota(new Fields(object.value, object.path));
+    const version = isManifest
+      ? { applied: quota, isPreHook: isOnlyPreHook(helmHookOf(object)) }
+      : { installed: quota };
+    this.quotas.set(podName(quota), { ...this.quotas.get(podName(quota)), ...version });
     return 'added';
   }
 

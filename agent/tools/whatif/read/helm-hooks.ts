@@ -9,6 +9,8 @@ export interface HelmHook {
   readonly events: readonly string[];
   /** Hooks of one event run by ascending weight, and then by name. */
   readonly weight: number;
+  /** Helm deletes it once all hooks of the event have succeeded. */
+  readonly isDeleted: boolean;
 }
 
 export type HelmOperation = 'install' | 'upgrade';
@@ -22,6 +24,7 @@ export function helmHookOf({ value, path }: ManifestObject): HelmHook | undefine
   return {
     events: events.split(',').map((event) => event.trim().toLowerCase()),
     weight: Number.isInteger(weight) ? weight : 0,
+    isDeleted: /hook-succeeded/i.test(asString(annotations.plain('helm.sh/hook-delete-policy')) ?? ''),
   };
 }
 
@@ -30,7 +33,17 @@ export function timesOf({ events }: HelmHook, operation: HelmOperation): readonl
   return (['pre', 'post'] as const).filter((time) => events.includes(`${time}-${operation}`));
 }
 
+function allTimesOf(hook: HelmHook): readonly ('pre' | 'post')[] {
+  return [...timesOf(hook, 'install'), ...timesOf(hook, 'upgrade')];
+}
+
 /** Whether neither an install nor an upgrade creates it, as with a test. */
 export function isIdle(hook: HelmHook | undefined): boolean {
-  return hook !== undefined && timesOf(hook, 'install').length + timesOf(hook, 'upgrade').length === 0;
+  return hook !== undefined && allTimesOf(hook).length === 0;
+}
+
+/** Whether it comes before the release's objects, whichever operation creates it. */
+export function isOnlyPreHook(hook: HelmHook | undefined): boolean {
+  const times = hook === undefined ? [] : allTimesOf(hook);
+  return times.includes('pre') && !times.includes('post');
 }

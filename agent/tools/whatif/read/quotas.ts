@@ -1,19 +1,39 @@
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Fields } from '#agent/observe/files/fields.ts';
 import { namespacedName } from '#agent/observe/files/manifest-objects.ts';
-import type { ResourceQuota } from '../rules/quota.ts';
+import { type Quotas, type ResourceQuota, withUsage } from '../rules/quota.ts';
 
-/**
- * Reads a v1 ResourceQuota. `other` is another version of it: the limits are then those of the manifest, and the usage is the
- * cluster's. Throws FieldFault.
- */
-export function readQuota(object: Fields, isManifest: boolean, other?: ResourceQuota): ResourceQuota {
+/** One quota as the cluster has it, and as the manifest does. */
+export interface QuotaVersions {
+  readonly installed?: ResourceQuota;
+  readonly applied?: ResourceQuota;
+  /** The manifest's is a pre-hook itself, so it may have replaced the cluster's before another hook runs. */
+  readonly isPreHook?: boolean;
+}
+
+/** Once the manifest is applied, a quota has the limits of the manifest and the usage of the cluster. */
+export function quotasOf(versions: readonly QuotaVersions[], pods: readonly SchedulingPod[]): Quotas {
+  const existing = pods.filter(({ nodeName, phase }) => (nodeName ?? phase) !== undefined);
+  return {
+    quotas: versions.flatMap(({ installed, applied }) =>
+      applied === undefined
+        ? (installed ?? [])
+        : withUsage({ ...applied, used: (installed ?? applied).used }, existing),
+    ),
+    earlierQuotas: versions.flatMap(({ installed, isPreHook }) =>
+      isPreHook === true ? [] : (installed ?? []),
+    ),
+  };
+}
+
+/** Reads a v1 ResourceQuota. Throws FieldFault. */
+export function readQuota(object: Fields): ResourceQuota {
   const spec = object.map('spec');
   const selected = spec.map('scopeSelector').maps('matchExpressions');
-  const read: ResourceQuota = {
+  return {
     ...namespacedName(object, 'ResourceQuota'),
     hard: spec.quantities('hard'),
-    used: new Map([...(other?.used ?? []), ...object.map('status').quantities('used')]),
-    isNew: isManifest && (other?.isNew ?? true),
+    used: object.map('status').quantities('used'),
     scopes: [
       ...spec.textItems('scopes').map((name) => ({ name, operator: 'Exists', values: [] })),
       ...selected.map((one) => ({
@@ -23,5 +43,4 @@ export function readQuota(object: Fields, isManifest: boolean, other?: ResourceQ
       })),
     ],
   };
-  return other === undefined || isManifest ? read : { ...other, used: read.used, isNew: false };
 }

@@ -30,21 +30,21 @@ import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import { matchesLabelSelector } from '../rules/fit/selectors.ts';
 import { hasNewerScheduler } from '../rules/preempt/newer-scheduler.ts';
-import type { ResourceQuota } from '../rules/quota.ts';
+import type { Quotas } from '../rules/quota.ts';
 import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
 import { inNamespace, type Origin } from './precedence.ts';
+import { quotasOf } from './quotas.ts';
 import { RefusedPods } from './refused-pods.ts';
 import { withRuntimeClass } from './runtime-classes.ts';
 import { InvalidListItem, SNAPSHOT_HINT, snapshotDocuments } from './snapshot-documents.ts';
 import { withCreatedClaims } from './storage-collector.ts';
 
 /** A snapshot with the warnings from reading it. */
-export interface SnapshotRead {
+export interface SnapshotRead extends Quotas {
   readonly snapshot: ClusterSnapshot;
   /** Their new pods are not in the snapshot: none exists unless it is asked about. */
   readonly workloads: readonly SnapshotWorkload[];
-  readonly quotas: readonly ResourceQuota[];
-  /** They are not applied, only warned of. */
+  /** Their defaults count for quotas. For scheduling, they are only warned of. */
   readonly limitRanges: readonly ManifestObject[];
   readonly warnings: readonly Warning[];
 }
@@ -131,7 +131,7 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
       template: admitted(one.template).value,
       autoscaler: autoscalers.get(workloadLabel(one.template)),
     })),
-    quotas: [...collected.quotas.values()],
+    ...quotasOf([...collected.quotas.values()], stated),
     limitRanges,
     warnings: [
       ...refused.manifests.warnings.filter(

@@ -1,24 +1,34 @@
 // Whether the ResourceQuotas of a namespace admit new pods. A pod that they refuse is never created, so it preempts nobody.
 
-import { podName } from '#agent/decide/pods/pod.ts';
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
-import { aggregateResource, podRequest, type ResourceKind } from '#agent/decide/pods/resources.ts';
+import {
+  aggregateResource,
+  isHugePages,
+  podRequest,
+  type ResourceKind,
+} from '#agent/decide/pods/resources.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Resources } from '#agent/model/pod.ts';
 import { greatest, sumOf } from '#config/numbers/bytes.ts';
 import { ZERO } from '#config/numbers/quantity.ts';
 import { toAmount } from './fit/load.ts';
-import { amountText } from './fit/node-resources.ts';
+import { amountText, fromAmount } from './fit/node-resources.ts';
 
 export interface ResourceQuota {
   readonly namespace: string;
   readonly name: string;
   readonly hard: Resources;
   readonly used: Resources;
-  /** Only the manifest has it. */
-  readonly isNew: boolean;
   /** A pod counts if it is in all of them. */
   readonly scopes: readonly Scope[];
+}
+
+/** The quotas at two moments of applying a manifest. */
+export interface Quotas {
+  readonly quotas: readonly ResourceQuota[];
+  /** Those that Helm's pre-hooks meet: the cluster's, before the release changes them. */
+  readonly earlierQuotas: readonly ResourceQuota[];
 }
 
 interface Scope {
@@ -33,6 +43,48 @@ export interface NewPods {
   readonly count: number;
 }
 
+/** A new quota, or a new key of one, has no status yet. Its usage is then that of the `existing` pods. */
+export function withUsage(quota: ResourceQuota, existing: readonly SchedulingPod[]): ResourceQuota {
+  const used = new Map(quota.used);
+  for (const key of [...quota.hard.keys()].filter((one) => !used.has(one))) {
+    const { resource, amountOf } = meterOf(key);
+    const counted = existing.filter((pod) => !isFinished(pod) && isCovered(pod, quota));
+    used.set(key, fromAmount(resource, sumOf(counted, amountOf)));
+  }
+  return { ...quota, used };
+}
+
+/** The objects that stand between a workload and its pods, as a quota counts them. */
+const OBJECT_COUNTS: Readonly<Record<string, readonly string[]>> = {
+  CronJob: ['count/cronjobs.batch', 'count/jobs.batch'],
+  DaemonSet: ['count/daemonsets.apps'],
+  Deployment: ['count/deployments.apps', 'count/replicasets.apps'],
+  Job: ['count/jobs.batch'],
+  ReplicaSet: ['count/replicasets.apps'],
+  ReplicationController: ['count/replicationcontrollers', 'replicationcontrollers'],
+  StatefulSet: ['count/statefulsets.apps'],
+};
+
+/** The limits on such objects that have no room for one more per workload, in words. */
+export function tightObjectCounts(
+  quotas: readonly ResourceQuota[],
+  pods: readonly NewPods[],
+): readonly string[] {
+  return quotas.flatMap((quota) => {
+    const needed = pods
+      .filter(({ template, count }) => count > 0 && template.namespace === quota.namespace)
+      .flatMap(({ template }) => OBJECT_COUNTS[template.controllerKind ?? ''] ?? []);
+    return [...quota.hard.keys()]
+      .filter((key) => needed.filter((one) => one === key).length > leftOf(quota, key))
+      .map((key) => `${key} of ResourceQuota ${podName(quota)}`);
+  });
+}
+
+function leftOf({ hard, used }: ResourceQuota, key: string): bigint {
+  const { resource } = meterOf(key);
+  return greatest(toAmount(resource, hard.get(key) ?? ZERO) - toAmount(resource, used.get(key) ?? ZERO), 0n);
+}
+
 /** The first limit that these pods together would exceed, in words; undefined if there is none. */
 export function exceededQuota(
   quotas: readonly ResourceQuota[],
@@ -40,10 +92,10 @@ export function exceededQuota(
 ): string | undefined {
   for (const quota of quotas) {
     const counted = pods.filter(({ template }) => isCovered(template, quota));
-    for (const [key, hard] of quota.hard) {
+    for (const key of quota.hard.keys()) {
       const { resource, amountOf } = meterOf(key);
       const needed = sumOf(counted, ({ template, count }) => amountOf(template) * BigInt(count));
-      const left = greatest(toAmount(resource, hard) - toAmount(resource, quota.used.get(key) ?? ZERO), 0n);
+      const left = leftOf(quota, key);
       if (needed > left)
         return `ResourceQuota ${podName(quota)}, ${key}: ${amountText(resource, needed)} needed, ${amountText(resource, left)} left`;
     }
@@ -70,15 +122,27 @@ interface Meter {
   readonly amountOf: (pod: SchedulingPod) => bigint;
 }
 
-/** A key without a prefix means requests. One that counts other objects, such as `services`, is 0 for every pod. */
+const COMPUTE_RESOURCES: readonly string[] = ['cpu', 'memory', 'ephemeral-storage'];
+
+/**
+ * A key without a prefix means requests. An extended resource counts only under `requests.`, and huge pages not under `limits.`.
+ * Any other key, such as `services`, is 0 for every pod.
+ */
 function meterOf(key: string): Meter {
   if (key === 'pods' || key === 'count/pods')
     return { kind: 'requests', resource: 'pods', amountOf: () => 1n };
   const resource = key.replace(/^(?:requests|limits)\./, '');
+  if (!COMPUTE_RESOURCES.includes(resource) && !key.startsWith('requests.') && !isHugePages(key))
+    return { kind: 'requests', resource, amountOf: () => 0n };
   if (!key.startsWith('limits.'))
     return { kind: 'requests', resource, amountOf: (pod) => toAmount(resource, podRequest(pod, resource)) };
-  const amountOf = ({ podLevel, containers }: SchedulingPod): bigint =>
-    toAmount(resource, podLevel?.limits.get(resource) ?? aggregateResource(containers, 'limits', resource));
+  const amountOf = ({ podLevel, containers, overhead }: SchedulingPod): bigint => {
+    const limit = toAmount(
+      resource,
+      podLevel?.limits.get(resource) ?? aggregateResource(containers, 'limits', resource),
+    );
+    return limit === 0n ? 0n : limit + toAmount(resource, overhead.get(resource) ?? ZERO);
+  };
   return { kind: 'limits', resource, amountOf };
 }
 
@@ -100,7 +164,16 @@ function isInScope(pod: SchedulingPod, { name, operator, values }: Scope): boole
     case 'Terminating':
     case 'NotTerminating':
       return hasDeadline === (name === 'Terminating');
+    case 'CrossNamespacePodAffinity':
+      return hasCrossNamespaceTerm(pod);
     default:
       return false;
   }
+}
+
+function hasCrossNamespaceTerm({ podAffinity }: SchedulingPod): boolean {
+  const { required = [], requiredAnti = [], preferred = [] } = podAffinity ?? {};
+  return [...required, ...requiredAnti, ...preferred.map(({ term }) => term)].some(
+    ({ namespaces, namespaceSelector }) => namespaces.length > 0 || namespaceSelector !== undefined,
+  );
 }

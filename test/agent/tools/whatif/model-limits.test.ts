@@ -87,6 +87,89 @@ describe('a ResourceQuota', () => {
     expect(await apply(cluster, raised('1'), deployment('2Gi'))).toBe('not-eligible');
   });
 
+  const ofChart = (hard: object, annotations = {}) => ({
+    ...quota(hard),
+    metadata: { name: 'team', annotations },
+    status: undefined,
+  });
+  const PRE = { 'helm.sh/hook': 'pre-install' };
+  const preHook = (name: string, one: object) => ({ ...one, metadata: { name, annotations: PRE } });
+  const limited = (limits: object, more = {}) =>
+    deployment('0', {}, { containers: [{ name: 'main', image: 'x', resources: { limits } }], ...more });
+
+  it.each([
+    ['requests.nvidia.com/gpu', 'not-eligible'],
+    ['limits.nvidia.com/gpu', 'no-candidate'],
+    ['nvidia.com/gpu', 'no-candidate'],
+    ['hugepages-2Mi', 'not-eligible'],
+    ['limits.hugepages-2Mi', 'no-candidate'],
+  ])('of 0 on %s gives %s', async (key, expected) => {
+    const trainer = limited({ memory: '1Gi', 'nvidia.com/gpu': 1, 'hugepages-2Mi': '2Mi' });
+    expect(await apply([node('a'), quota({ [key]: '0' })], trainer)).toBe(expected);
+  });
+
+  it('on limits counts the overhead', async () => {
+    const sandboxed = limited({ memory: '1Gi' }, { runtimeClassName: 'kata', overhead: { memory: '1Mi' } });
+    expect(await apply([node('a'), quota({ 'limits.memory': '1Gi' })], sandboxed)).toBe('not-eligible');
+  });
+
+  it.each([
+    [['other'], 'not-eligible'],
+    [[], 'not-needed'],
+  ])(
+    'on cross-namespace affinity, for a term with the namespaces %j, gives %s',
+    async (namespaces, expected) => {
+      const terms = [{ topologyKey: 'zone', labelSelector: {}, namespaces }];
+      const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
+      const scoped = quota({ pods: '0' }, {}, { scopes: ['CrossNamespacePodAffinity'] });
+      expect(await apply([node('a'), scoped], deployment('1Gi', {}, { affinity }))).toBe(expected);
+    },
+  );
+
+  it('on Jobs is named if it is full', async () => {
+    const under = (hard: string) =>
+      assumed(
+        [node('a'), quota({ 'count/jobs.batch': hard }, { 'count/jobs.batch': '1' })],
+        job(1, spec('1Gi')),
+      );
+    expect(await under('1')).toContain('count/jobs.batch of ResourceQuota default/team');
+    expect(await under('2')).toBe('');
+  });
+
+  it('for BestEffort pods does not cover one that a LimitRange gives requests', async () => {
+    const cluster = [node('a'), quota({ pods: '0' }, {}, { scopes: ['BestEffort'] })];
+    const range = core('LimitRange', {
+      spec: { limits: [{ type: 'Container', defaultRequest: { cpu: '1' } }] },
+    });
+    expect(await apply(cluster, limited({}))).toBe('not-eligible');
+    expect(await apply([...cluster, range], limited({}))).toBe('not-needed');
+  });
+
+  it('that is new, or has a new key, counts the pods that exist', async () => {
+    const manifest = [ofChart({ memory: '3Gi' }), deployment('1Gi')];
+    expect(await apply(CROWDED, ...manifest)).toBe('not-eligible');
+    expect(await apply([...CROWDED, quota({ pods: '9' }, { pods: '1' })], ...manifest)).toBe('not-eligible');
+    expect(await apply(CROWDED, ofChart({ memory: '4Gi' }), deployment('1Gi'))).toBe('not-needed');
+  });
+
+  it('of the chart comes too late for a pre-hook, unless it is one itself', async () => {
+    const hook = preHook('migrate', job(1, spec('1Mi')));
+    const full = [node('a'), quota({ pods: '0' })];
+    expect(await apply(full, ofChart({ pods: '9' }), hook, deployment('1Mi'))).toBe('not-eligible');
+    expect(await apply(full, ofChart({ pods: '9' }), hook)).toBe('not-eligible');
+    expect(await apply(full, ofChart({ pods: '9' }, PRE), hook)).toBe('not-needed');
+    expect(await apply([node('a')], ofChart({ pods: '0' }), hook)).toBe('not-needed');
+  });
+
+  it.each([
+    ['an earlier Job', preHook('a', job(1, spec('3Gi'))), 'not-eligible'],
+    ['a later Job', preHook('c', job(1, spec('3Gi'))), 'not-eligible low'],
+    ['a Deployment, which Helm does not wait for', preHook('a', deployment('3Gi')), 'not-eligible low'],
+  ])('that refuses a pre-hook stops only what waits for it: %s', async (_, refused, expected) => {
+    const cluster = [...CROWDED, quota({ memory: '2Gi' })];
+    expect(await apply(cluster, preHook('b', job(1, spec('2Gi'))), refused)).toBe(expected);
+  });
+
   it('does not concern a pod that exists', async () => {
     const pending = { ...pod('waiting', spec('2Gi'), STORED), status: { phase: 'Pending' } };
     expect((await ask([...CROWDED, quota({ pods: '0' }), pending], '--pod', 'waiting')).outcome).toBe(
@@ -118,6 +201,27 @@ it("a victim's replacement is named only if a lower pod is left for it to preemp
   expect(await assumed([...cluster, low('report', '3Gi', 'b')], db)).toContain(
     'in place of default/search-0',
   );
+});
+
+describe('a pre-hook that Helm does not wait for', () => {
+  const preHook = (name: string, one: object, more = {}) => ({
+    ...one,
+    metadata: { name, annotations: { 'helm.sh/hook': 'pre-install', ...more } },
+  });
+  const migrate = preHook('migrate', job(1, spec('1Gi')));
+
+  it('runs beside later hooks, but not beside earlier ones', async () => {
+    expect(await apply(CROWDED, migrate, preHook('db', deployment('1Gi')))).toBe('planned low');
+    expect(await apply(CROWDED, migrate, preHook('queue', deployment('1Gi')))).toBe('not-needed');
+  });
+
+  it('may be gone before the release if Helm deletes it', async () => {
+    const puller = (more = {}) => preHook('pull', workload('DaemonSet', spec('1Gi')), more);
+    const deleted = puller({ 'helm.sh/hook-delete-policy': 'before-hook-creation,hook-succeeded' });
+    expect(await apply(CROWDED, puller(), deployment('1Gi'))).toBe('planned low');
+    expect(await apply(CROWDED, deleted, deployment('1Gi'))).toBe('not-known');
+    expect(await apply([node('a')], deleted, deployment('1Gi'))).toBe('not-needed');
+  });
 });
 
 describe('an autoscaler', () => {

@@ -2,6 +2,7 @@
 
 import { isReplicaOf, qualifiedName } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { isQueued } from '../fit/node-fit.ts';
 import { daemonWorkOf, pinnedTo } from '../preempt/daemon-set.ts';
 import { surgeCount, type WorkloadChange } from '../preempt/workload-change.ts';
@@ -17,25 +18,32 @@ export interface Step {
   readonly isLater?: true;
 }
 
-/** A Helm hook that Helm waits for. Such hooks run one at a time, by weight and name. */
-interface AwaitedHook {
+/** A Helm hook. Helm creates those of one time in turn. */
+export interface Hook {
   readonly name: string;
   readonly weight: number;
   readonly times: readonly ('pre' | 'post')[];
+  /** Helm waits until a Job or a Pod has ended. Any other hook runs on beside what follows. */
+  readonly isAwaited: boolean;
 }
+
+export const HOOK_ORDER: (a: Hook, b: Hook) => number = orderedBy<Hook>(
+  byNumber(({ weight }) => weight),
+  byText(({ name }) => name),
+);
 
 export interface Arrivals {
   /** Each is in order, and they do not wait for each other. */
   readonly sequences: readonly (readonly Step[])[];
   /** Those that it creates, and those that it has but that lack a node. */
   readonly newPods: readonly SchedulingPod[];
-  /** Old pods that may go at any time, or stay until all new pods are placed. */
+  /** Old pods, or those of a deleted hook, that may go at any time, or stay until all new pods are placed. */
   readonly mayLeave: readonly SchedulingPod[];
   /** Its pods without a node leave the cluster's queue: they are replaced, or arrive anew. */
   readonly withdrawn: readonly SchedulingPod[];
   /** A DaemonSet's rollout stops at the first node where its pod stays pending, and takes the nodes in no particular order. */
   readonly mayStop: boolean;
-  readonly hook?: AwaitedHook;
+  readonly hook?: Hook;
 }
 
 export const NO_ARRIVALS: Arrivals = {

@@ -3,12 +3,12 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
+import { byNumber, reversed } from '#agent/text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemption } from '../fit/cluster.ts';
 import { type Cycle, runCycle, victimsOf } from '../preempt/cycle.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { withAlternatives, withCurrentNomination } from '../preempt/queue.ts';
-import type { Arrivals, Step } from './arrivals.ts';
+import { type Arrivals, HOOK_ORDER, type Step } from './arrivals.ts';
 import type { Order } from './order.ts';
 
 /** The scheduling cycles of each new pod, by its name. One whose predecessor stays pending has none. */
@@ -39,15 +39,21 @@ export function placeAll(
   release: SchedulerRelease,
 ): Cycles {
   const placing = new Placing(start, order, release);
-  const before = sequenceOf(hookSteps(workloads, 'pre'));
-  placing.run([before], []);
-  if (before.done < before.steps.length) return placing.cycles;
-  const others = workloads
-    .flatMap(({ hook, sequences }) => (hook === undefined ? sequences : []))
-    .map(sequenceOf);
+  const before = hooksAt(workloads, 'pre');
+  const running: Sequence[] = [];
+  for (const one of before) {
+    if (isAwaited(one)) {
+      const awaited = { ...sequenceOf(stepsToEnd(one)), outlasts: running };
+      placing.run([...running, awaited], []);
+      if (awaited.done < awaited.steps.length) return placing.cycles;
+    } else running.push(...one.sequences.map(sequenceOf));
+  }
+  const rest = workloads.filter((one) => !isAwaited(one) && !before.includes(one));
+  const others = [...running, ...rest.flatMap(({ sequences }) => sequences.map(sequenceOf))];
+  const after = hooksAt(workloads, 'post').filter(isAwaited).flatMap(stepsToEnd);
   // Helm does not wait for the release's pods before it creates the post-hooks.
   placing.run(
-    [...others, { ...sequenceOf(hookSteps(workloads, 'post')), outlasts: others }],
+    [...others, { ...sequenceOf(after), outlasts: others }],
     workloads.flatMap(({ mayLeave }) => mayLeave),
   );
   return placing.cycles;
@@ -62,17 +68,20 @@ function isStarting({ steps, done }: Sequence): boolean {
   return next !== undefined && (done === 0 || next.waits !== true);
 }
 
-/** The pods of each hook arrive, run and end before those of the next. */
-function hookSteps(workloads: readonly Arrivals[], time: 'pre' | 'post'): readonly Step[] {
+function hooksAt(workloads: readonly Arrivals[], time: 'pre' | 'post'): readonly Arrivals[] {
   return workloads
-    .filter(({ hook }) => hook?.times.includes(time))
-    .sort(
-      orderedBy(
-        byNumber(({ hook }) => hook?.weight ?? 0),
-        byText(({ hook }) => hook?.name ?? ''),
-      ),
-    )
-    .flatMap(({ sequences, newPods }) => [...sequences.flat(), { leave: newPods, waits: true }]);
+    .flatMap((one) => (one.hook?.times.includes(time) === true ? { ...one.hook, one } : []))
+    .sort(HOOK_ORDER)
+    .map(({ one }) => one);
+}
+
+function isAwaited({ hook }: Arrivals): boolean {
+  return hook?.isAwaited === true;
+}
+
+/** The pods of an awaited hook arrive, run and end before those of the next. */
+function stepsToEnd({ sequences, newPods }: Arrivals): readonly Step[] {
+  return [...sequences.flat(), { leave: newPods, waits: true }];
 }
 
 class Placing {

@@ -149,7 +149,7 @@ const TOO_LARGE = notKnown({
 });
 
 function orderAssumption(workloads: readonly Arrivals[], others: number | undefined): string {
-  const hooks = workloads.some(({ hook }) => hook !== undefined)
+  const hooks = workloads.some(({ hook }) => hook?.isAwaited === true)
     ? ', but Helm runs its hooks one at a time, before or after it creates the rest'
     : '';
   const order = `the pods reach the scheduler in the order of the file${hooks}`;
