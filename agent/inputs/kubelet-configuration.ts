@@ -1,6 +1,7 @@
 import { type Stats, statSync } from 'node:fs';
 import { posix } from 'node:path';
 import { type FileTree, rootRelative } from '#cgroup/tree/file-tree.ts';
+import type { Finding } from '#config/finding.ts';
 import { CONFIGZ_REMEDY } from '#config/kubelet/nested.ts';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import {
@@ -28,6 +29,8 @@ export interface KubeletInputs extends KubeletFiles, KubeletReadOptions {
   readonly paths: KubeletFilePaths;
   /** How the files were found, if not in the usual place. */
   readonly notes: readonly string[];
+  /** Set if the named file is the running kubelet's own, but not all of its configuration. */
+  readonly leftOut?: Finding;
 }
 
 type Location = Pick<KubeletInputs, 'paths' | 'notes' | 'flags'>;
@@ -73,6 +76,7 @@ export function kubeletInputs(
     ...location,
     ...texts,
     ...defined({ main: files.kubeletText }),
+    leftOut: leftOutWarning(files, configured.paths, tree, running),
     version,
     hasKubelet,
     isRedacted: captured !== undefined && !isNamed,
@@ -178,13 +182,52 @@ function locateByFlags(
   };
 }
 
+/** A named file replaces the kubelet's whole configuration. That suits a what-if, but is a surprise with the kubelet's own file. */
+function leftOutWarning(
+  files: ConfigurationFiles,
+  configured: KubeletFilePaths,
+  tree: FileTree | undefined,
+  running: RunningKubelet | undefined,
+): Finding | undefined {
+  const file = files.kubelet ?? files.kubeletText?.file;
+  if (file === undefined || tree === undefined || running === undefined) return undefined;
+  const own = locateByFlags(tree, { file: DEFAULT_FILE }, running).paths;
+  if (own.file === undefined || !isSameFile(file, tree.nameOf(rootRelative(own.file)))) return undefined;
+  const { fields, configDir } = running.flags;
+  const flagged = Object.keys(fields).sort();
+  const lacksDropIns =
+    configDir !== undefined &&
+    (files.kubeletDropIns ?? configured.dropInDir) === undefined &&
+    !isEmptyDirectory(tree, own.dropInDir ?? configDir);
+  const parts = [
+    ...(flagged.length > 0 ? [`flags for ${flagged.join(', ')}`] : []),
+    ...(lacksDropIns ? [`drop-ins in ${configDir}`] : []),
+  ];
+  const message = `the running kubelet overrides this file with its ${parts.join(' and its ')}, which are left out because the file is named; to include them, run the command without naming it`;
+  return parts.length === 0 ? undefined : { file, path: '', message };
+}
+
+function isSameFile(path: string, other: string): boolean {
+  try {
+    const [a, b] = [statSync(path, { bigint: true }), statSync(other, { bigint: true })];
+    return a.dev === b.dev && a.ino === b.ino;
+  } catch {
+    return false;
+  }
+}
+
+function isEmptyDirectory(tree: FileTree, path: string): boolean {
+  const listing = tree.readDirectory(rootRelative(path));
+  return listing.kind === 'read' && listing.files.length + listing.directories.length === 0;
+}
+
 function exists(tree: FileTree, path: string): boolean {
   return tree.inodeOf(rootRelative(path)) !== undefined;
 }
 
 /** `strict` asks whether the kubelet would start; `lenient` whether nodeqos can work with its settings. */
 export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenient'): KubeletReading {
-  const { main, dropIns, version, skipped = [] } = inputs;
+  const { main, dropIns, version, skipped = [], leftOut } = inputs;
   const reading = readKubeletConfiguration(main, dropIns, { ...inputs, isLenient: mode === 'lenient' });
   const minor = rulesMinor(version);
   const unmodelled =
@@ -193,7 +236,7 @@ export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenie
       : [`kubelet 1.${version.minor} is not modelled, so its configuration is read as by 1.${minor}`];
   return {
     ...reading,
-    warnings: [...skipped, ...reading.warnings],
+    warnings: [...(leftOut === undefined ? [] : [leftOut]), ...skipped, ...reading.warnings],
     notes: [...inputs.notes, ...(reading.notes ?? []), ...unmodelled],
   };
 }

@@ -1,5 +1,5 @@
 import { stringify } from 'lossless-json';
-import type { Fault } from '../finding.ts';
+import type { Fault, Finding, TextFile } from '../finding.ts';
 import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { KUBELET_FIELDS } from './fields.ts';
@@ -15,6 +15,19 @@ const FLAG_LIST = /(?:^|\.)(?:kubelet-arg\+?|kubeletExtraArgs|kubelet\.(?:extraA
 /** Whether a string contains a whole configuration, as a value of a ConfigMap does. */
 export function containsConfiguration(text: string): boolean {
   return /\bkind"?: *["']?KubeletConfig|"kubeletconfig" *:/.test(text);
+}
+
+/** eksctl and Karpenter keep an EKS NodeConfig in a string. */
+function containsNodeConfig(text: string): boolean {
+  return /\bkind"?: *["']?NodeConfig\b/.test(text) && /\bkubelet"?:/.test(text);
+}
+
+/** An error for cloud-init user data in MIME form, as EKS takes it. */
+export function userDataError({ file, text }: TextFile): Finding | undefined {
+  const message = `is user data in MIME form, which nodeqos cannot read; save its NodeConfig or KubeletConfiguration as a separate file, or ${CONFIGZ_REMEDY}`;
+  return /^\s*(?:MIME-Version:|Content-Type: *multipart\/)/i.test(text)
+    ? { file, path: '', message }
+    : undefined;
 }
 
 /** The first path in a document at which `matches` holds, outside of metadata and of the kubelet's own fields. */
@@ -34,7 +47,7 @@ function search(
 }
 
 function isSettings(value: PlainValue, path: KeyPath): boolean {
-  if (typeof value === 'string') return containsConfiguration(value);
+  if (typeof value === 'string') return containsConfiguration(value) || containsNodeConfig(value);
   if (!isRecord(value)) return false;
   const isIgnitionFile =
     'contents' in value && typeof value['path'] === 'string' && /kubelet\.conf/.test(value['path']);

@@ -15,6 +15,7 @@ import {
   type Reader,
   withoutPaths,
 } from './later-releases.ts';
+import { lostDefaults } from './lost-defaults.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import type { KubeletSettings } from './settings.ts';
 import { checkShape } from './shape.ts';
@@ -69,11 +70,13 @@ export function readKubeletConfiguration(
   const sources = files.flatMap(({ source }) => source ?? []);
 
   const layers = layersOf(mainFile, dropInFiles, options);
+  const isConfigz = mainFile.wrapper?.kind === 'running';
   // Files may have been edited since the kubelet started, so `check` does not take its word for them.
-  const isRunning = isLenient && (flags !== undefined || mainFile.wrapper?.kind === 'running');
+  const isRunning = isLenient && (flags !== undefined || isConfigz);
   const reader: Reader = { version, isLenient, hasKubelet: hasKubelet || isRunning };
   const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
-  const derived = { ...whole, ...judged(whole, mainFile) };
+  const warnings = [...lostDefaults(layers, minor, isConfigz), ...whole.warnings];
+  const derived = { ...whole, ...judged({ ...whole, warnings }, mainFile) };
   const startup = judged(startupFaults(layers, { version, isLenient, isRunning, isRedacted }), mainFile);
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
@@ -94,9 +97,7 @@ export function readKubeletConfiguration(
     typeErrors.filter((error) => !downgradedTypes.includes(error)),
     faults.filter((fault) => !downgraded.includes(fault)),
   );
-  const mayBeDefault =
-    mainFile.wrapper?.kind === 'running' &&
-    derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
+  const mayBeDefault = isConfigz && derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
   const settings: KubeletSettings = {
     ...derived.settings,
     ...defined({ version }),

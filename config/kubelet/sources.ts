@@ -36,7 +36,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   const lateSwitch = faultIf(
     !isMain && fieldAt(typed, 'mergeDefaultEvictionSettings') !== undefined,
     'mergeDefaultEvictionSettings',
-    'has no effect in a drop-in, which is applied after the defaults; move it to the main file',
+    'has no effect in a drop-in, which is applied after the defaults; remove it, and list every signal that you need in evictionHard',
   );
   return {
     ...opened,

@@ -1,5 +1,5 @@
 import type { Fault, Faults, Finding, TextFile } from '../finding.ts';
-import { findingIn, readSource, type Source } from '../source.ts';
+import { findingIn, mergePatch, readSource, type Source } from '../source.ts';
 import { readDocuments } from '../text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath, type Position, type StructuredDocument } from '../text/position.ts';
@@ -9,6 +9,7 @@ import {
   flagListPath,
   isTalosDocument,
   nestedSettingsFault,
+  userDataError,
 } from './nested.ts';
 import { entriesAt, fieldAt, listAt, textAt } from './values.ts';
 
@@ -81,11 +82,12 @@ interface Candidate {
 export function openKubeletFile(input: TextFile, role: 'main' | 'drop-in'): Opened {
   const plain = readSource(input, IDENTITY, 'needed');
   if ('source' in plain) return nestedError([plain.source]) ?? plain;
+  const userData = userDataError(input);
+  if (userData !== undefined) return { errors: [userData] };
   const reading = readDocuments(input);
   if ('finding' in reading) return { errors: [reading.finding] };
   const documents = sourcesOf(input.file, reading.documents);
-  const [taken, ...others] =
-    role === 'main' ? documents.flatMap((source) => candidatesIn(source, input.text)) : [];
+  const [taken, ...others] = role === 'main' ? candidatesOfFile(documents, input.text) : [];
   if (taken === undefined) return nestedError(documents) ?? plain;
   if (others.length > 0) {
     return {
@@ -140,9 +142,25 @@ function refusedFields({ source, wrapper }: Candidate): readonly Finding[] {
     .map((field) => findingIn([source], { path: field.split('.'), message }));
 }
 
+function candidatesOfFile(documents: readonly Source[], fileText: string): readonly Candidate[] {
+  const stated = documents.flatMap((source) => candidatesIn(source, fileText));
+  return stated.length > 0
+    ? stated
+    : documents.flatMap(withEmptyExtraConfig).flatMap((source) => candidatesIn(source, fileText));
+}
+
+/** A Talos machine configuration needs no extraConfig. None for any other document, or if it has settings in another place. */
+function withEmptyExtraConfig(source: Source): readonly Source[] {
+  if (source.record['version'] !== 'v1alpha1' || !isRecord(source.record['machine'])) return [];
+  if ((fieldAt(source.record, 'machine.kubelet.extraConfig') ?? null) !== null) return [];
+  // Talos has a clusterDNS of its own, which would look like a misplaced setting of the kubelet.
+  const record = mergePatch(source.record, { machine: { kubelet: { extraConfig: {}, clusterDNS: null } } });
+  return nestedSettingsFault(record) === undefined ? [{ ...source, record }] : [];
+}
+
 function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
   const record: PlainRecord = isTalosDocument(source.record)
-    ? { config: {}, ...source.record }
+    ? { ...source.record, config: source.record['config'] ?? {} }
     : source.record;
   if (record['kind'] === IDENTITY.kind)
     return [{ source, wrapper: { description: 'the KubeletConfiguration document', kind: 'file' } }];

@@ -4,6 +4,7 @@ import type { NodeArguments } from '#agent/cli/parse-params.ts';
 import { headroomRemedy, headroomText } from '#agent/decide/node/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { type Io, interruptibly } from '#agent/io.ts';
+import { humanBytes } from '#agent/text/human.ts';
 import { thresholdAmountText } from '#agent/text/threshold-amount.ts';
 import { visible } from '#agent/text/visible.ts';
 import { formatFinding } from '#config/finding.ts';
@@ -194,10 +195,16 @@ function settingRows(configuration: EffectiveConfiguration): readonly (readonly 
   ];
 }
 
+/** The canonical form of an amount such as 0.3Gi is in thousandths of a byte. */
+function reservedText(resource: string, amount: string): string {
+  const isInBytes = resource === 'memory' || resource === 'ephemeral-storage';
+  return isInBytes && /^\d{4,}m$/.test(amount) ? humanBytes(BigInt(amount.slice(0, -1)) / 1000n) : amount;
+}
+
 function recordText(record: Readonly<Record<string, string>>): string {
   return (
     Object.entries(record)
-      .map(([name, amount]) => `${name} ${amount}`)
+      .map(([name, amount]) => `${name} ${reservedText(name, amount)}`)
       .join(', ') || 'none'
   );
 }

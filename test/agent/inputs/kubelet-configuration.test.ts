@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { onNodeParams } from '#agent/cli/parse-params.ts';
 import { configurationPaths, loadConfiguration } from '#agent/inputs/configuration.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
+import { runProgram } from '#agent/program.ts';
 import type { ConfigReport } from '#agent/tools/check/check.ts';
 import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
@@ -91,6 +92,29 @@ describe('a running kubelet', () => {
 
   it('does not override a named file', async () => {
     expect((await check('--kubelet-config', inputs.kubelet(''))).effective?.kubeReserved).toEqual({});
+  });
+
+  it('is said to have flags and drop-ins that naming its own file leaves out', async () => {
+    const [own, link] = [join(root, 'etc/k.yaml'), join(inputs.folder, 'link.yaml')];
+    symlinkSync(own, link);
+    const warned = async (...args: string[]) =>
+      (await check(...args)).warnings.map(({ message }) => message).join();
+    const both = /flags for kubeReserved, providerID and its drop-ins in \/etc\/k.d, which are left out/;
+    expect(await warned(own)).toMatch(both);
+    expect(await warned('--kubelet-config', link)).toMatch(both);
+    const io = new RecordingIo();
+    await runProgram(['plan', '--root', root, '--kubelet-config', own], io);
+    expect(io.warnings.join()).toMatch(both);
+    expect(await warned(own, '--kubelet-config-dir', join(root, 'etc/k.d'))).toContain('providerID, which');
+    expect(await warned(inputs.kubelet(''))).toBe('');
+    runKubelet('--config /etc/k.yaml --config-dir=/etc/k.d');
+    rmSync(join(root, 'etc/k.d/1.conf'));
+    expect(await warned(own)).toBe('');
+  });
+
+  it('has a fractional reservation printed in a readable unit', async () => {
+    runKubelet('--kube-reserved=cpu=1500m,memory=0.3Gi');
+    expect((await inputs.run(['check', '--root', root])).stdout).toContain('cpu 1500m, memory 307.2Mi');
   });
 
   it.each([

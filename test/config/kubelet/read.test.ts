@@ -247,7 +247,7 @@ describe('drop-ins', () => {
     const reading = read('evictionHard: {pid.available: 5%}', 'mergeDefaultEvictionSettings: true');
     expect(thresholds(reading)).toEqual(['pid.available hard 5%']);
     expect(lines(reading.warnings)[1]).toBe(
-      '0.conf:3:1: mergeDefaultEvictionSettings: has no effect in a drop-in, which is applied after the defaults; move it to the main file',
+      '0.conf:3:1: mergeDefaultEvictionSettings: has no effect in a drop-in, which is applied after the defaults; remove it, and list every signal that you need in evictionHard',
     );
     expect(lines(read('', 'mergeDefaultEvictionSettings: ~').warnings)).toEqual([]);
   });

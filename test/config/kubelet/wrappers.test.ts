@@ -45,6 +45,11 @@ const REFUSED = [
     'nodeGroups[0].kubeletExtraConfig',
     `kind: ClusterConfig\nnodeGroups: [{kubeletExtraConfig: {${SETTING}}}]`,
   ],
+  [
+    'nodeGroups[0].overrideBootstrapCommand',
+    `kind: ClusterConfig\nnodeGroups: [{overrideBootstrapCommand: "{kind: NodeConfig, spec: {kubelet: {config: {${SETTING}}}}}"}]`,
+  ],
+  ['machine.kubelet', `version: v1alpha1\nmachine: {kubelet: {${SETTING}}}`],
   ['spec', `spec: {${SETTING}}`],
   ['kubelet-arg', 'kubelet-arg: [max-pods=5]'],
   ['data.kubelet', configMap(`${HEAD}a: [`)],
@@ -91,6 +96,22 @@ describe('a wrapped configuration', () => {
       expect(readKubeletConfiguration(undefined, [{ file: 'f', text }]).settings).toBeUndefined();
     },
   );
+
+  it.each([
+    'apiVersion: v1alpha1\nkind: KubeletConfig\nconfig:',
+    'version: v1alpha1\nmachine: {type: worker}',
+    'version: v1alpha1\nmachine: {kubelet: {clusterDNS: [10.96.0.10], extraConfig: ~}}',
+    'version: v1alpha1\nmachine: {type: worker}\n---\napiVersion: v1alpha1\nkind: KubeletConfig',
+  ])('of Talos may have no settings: %j', (text) => {
+    expect(read(text)).toEqual({ ...read(HEAD), notes: [expect.stringContaining('of a Talos')] });
+  });
+
+  it('in MIME user data is refused as such', () => {
+    const { errors } = read(
+      'MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=B\n\n--B\n\nkind: NodeConfig\n--B--',
+    );
+    expect(errors).toMatchObject([{ message: expect.stringContaining('save its NodeConfig') }]);
+  });
 
   it('is refused if there are two', () => {
     expect(read(`${configMap(PLAIN)}---\n${PLAIN}`).errors).toMatchObject([{ line: 4 }, { line: 8 }]);

@@ -1,0 +1,41 @@
+// One key in evictionHard turns off all default thresholds that it does not name: the mistake that operators make most.
+
+import type { Fault } from '../finding.ts';
+import { isRecord, type PlainValue } from '../text/plain-value.ts';
+import { DEFAULT_EVICTION_HARD } from './defaults.ts';
+import { type Layers, mergeLayers } from './merge.ts';
+
+/** `isConfigz`: the main layer is a kubelet's /configz, which does not show whether a file or a flag set a field. */
+export function lostDefaults(layers: Layers, minor: number, isConfigz: boolean): readonly Fault[] {
+  const path = ['evictionHard'];
+  const hard = hardThresholds(layers, minor);
+  if (hard === null) {
+    const message =
+      'no hard threshold is set, because there is no main file or a drop-in deletes the defaults with null; set the thresholds explicitly';
+    return [{ path, message, cause: ['kind'] }];
+  }
+  const lost = missingFrom(hard);
+  if (lost.length === 0) return [];
+  const remedy = isConfigz ? "add them to the kubelet's file or flag that sets it" : remedyFor(layers, minor);
+  const message = `setting evictionHard disables the defaults that it does not list: ${lost.join(', ')}; ${remedy}`;
+  return [{ path, message }];
+}
+
+/** mergeDefaultEvictionSettings acts only on the main file, before drop-ins and flags. */
+function remedyFor(layers: Layers, minor: number): string {
+  if ('evictionHard' in layers.flags) return "add them to the kubelet's --eviction-hard flag";
+  const main = layers.main && { ...layers.main, mergeDefaultEvictionSettings: true };
+  return missingFrom(hardThresholds({ ...layers, main }, minor)).length === 0
+    ? 'add them, or set mergeDefaultEvictionSettings: true in the main file'
+    : 'add them to evictionHard in a later drop-in';
+}
+
+function hardThresholds(layers: Layers, minor: number): PlainValue {
+  return mergeLayers(layers, minor).configuration['evictionHard'] ?? null;
+}
+
+function missingFrom(hard: PlainValue): readonly string[] {
+  return Object.entries(DEFAULT_EVICTION_HARD)
+    .filter(([signal]) => isRecord(hard) && !Object.hasOwn(hard, signal))
+    .map(([signal, value]) => `${signal} (${value})`);
+}
