@@ -79,6 +79,7 @@ const verdict: z.ZodType<VerdictEntry> = z.object({
   threshold: z.enum(['hard', 'soft']).nullable(),
   state: z.enum(['due', 'grace', 'ahead']),
   deferred: z.literal(true).optional(),
+  noThreshold: z.enum(['node', 'nodeqos']).optional(),
   pod: text.nullable(),
   reason: text.nullable(),
   why: text,

@@ -5,6 +5,11 @@ export interface VerdictEntry {
   readonly signal: Signal;
   /** The threshold that it is given for; null if the signal has none, or no reading. */
   readonly threshold: 'hard' | 'soft' | null;
+  /**
+   * Who has no threshold for the signal, so that `pod` is only the first in the order: the whole `node`, or `nodeqos`, while a
+   * kubelet may have one.
+   */
+  readonly noThreshold?: 'node' | 'nodeqos';
   /** `due`: that threshold evicts now. `grace`: it is met, and in its grace period. `ahead`: it is not met. */
   readonly state: 'due' | 'grace' | 'ahead';
   /** `ahead` although the signal is below the threshold, since nothing confirms a shortage. */

@@ -17,8 +17,17 @@ export function assumptionLines(assumes: readonly Assumption[]): readonly string
   return assumes.length === 0 ? [] : [`Assumed: ${assumptionsText(assumes)}.`];
 }
 
+type Occasion = Omit<VerdictEntry, 'pod' | 'reason' | 'why'>;
+
 /** The first half of a verdict's sentence. */
-export function occasionText({ signal, threshold, state, deferred }: VerdictEntry): string {
+export function occasionText({ signal, threshold, state, deferred, noThreshold }: Occasion): string {
+  if (noThreshold === 'nodeqos')
+    return `nodeqos has no threshold for ${signal}, and leaves it to the kubelet. With a threshold`;
+  if (noThreshold === 'node') {
+    const result =
+      signal === 'memory.available' ? 'the OOM killer acts when it runs out' : 'no pod is evicted for it';
+    return `No threshold is set for ${signal}, so ${result}. With a threshold`;
+  }
   if (deferred === true)
     return `${signal} is below its threshold, but eviction is deferred. Once the node stalls or memory runs out`;
   if (state === 'ahead' || threshold === null) return `When ${signal} runs short`;
@@ -30,6 +39,7 @@ export function occasionText({ signal, threshold, state, deferred }: VerdictEntr
 export function verdictSentence(entry: VerdictEntry): string {
   // Its own words say that no pod is evicted.
   if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;
-  const outcome = entry.pod === null ? 'no pod is evicted' : `${entry.pod} is evicted first`;
+  const evicted = entry.noThreshold !== undefined ? 'would be evicted' : 'is evicted';
+  const outcome = entry.pod === null ? `no pod ${evicted}` : `${entry.pod} ${evicted} first`;
   return `${occasionText(entry)}, ${outcome}: ${entry.pod === null ? '' : 'it '}${entry.why}.`;
 }

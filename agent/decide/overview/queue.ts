@@ -65,6 +65,7 @@ export function countedObservation({ observation, policy }: DecisionInputs): Obs
 export interface EvictionQueue extends Verdict {
   /** undefined: the signal has no threshold, or no reading. */
   readonly outlook: ThresholdOutlook | undefined;
+  readonly noThreshold?: VerdictEntry['noThreshold'];
 }
 
 /** The queue of the most urgent threshold: of one signal, or of any. Like the agent, it goes on to the next if that evicts no pod. */
@@ -72,10 +73,14 @@ export function evictionQueue(situation: Situation, signal?: Signal): EvictionQu
   const [mostUrgent, ...others] = situation.outlooks.filter(
     ({ threshold }) => signal === undefined || threshold.signal === signal,
   );
-  const queueAt = (outlook: ThresholdOutlook | undefined): EvictionQueue => ({
-    ...verdict(outlook?.threshold.signal ?? signal ?? 'memory.available', outlook?.threshold, situation),
-    outlook,
-  });
+  const queueAt = (outlook: ThresholdOutlook | undefined): EvictionQueue => {
+    const asked = outlook?.threshold.signal ?? signal ?? 'memory.available';
+    return {
+      ...verdict(asked, outlook?.threshold, { ...situation, isAhead: stateOf(outlook) === 'ahead' }),
+      outlook,
+      noThreshold: whoLacksThreshold(asked, situation.policy),
+    };
+  };
   const first = queueAt(mostUrgent);
   if (first.skipReason === undefined) return first;
   for (const outlook of others.filter((one) => isRival(one, stateOf(mostUrgent)))) {
@@ -83,6 +88,15 @@ export function evictionQueue(situation: Situation, signal?: Signal): EvictionQu
     if (queue.skipReason === undefined) return queue;
   }
   return first;
+}
+
+function whoLacksThreshold(
+  signal: Signal,
+  { thresholds, hasOwnThresholds }: EvictionPolicy,
+): VerdictEntry['noThreshold'] {
+  if (thresholds.some((one) => one.signal === signal)) return undefined;
+  // The kubelet derives the thresholds of containerfs from those of the other filesystems.
+  return hasOwnThresholds === true || signal.startsWith('containerfs.') ? 'nodeqos' : 'node';
 }
 
 /** While a threshold is met, the answer is about that shortage and not about a later one. */
@@ -96,10 +110,23 @@ function stateOf(outlook: ThresholdOutlook | undefined): VerdictEntry['state'] {
   return outlook.evictsInMs === 0 ? 'due' : 'grace';
 }
 
-export function verdictEntry({ queue, next, skipReason, rules, outlook }: EvictionQueue): VerdictEntry {
+export function verdictEntry({
+  queue,
+  next,
+  skipReason,
+  rules,
+  outlook,
+  noThreshold,
+}: EvictionQueue): VerdictEntry {
   const state = stateOf(outlook);
   const deferred = state === 'ahead' && outlook?.type === 'hard' && outlook.distance < 0 ? true : undefined;
-  const occasion = { signal: rules.signal, threshold: outlook?.type ?? null, state, deferred } as const;
+  const occasion = {
+    signal: rules.signal,
+    threshold: outlook?.type ?? null,
+    noThreshold,
+    state,
+    deferred,
+  } as const;
   if (skipReason !== undefined || next === undefined)
     return {
       ...occasion,
@@ -155,7 +182,9 @@ function distinctionOf(
   if (peers.length === 0) return `, and has the lowest priority (${priority})${among}`;
   if (peers.some((one) => one.priority < priority || one.over > over)) return undefined;
   const tied = `of the ${peers.length + 1} pods with the lowest priority (${priority})`;
-  return exceeds ? `, the largest excess ${tied}` : `, and is the closest to its request ${tied}${among}`;
+  return exceeds
+    ? `, the largest excess ${tied} among those over their requests`
+    : `, and is the closest to its request ${tied}${among}`;
 }
 
 /** In a few words, the key of `evictionOrder` that puts a pod before the one whose turn is next. */

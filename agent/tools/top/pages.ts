@@ -126,7 +126,7 @@ const KEYS: readonly Fact[] = [
 const COLUMNS: readonly Fact[] = [
   [
     '#',
-    'its rank: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over; "no" if it is exempt',
+    'its rank: pods over their requests first; among them those marked "evict: first" or stuck, then by lowest priority, then by furthest over. Under protect, a pod that grows beyond its request goes first, after any that make room for it. "no": it is skipped, as for being critical or within its request',
   ],
   ['PRIO', 'its priority; "system" for the two critical classes'],
   ['USAGE', 'its working set, as evictions count it; the bar is solid beyond the request'],

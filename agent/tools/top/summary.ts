@@ -50,6 +50,11 @@ function viewText(agent: OverviewAgent | null): string {
   return agent === null ? 'own view' : `agent: ${agent.mode}`;
 }
 
+function headlineOf({ next, verdict }: NodeOverview): readonly [badge: string, lead: string] {
+  if (verdict?.noThreshold !== undefined) return ['NO THRESHOLD', 'first in the order: '];
+  return next.isCalm === true ? ['NO SHORTAGE', 'first in a shortage: '] : ['EVICTED NEXT', ''];
+}
+
 /** The answer that the screen is opened for. */
 export function nextEvictionLines(overview: NodeOverview, width: number): readonly Line[] {
   const { next, assumes, pods } = overview;
@@ -65,11 +70,9 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
     named(one.name, text(` ${one.what}`, SEVERITY_COLOURS[one.severity])),
   );
   const colour = SEVERITY_COLOURS[severity];
-  const badge = [
-    ...text(isCalm ? ' NO SHORTAGE ' : ' EVICTED NEXT ', 'bold', 'inverse', colour),
-    ...text(' '),
-  ];
-  const lead = isCalm ? text('first in a shortage: ') : [];
+  const [heading, leadText] = headlineOf(overview);
+  const badge = [...text(` ${heading} `, 'bold', 'inverse', colour), ...text(' ')];
+  const lead = text(leadText);
   const victim = text(pod ?? 'no pod', 'bold', ...(isCalm ? [] : [colour]));
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
   return [

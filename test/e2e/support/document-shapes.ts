@@ -236,6 +236,7 @@ const ranked = fields({
 const verdict = fields({
   signal,
   threshold: z.enum(['hard', 'soft']).nullable(),
+  noThreshold: z.enum(['node', 'nodeqos']).optional(),
   state: z.enum(['due', 'grace', 'ahead']),
   pod: text.nullable(),
   reason: code.nullable(),

@@ -148,17 +148,17 @@ function notMeasured(signal: Signal, order: readonly RankedPod[]): string {
   ].join('\n');
 }
 
-function outcome(signal: Signal, { order, verdicts }: Ranking, screen: Screen): string {
+function outcome(signal: Signal, { order, verdicts, noThreshold }: Ranking, screen: Screen): string {
   const verdict = verdicts?.verdict;
-  const occasion = verdict === undefined ? `When ${signal} runs short` : occasionText(verdict);
+  const occasion = occasionText(verdict ?? { signal, threshold: null, state: 'ahead', noThreshold });
   const at = order.findIndex((pod) => pod.evictable);
   const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => podLine(pod, screen)).join('');
   const first = order[at];
   if (verdict?.pod === null)
     return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
-  if (first === undefined) return `${occasion}, no pod can be evicted:\n${skipped}`;
+  if (first === undefined) return `${paragraph(`${occasion}, no pod can be evicted:`, screen)}${skipped}`;
   const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
-  if (verdict === undefined) return `${occasion}:\n${podLine(first, screen)}${before}`;
+  if (verdict === undefined) return `${paragraph(`${occasion}:`, screen)}${podLine(first, screen)}${before}`;
   return `${paragraph(verdictSentence(verdict), screen)}${cacheNote(first, screen)}${before}`;
 }
 

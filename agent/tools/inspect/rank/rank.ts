@@ -26,6 +26,7 @@ export interface Ranking {
   readonly skipLabels: readonly string[];
   /** Whether usage leaves out active page cache, and so is not the working set. */
   readonly isWithoutCache: boolean;
+  readonly noThreshold?: VerdictEntry['noThreshold'];
   /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
   readonly verdicts?: {
     readonly verdict: VerdictEntry;
@@ -53,6 +54,7 @@ export async function rankNodePods(params: NodeParams & RankParams, context: Loa
     order: queueEntries(queue),
     skipLabels: queue.queue.map(({ skipReason }) => (skipReason === undefined ? '' : skipLabel(skipReason))),
     isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
+    noThreshold: queue.noThreshold,
     warnings: rankingWarnings(node, tick, queue.rules),
   };
   if (compat === 'kubelet') return ranking;

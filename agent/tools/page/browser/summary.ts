@@ -28,18 +28,14 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
       h(isClearing ? 'span.badge' : 'span.badge.met', label),
     ),
   );
-  show(
-    'announcement',
-    next.isCalm === true
-      ? `${urgency}. ${CALM}.`
-      : `${urgency}. Next to be evicted: ${next.pod ?? 'no pod'}.`,
-  );
+  const quiet = quietText(overview);
+  show('announcement', `${urgency}. ${quiet ?? `Next to be evicted: ${next.pod ?? 'no pod'}`}.`);
   byId('next', HTMLElement).className = `card wide ${overview.signals.length === 0 ? 'near' : next.severity}`;
   show(
     'next',
     h(
       'div.heading',
-      h('h2', next.isCalm === true ? 'Evictions' : 'Next to be evicted'),
+      h('h2', quiet === undefined ? 'Next to be evicted' : 'Evictions'),
       h('span.badge', urgency),
     ),
     ...nextEviction(overview),
@@ -54,9 +50,17 @@ function urgencyOf({ signals, next, conditions }: NodeOverview): string {
   return next.severity === 'ok' && conditions.length > 0 ? 'Recovered' : URGENCY[next.severity];
 }
 
+/** Why no eviction is in sight; undefined if one is. */
+function quietText({ next, verdict }: NodeOverview): string | undefined {
+  if (verdict?.noThreshold !== undefined) return `No threshold is set for ${verdict.signal}`;
+  return next.isCalm === true ? CALM : undefined;
+}
+
 function nextEviction(overview: NodeOverview): readonly Child[] {
   const { next, assumes, pods } = overview;
   const { pod, why, when, caveat, isCalm = false } = next;
+  const quiet = quietText(overview);
+  const occasion = isCalm ? 'in a shortage' : 'if a threshold were set';
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
     items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
   const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
@@ -72,10 +76,10 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
   const fact = (term: string, text: string | null): readonly Child[] =>
     text === null ? [] : [h('dt', term), h('dd', text)];
   return [
-    h('p.victim', isCalm ? CALM : (pod ?? 'No pod can be evicted')),
+    h('p.victim', quiet ?? pod ?? 'No pod can be evicted'),
     h(
       'dl',
-      ...fact('First', isCalm && pod !== null ? `${pod} would be evicted in a shortage` : null),
+      ...fact('First', quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasion}` : null),
       ...fact(isCalm && pod === null ? 'If short' : 'Why', why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),

@@ -27,7 +27,7 @@ describe('the next eviction', () => {
     ],
     [
       [pod('a', 150), pod('b', 120), pod('c', 900, 1)],
-      'the largest excess of the 2 pods with the lowest priority (0)',
+      'the largest excess of the 2 pods with the lowest priority (0) among those over their requests',
     ],
     [
       [pod('a', 90), pod('b', 80)],

@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { decideEviction } from '#agent/decide/eviction/decide.ts';
+import { evictionDecided } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
@@ -81,6 +83,18 @@ it('measures the growth of pods over the same seconds as a fast fall of memory',
     6000 * 2 ** 20,
   ]);
   expect(next.isCalm).toBe(false);
+});
+
+it('names the next pod once an eviction under way has ended the shortage', () => {
+  const pods = [pod('hog', 2000), pod('second', 200)];
+  const short = overviewInputs(pods, '400Mi');
+  const { decision } = decideEviction(INITIAL_EVICTION_STATE, short.observation, short.policy);
+  const state = decision.evictions.reduce(
+    (before, order) => evictionDecided(before, order, 0),
+    INITIAL_EVICTION_STATE,
+  );
+  expect(nodeOverview({ ...short, state }).verdict).toMatchObject({ pod: null, reason: 'being-freed' });
+  expect(nodeOverview({ ...overviewInputs(pods, '8Gi'), state }).next.pod).toBe('default/second');
 });
 
 it('says when a condition clears, once its threshold is no longer met', () => {

@@ -141,6 +141,7 @@ describe('explain', () => {
   });
   it.each<[string, string]>([
     ['shop/apo', 'did you mean shop/api?'],
+    ['cahe', 'did you mean shop/cache?'],
     ['default/cache', 'did you mean shop/cache?'],
     ['shop/zzzzzzzzzz', 'there are 4 pods here, and none has a similar name'],
   ])('ends with 65 for %s, which is not there', async (name, hint) => {

@@ -174,7 +174,7 @@ describe('rank', () => {
   it('says that no pod can be evicted, and that there is no pod', async () => {
     const protecting = await rank('--signal', 'pid.available', '--config', node.path('protect.yaml'));
     expect(protecting.io.stdout).toContain(
-      'When pid.available runs short, no pod may be evicted (1 critical, 3 protected).\n  shop/cache: skipped',
+      'With a threshold, no pod may be\n  evicted (1 critical, 3 protected).\n  shop/cache: skipped',
     );
     expect(protecting.io.stdout).toContain('no  shop/new    BestEffort           0     -');
     const io = new RecordingIo();

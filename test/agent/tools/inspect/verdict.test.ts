@@ -65,3 +65,21 @@ it('fleet gives the reason for no victim, such as the stop file of a captured no
   expect(text).toMatch(/n1: Now that memory.available .*, no pod is evicted: \S+stop-evictions exists/);
   expect(text).toContain(ASSUMED);
 });
+
+it('without a memory threshold, no command promises an eviction', async () => {
+  const node = await BuiltNode.of({
+    pods: [runningPod('web', '1Gi')],
+    usage: { 'web/app': '3Gi' },
+    kubelet: { evictionHard: { 'nodefs.available': '5%' } },
+  });
+  const said = async (...command: string[]) => unwrapped((await node.run(...command)).stdout);
+  for (const command of [['rank'], ['rank', '--compat', 'kubelet'], ['status'], ['explain', 'web']]) {
+    const text = await said(...command);
+    expect(text).toMatch(/No threshold is set for memory.available, so the OOM killer acts.*default\/web/);
+    expect(text).not.toMatch(/is evicted first|When memory/);
+  }
+  expect(await said('rank', '--signal', 'pid.available')).toContain('No threshold is set for pid.available');
+  expect(await said('rank', '--signal', 'containerfs.available')).toContain('leaves it to the kubelet');
+  // This one has a threshold, and lacks only a reading.
+  expect(await said('rank', '--signal', 'nodefs.available')).toContain('When nodefs.available runs short');
+});

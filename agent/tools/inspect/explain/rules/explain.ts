@@ -262,12 +262,18 @@ function positionLines(positions: readonly QueuePosition[]): readonly string[] {
     position === undefined
       ? `it is not evicted: ${grounds}`
       : `it is ${ordinal(position)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
-  return [...groupedBy(positions, answer)].map(([text, all]) => {
+  const unguarded = positions.filter(({ verdict }) => verdict.noThreshold !== undefined);
+  const guarded = positions.filter((one) => !unguarded.includes(one));
+  const lines = [...groupedBy(guarded, answer)].map(([text, all]) => {
     const names = all.map(({ verdict: { signal } }) =>
       starvedResource(signal) === 'memory' ? 'memory' : signal,
     );
     return `When ${[...new Set(names)].join(' or ')} runs low, ${text}.`;
   });
+  return [
+    ...unguarded.map((one) => `Once you set a threshold for ${one.verdict.signal}, ${answer(one)}.`),
+    ...lines,
+  ];
 }
 
 function shutdownLine({ shutdownGraceSeconds: seconds, pod }: PodFacts): readonly string[] {
