@@ -1,6 +1,7 @@
 import { build } from 'esbuild';
 import { configDefaults, defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { Progress } from './test/tools/progress.ts';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
 /** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. A file belongs to the first part that matches it. */
@@ -97,7 +98,10 @@ export default defineConfig({
     testTimeout: OWN_RUN === 'cluster' ? 900_000 : 180_000,
     hookTimeout: 600_000,
     expect: { poll: { timeout: 30_000 } },
-    // `npm test` prints only what fails, and the counts.
-    reporters: [PART === 'quick' ? 'minimal' : 'default', ['json', { outputFile: REPORT }]],
+    // `npm test` prints only its progress, what fails, and the counts.
+    reporters: [
+      ...(PART === 'quick' ? ['minimal', new Progress()] : ['default']),
+      ['json', { outputFile: REPORT }],
+    ],
   },
 });

@@ -9,6 +9,7 @@ import { AGENT } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
 import { CertificateAuthority } from '#test/fakes/peers/certificates.ts';
+import { disableTlsChecksInEnvironment } from '#test/fakes/peers/insecure-environment.ts';
 
 let server: ApiServer;
 let pod: PodOfAgent;
@@ -94,17 +95,11 @@ describe('the request', () => {
 
   it('has its certificate checked whatever the environment says', async () => {
     pod.write('ca.crt', new CertificateAuthority('another').certificate);
-    const before = process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
-    process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
-    try {
-      const client = await pod.client();
-      expect(await failureOf(client.request('GET', '/api/v1/pods', {}, signal))).toMatchObject({
-        status: 77,
-      });
-    } finally {
-      if (before === undefined) delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
-      else process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = before;
-    }
+    disableTlsChecksInEnvironment();
+    const client = await pod.client();
+    expect(await failureOf(client.request('GET', '/api/v1/pods', {}, signal))).toMatchObject({
+      status: 77,
+    });
     expect(server.requests).toEqual([]);
   });
 });

@@ -2,6 +2,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { CertificateAuthority, type KeyPair } from '#test/fakes/peers/certificates.ts';
 import { expiredCertificate } from '#test/fakes/peers/expired-certificate.ts';
+import { disableTlsChecksInEnvironment } from '#test/fakes/peers/insecure-environment.ts';
 import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 import { KubeletServer, type KubeletServerParts } from '#test/fakes/peers/kubelet-server.ts';
 
@@ -140,15 +141,9 @@ describe('a kubelet whose certificate is not trusted', () => {
   it('exit status 77: it comes from another authority, whatever the environment says of checking', async () => {
     const server = await kubelet();
     const caFile = scene.write('others.crt', new CertificateAuthority('others').certificate);
-    const before = process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
-    process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0';
-    try {
-      const refusal = await refusalOf(scene.client(server.url, { caFile }).get('/pods', never()));
-      expect(refusal).toEqual(untrusted(server.url, caFile));
-    } finally {
-      if (before === undefined) delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'];
-      else process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = before;
-    }
+    disableTlsChecksInEnvironment();
+    const refusal = await refusalOf(scene.client(server.url, { caFile }).get('/pods', never()));
+    expect(refusal).toEqual(untrusted(server.url, caFile));
     expect(server.asked).toEqual([]);
   });
 
