@@ -5,13 +5,8 @@ import { VERSION } from '../version.ts';
 import type { AnyCommand, Command } from './console/command.ts';
 import { examples, optionGroups, overview } from './console/help.ts';
 import { isFileSource, podArguments } from './console/pod-arguments.ts';
-import {
-  lastOfRepeated,
-  rejectEmptyValues,
-  rejectFlagValues,
-  SEVERAL_POD_FILES,
-  usageMessage,
-} from './console/usage.ts';
+import { rejectDroppedArguments, rejectWrongTypes, withDeclaredNames } from './console/spellings.ts';
+import { lastOfRepeated, rejectEmptyValues, SEVERAL_POD_FILES, usageMessage } from './console/usage.ts';
 import { withNodeVariables } from './options.ts';
 
 /** A command with its validated arguments. */
@@ -32,7 +27,7 @@ export async function parseArguments(
   commands: readonly AnyCommand[],
   io: Pick<Io, 'columns' | 'env' | 'out' | 'warn'>,
 ): Promise<Invocation | undefined> {
-  const { argv, morePods, earlierPods } = podArguments(words);
+  const { argv, morePods, earlierPods } = podArguments(withDeclaredNames(words, commands));
   let invocation: Invocation | undefined;
   let selected: AnyCommand | undefined;
   const columns = Math.min(io.columns, 110);
@@ -56,13 +51,13 @@ export async function parseArguments(
       throw new Failure(EXIT.usage, usageMessage(message || error.message, { argv, commands, selected }));
     });
 
-  rejectFlagValues(argv, commands);
   for (const command of commands) {
     parser.command(
       command.signature,
       command.summary,
       (builder) => {
         selected = command;
+        rejectWrongTypes(argv, command);
         return withOptions(builder, command);
       },
       (parsed) => {
@@ -71,6 +66,7 @@ export async function parseArguments(
         if (argv.includes('-'))
           for (const name of Object.keys(command.positionals)) if (args[name] === '') args[name] = '-';
         rejectEmptyValues(args, command as Command);
+        rejectDroppedArguments(argv, args, command);
         const merges = command.mergesPods === true && [...earlierPods, args['pods']].every(isFileSource);
         const more = merges ? [...earlierPods, ...morePods] : morePods;
         if (more.length > 0) args['morePods'] = more;

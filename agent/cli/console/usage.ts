@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { Parser } from 'yargs/helpers';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { isManifestName } from '#agent/observe/pods/source-name.ts';
 import { likelyWord } from '#agent/text/near-names.ts';
@@ -8,38 +9,17 @@ type OptionsOf = Pick<Command, 'options'>;
 
 export const SEVERAL_POD_FILES = 'to read several files, write --pods A.yaml B.yaml, or --pods DIRECTORY';
 
-/** Rejects `--check=foo`, which yargs would coerce to a boolean. `argv` is what follows `nodeqos`. Throws Failure 64. */
-export function rejectFlagValues(argv: readonly string[], commands: readonly OptionsOf[]): void {
-  const switches = new Set(
-    commands
-      .flatMap(({ options }) => Object.entries(options))
-      .filter(([, { type }]) => type === 'boolean')
-      .map(([name]) => name),
-  );
-  const end = argv.indexOf('--');
-  for (const argument of end === -1 ? argv : argv.slice(0, end)) {
-    const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(argument) ?? [];
-    if (switches.has(name) && value !== 'true' && value !== 'false') {
-      throw new Failure(EXIT.usage, `--${name} takes no value, and ${JSON.stringify(value)} was given`);
-    }
-  }
-}
-
 /** Keeps the last value of each repeated single-value option. */
 export function lastOfRepeated(
   args: Readonly<Record<string, unknown>>,
   { options }: OptionsOf,
 ): Readonly<Record<string, unknown>> {
   const single = Object.entries(options).filter(([, { array }]) => array !== true);
-  const names = new Set(single.flatMap(([name, { alias }]) => [name, camelCase(name), alias]));
+  const names = new Set(single.flatMap(([name, { alias }]) => [name, Parser.camelCase(name), alias]));
   const last = (value: unknown): unknown => (Array.isArray(value) ? (value as unknown[]).at(-1) : value);
   return Object.fromEntries(
     Object.entries(args).map(([name, value]) => [name, names.has(name) ? last(value) : value]),
   );
-}
-
-function camelCase(name: string): string {
-  return name.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
 }
 
 /**
@@ -100,13 +80,10 @@ function unknownOptions(argv: readonly string[], { options }: OptionsOf): string
   const names = [...Object.keys(options), 'help', 'version'];
   const letters = ['h', ...Object.values(options).flatMap(({ alias }) => alias ?? [])];
   const known = new Set([
-    ...names.flatMap((name) => [`--${name}`, `--no-${name}`, `--${camelCase(name)}`]),
+    ...names.flatMap((name) => [`--${name}`, `--no-${name}`]),
     ...letters.map((letter) => `-${letter}`),
   ]);
-  const end = argv.indexOf('--');
-  const typed = (end === -1 ? argv : argv.slice(0, end)).flatMap(
-    (word) => /^(?:--?|[–—])[a-z][^=]*/i.exec(word)?.[0] ?? [],
-  );
+  const typed = argv.flatMap((word) => /^(?:--?|[–—])[a-z][^=]*/i.exec(word)?.[0] ?? []);
   const offered = names.filter((name) => options[name]?.hidden !== true);
   const unknown = [...new Set(typed)]
     .filter((word) => !known.has(word))
@@ -130,7 +107,11 @@ function rephrased(line: string, command: AnyCommand, argv: readonly string[]): 
   if (choice !== null) {
     const [, name = '', given = '', quoted = ''] = choice;
     const choices = quoted.replaceAll('"', '');
-    return `${name in command.positionals ? '' : '--'}${name} ${given}${suggestion(given, choices.split(', '))}: give one of ${choices}`;
+    const isOfPlan = commandName(command) === 'apply' && name === 'output' && ['sh', 'diff'].includes(given);
+    const meant = isOfPlan
+      ? ` (did you mean nodeqos plan -o ${given}?)`
+      : suggestion(given, choices.split(', '));
+    return `${name in command.positionals ? '' : '--'}${name} ${given}${meant}: give one of ${choices}`;
   }
   const [, missing] = /^Missing required arguments?: (.*)$/s.exec(line) ?? [];
   if (missing !== undefined) return `missing: ${missing.replaceAll(/[^ ,]+/g, '--$&')}`;

@@ -52,7 +52,7 @@ describe('a command line that is invalid', () => {
     ],
     ['plan --protection \u001b[31m', '--protection \\u001b[31m: give one of kubelet, safe'],
     ['plan --output', '--output needs a value'],
-    ['plan --pods -- x', '--pods needs a value'],
+    ['plan --pods --', '--pods needs a value'],
     ['fake-tree', 'missing: --dir'],
     ['explain', 'an argument is missing: nodeqos explain <pod>'],
   ])("%j: the mistake once, and the command's own help", async (line, problem) => {
@@ -79,12 +79,4 @@ describe('a command line that is invalid', () => {
     );
     expect(output.stderr).toBe('nodeqos: none.jsonl: there is no such file; check the path\n');
   });
-
-  it.each([['--check=true'], ['--check=false'], ['--no-check'], ['--', '--check=foo']])(
-    'does not mean %s',
-    async (...argv) => {
-      const { stderr } = await run('plan', '--root', '/nowhere', ...argv);
-      expect(stderr).not.toContain('takes no value');
-    },
-  );
 });
