@@ -22,11 +22,14 @@ export type ExitStatus = (typeof EXIT)[keyof typeof EXIT];
  */
 export class Failure extends Error {
   readonly status: ExitStatus;
+  /** A list that the message introduces, printed one item to a line. */
+  readonly details: readonly string[];
 
-  constructor(status: ExitStatus, message: string) {
+  constructor(status: ExitStatus, message: string, details: readonly string[] = []) {
     super(message);
     this.name = 'Failure';
     this.status = status;
+    this.details = details;
   }
 }
 

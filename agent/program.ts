@@ -42,7 +42,7 @@ const ONGOING: readonly string[] = ['run', 'top', 'record', 'view', 'demo'];
 const CPU_BOUND: readonly string[] = ['replay', 'preempt', 'fleet', 'advise'];
 
 /**
- * Runs one command line and returns its exit status (exit.ts). A Failure is printed as one line on stderr; any other
+ * Runs one command line and returns its exit status (exit.ts). A Failure is printed on stderr; any other
  * exception is a bug and exits with 70.
  */
 export async function runProgram(argv: readonly string[], io: Io): Promise<ExitStatus> {
@@ -54,6 +54,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
     if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
       printDiagnostic(io, `nodeqos: ${error.message}`);
+      for (const line of error.details) printDiagnostic(io, `  ${line}`);
       return error.status;
     }
     io.err(`nodeqos: internal error, please report it: ${describeBug(error, io)}\n`);

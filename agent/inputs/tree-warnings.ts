@@ -1,18 +1,63 @@
 // What is amiss in a tree of plain files, which no kernel keeps complete and consistent.
 
 import { textOf } from '#cgroup/tree/file-tree.ts';
+import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { humanBytes } from '#config/numbers/bytes.ts';
 import { NOISE_BYTES } from '../decide/signals/memory-trend.ts';
-import { handMadeGaps, isPlainDirectory } from '../observe/node/cgroup2.ts';
+import { EXIT, Failure } from '../exit.ts';
+import type { Pod } from '../model/pod.ts';
+import { TREE_RECIPE, treeFaults } from '../observe/files/hand-made-tree.ts';
+import { cgroup2Fault, isHandMade, isPlainDirectory } from '../observe/node/cgroup2.ts';
 import { podCgroups } from '../observe/pods/pods-in-tree.ts';
-import type { NodeSetup } from './node-setup.ts';
+import { loadConfiguration } from './configuration.ts';
+import { loadSetup, type NodeSetup } from './node-setup.ts';
+import type { LoadContext, NodeParams } from './params.ts';
+import { podsInFiles } from './pod-files.ts';
+import { countedPods } from './pods.ts';
+import type { InputRoot } from './root.ts';
+
+/** `requireCgroup2`, but the Failure of a tree that was made by hand lists all its faults, so that the next try works. */
+export function requireTree(root: InputRoot, params: NodeParams, context: LoadContext): void {
+  const fault = cgroup2Fault(root);
+  if (fault === undefined) return;
+  if (fault.status !== EXIT.unavailable || !isHandMade(root)) throw fault;
+  const { layout, pods } = expectedCgroups(root, params, context);
+  const faults = treeFaults(root, layout, pods);
+  throw faults.length === 0 ? fault : new Failure(fault.status, incompleteText(root), faults);
+}
+
+/** As far as the other inputs can be read. A mistake in them is only a warning here, since the tree decides the exit status. */
+function expectedCgroups(
+  root: InputRoot,
+  params: NodeParams,
+  context: LoadContext,
+): { readonly layout: CgroupLayout; readonly pods?: readonly Pod[] } {
+  try {
+    const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
+    const listed = podsInFiles(setup);
+    return { layout: setup.layout, pods: listed && countedPods(setup, listed).pods };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    // That status is for a remote pod source, which is no mistake.
+    if (error.status !== EXIT.usage) context.warn(error.message);
+    return { layout: cgroupLayout('cgroupfs', '/') };
+  }
+}
+
+function incompleteText({ name }: InputRoot): string {
+  return `the tree in ${name} needs these changes (${TREE_RECIPE}):`;
+}
 
 /** None on a real node or a capture. */
-export function treeWarnings({ root, layout, stats }: NodeSetup): readonly Warning[] {
+export function treeWarnings(
+  { root, layout, stats }: NodeSetup,
+  pods: readonly Pod[] | undefined,
+): readonly Warning[] {
   if (root === undefined || stats.kind !== 'cgroup' || !isPlainDirectory(root)) return [];
-  const gaps = handMadeGaps(root);
+  const faults = isHandMade(root) ? treeFaults(root, layout, pods) : [];
+  const lines = faults.length === 0 ? [] : [incompleteText(root), ...faults.map((line) => `  ${line}`)];
   const currentOf = (cgroup: string): bigint | undefined =>
     parseCounter(textOf(root.cgroups, `${cgroup}/memory.current`));
   const podsBytes = podCgroups({ tree: root.cgroups, layout }).reduce(
@@ -22,7 +67,7 @@ export function treeWarnings({ root, layout, stats }: NodeSetup): readonly Warni
   const totalBytes = currentOf(layout.kubepods) ?? podsBytes;
   const unsummed = `the pods use ${humanBytes(podsBytes)}, but ${layout.kubepods} only ${humanBytes(totalBytes)}, and no kernel adds up their usage here; for a shortage, run nodeqos fake-tree --grow POD, or also raise anon in the root's memory.stat`;
   return [
-    ...(gaps === undefined ? [] : [warning('tree-incomplete', gaps)]),
+    ...lines.map((line) => warning('tree-incomplete', line)),
     // A tenth allows for files that are being rewritten, and a few Mi hide no shortage.
     ...(podsBytes - totalBytes > totalBytes / 10n + NOISE_BYTES
       ? [warning('tree-inconsistent', unsummed)]

@@ -79,7 +79,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, options?: A
 }
 
 /** Checks, without acquiring, for a lock whose owner may be alive; undefined if there is none. */
-function takenByOther(path: string): Lock | undefined {
+export function takenByOther(path: string): Extract<Lock, { kind: 'busy' }> | undefined {
   const current = readLockOwner(path);
   if (current === 'missing') return undefined;
   if (current === 'damaged') return { kind: 'busy', message: damagedMessage(path) };

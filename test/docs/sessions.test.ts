@@ -1,4 +1,9 @@
-import { expect, it } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, symlinkSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { TempFolder } from '../fakes/files/temp-folder.ts';
+import { captures } from './markdown.ts';
 import { expectReadmeSession, expectSession, sessionsIn } from './sessions.ts';
 
 it("the README's commands print what it shows, and only the two warnings that it announces", () => {
@@ -12,4 +17,19 @@ it.each(['what-if'])('the examples in the guide to %s print what it shows, and n
   expect(sessions).not.toEqual([]);
   // 1 is the answer "no".
   expect(expectSession(sessions.join(''), '.', [0, 1])).toEqual([]);
+});
+
+it('the recipe for a tree made by hand gives a complete tree, its values and a ranking', () => {
+  const page = 'docs/reference/inputs.md';
+  const place = new TempFolder();
+  onTestFinished(() => {
+    place.remove();
+  });
+  symlinkSync(resolve('dist'), place.path('dist'));
+  const [recipe = ''] = captures(readFileSync(page, 'utf8'), /```sh\n(.*?)```/gs);
+  execFileSync('sh', ['-ec', recipe], { cwd: place.folder });
+  expect(expectSession(sessionsIn(page).join(''), place.folder)).toEqual([
+    expect.stringContaining('no KubeletConfiguration was found'),
+    expect.stringContaining('memory_recursiveprot'),
+  ]);
 });

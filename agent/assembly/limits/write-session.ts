@@ -54,6 +54,16 @@ export function writablePaths(root: NodeRoot, stateDir: string): WritablePaths {
   return { cgroupMountPath, stateDirectory };
 }
 
+/** Throws Failure 65. */
+export function rejectStateInMount(root: NodeRoot, { stateDirectory, cgroupMountPath }: WritablePaths): void {
+  if (!isInCgroupFilesystem(stateDirectory, cgroupMountPath)) return;
+  const reason = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup`;
+  const remedy = isInCgroupFilesystem(root.name, cgroupMountPath)
+    ? `any stateDir of nodeqos.yaml lies below --root, so move the cgroups to ${root.files.nameOf('sys/fs/cgroup')}, and leave out --cgroup-root`
+    : 'choose a path outside the mount in nodeqos.yaml';
+  throw new Failure(EXIT.badData, `stateDir: ${stateDirectory} ${reason}; ${remedy}`);
+}
+
 /** Opens the journal of a root; changes nothing yet. Throws Failure 65 for one that cannot be trusted, 74, 77. */
 export function openJournal(root: NodeRoot, paths: WritablePaths): JournalFile {
   const opening = openJournalFile(paths.stateDirectory, readBootId(root.files) ?? null, (cgroup) =>
@@ -79,13 +89,9 @@ export async function withWriteSession<T>(
   writer: Writer,
   act: (session: WriteSession) => Promise<T>,
 ): Promise<T> {
-  const { stateDirectory, cgroupMountPath } = paths;
-  if (isInCgroupFilesystem(stateDirectory, cgroupMountPath)) {
-    const reason = `is in the cgroup filesystem (mounted at ${cgroupMountPath}), where a new directory is a new cgroup`;
-    throw new Failure(EXIT.badData, `stateDir: ${stateDirectory} ${reason}; choose a path outside the mount`);
-  }
+  rejectStateInMount(root, paths);
   writer.io.signals?.catch();
-  const release = lockFor(writer, acquireLock(stateDirectory, writer.command, Date.now()));
+  const release = lockFor(writer, acquireLock(paths.stateDirectory, writer.command, Date.now()));
   process.once('exit', release);
   try {
     const mount = mountOf(root, paths);

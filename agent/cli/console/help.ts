@@ -92,6 +92,8 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   apply: {
     'Show the writes first': '--profile protect --dry-run',
     'Write them': '--profile protect',
+    'On a tree made by hand; docs/reference/inputs.md has a recipe':
+      '--profile protect --root tree --pods pod.yaml',
   },
   reset: {
     'Show what would be restored': '--dry-run',

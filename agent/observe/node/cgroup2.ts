@@ -1,8 +1,8 @@
 import { statfsSync } from 'node:fs';
 import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { directoriesIn, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { missingFilesMessage } from '../files/hand-made-tree.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { begunCgroups, TREE_RECIPE } from '../files/hand-made-tree.ts';
 
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
 const CGROUP2_MAGIC = 0x63677270;
@@ -38,7 +38,7 @@ export function cgroup2Fault(root: Cgroup2Candidate): Failure | undefined {
   return root.kind === 'host' && !root.isFake && !isCgroup2(root.cgroupMountPath)
     ? new Failure(
         EXIT.unavailable,
-        `${root.cgroups.nameOf('')} is not a cgroup2 mount; --cgroup-root names another one`,
+        `${root.cgroups.nameOf('')} is not a cgroup2 mount; --cgroup-root names another one, and --root a tree of plain files`,
       )
     : undefined;
 }
@@ -50,8 +50,8 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
       'cgroup v2 (boot with systemd.unified_cgroup_hierarchy=1)'
     );
   }
-  const gaps = handMadeGaps(root);
-  if (gaps !== undefined) return `${root.cgroups.nameOf('')}: ${gaps}`;
+  if (isHandMade(root))
+    return `${file} ${isThere ? 'does not name the memory controller' : 'is not there'}; ${TREE_RECIPE}`;
   return isThere
     ? `${file} does not name the memory controller; ${controllerRemedy(isNestedRoot(root.cgroups))}`
     : `${file} is not there, so this is not a cgroup v2 node; check the directory that you gave`;
@@ -62,10 +62,11 @@ export function isPlainDirectory({ kind, capture, cgroupMountPath }: Cgroup2Cand
   return kind === 'folder' && capture === undefined && !isCgroup2(cgroupMountPath);
 }
 
-/** What a tree lacks that somebody has begun to make by hand; undefined for any other root. */
-export function handMadeGaps(root: Cgroup2Candidate): string | undefined {
-  const isBegun = directoriesIn(root.cgroups, '').some((name) => name.startsWith('kube'));
-  return isBegun && !root.isFake && isPlainDirectory(root) ? missingFilesMessage(root) : undefined;
+/** Whether somebody has begun to make the tree by hand. */
+export function isHandMade(root: Cgroup2Candidate): boolean {
+  if (root.isFake || !isPlainDirectory(root)) return false;
+  const begun = begunCgroups(root);
+  return begun !== undefined && !isCgroup2(begun.nameOf(''));
 }
 
 /** Whatever its controllers, every cgroup but the kernel's own root has this file. */

@@ -14,12 +14,15 @@ import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { applyWrites, type LimitWrite } from '#cgroup/write/apply.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
-import { coverageOf, loadNode } from '../shared/load-node.ts';
+import { coverageOf, type LoadedNode, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
 import { forPlanning, planOfNode } from './load-plan.ts';
 import { stallWarnings } from './outlook-text.rules.ts';
 import { runPlan } from './plan-command.ts';
+import { sessionRefusal } from './refusal.ts';
+
+const NOT_OFFLINE = 'apply writes to a node, so it takes no --offline; use plan --offline';
 
 export const applyCommand = defineCommand({
   signature: 'apply',
@@ -33,15 +36,24 @@ export const applyCommand = defineCommand({
     'dry-run': { type: 'boolean', default: false, describe: 'Print the plan, write nothing' },
   },
   run: async (args, io) => {
-    if (args.dryRun) return await runPlan({ ...args, check: false, all: true, withoutAgent: true }, io);
-    if (args.offline) {
-      throw new Failure(EXIT.usage, 'apply writes to a node, so it takes no --offline; use plan --offline');
+    if (args.dryRun) {
+      return await runPlan({ ...args, check: false, all: true, withoutAgent: true }, io, (node) => {
+        const refusal = refusalOf(node);
+        if (refusal !== undefined) io.warn(`without --dry-run, apply would fail: ${refusal}`);
+      });
     }
+    if (args.offline) throw new Failure(EXIT.usage, NOT_OFFLINE);
     const { result, status } = await applyPlan(onNodeParams({ ...args, withoutAgent: true }), io);
     printApplyResult(io, args.output, result, 'apply');
     return status;
   },
 });
+
+/** Why `apply` would write nothing to this node. */
+function refusalOf(node: LoadedNode): string | undefined {
+  if (node.root === undefined) return NOT_OFFLINE;
+  return sessionRefusal(node.root, node.nodeqos.stateDir, { needsLock: true }) ?? coverageOf(node).foreign;
+}
 
 /**
  * Writes the plan of a node once. The lock is held from before the tree is read until the last write, so that no other

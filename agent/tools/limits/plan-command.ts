@@ -47,10 +47,15 @@ interface PlanArguments extends NodeArguments {
   readonly all: boolean;
 }
 
-/** Also the dry run of `apply`. */
-export async function runPlan(args: PlanArguments, io: Io): Promise<ExitStatus> {
+/** Also the dry run of `apply`, which has more to say about the node in `onLoaded`. */
+export async function runPlan(
+  args: PlanArguments,
+  io: Io,
+  onLoaded?: (node: LoadedNode) => void,
+): Promise<ExitStatus> {
   const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
   const { plan, node } = await loadPlan(params, io, args.check);
+  onLoaded?.(node);
   // A table that is computed from manifests alone needs no UIDs.
   const needsUids = args.output !== 'table' || (node.root ?? node.summary) !== undefined;
   reportWarnings(

@@ -26,6 +26,7 @@ import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
 import { emptyJournal, type Journal } from '#cgroup/write/journal.ts';
 import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
+import { sessionRefusal } from './refusal.ts';
 import { cgroupsAtAndBelow, neutralWrites, resetEntry, restoreWarnings } from './reset.rules.ts';
 
 interface ResetParams extends OnNodeParams {
@@ -80,6 +81,8 @@ async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Prom
     kubelet && cgroupLayout(driverOf(params.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
   if (params.dryRun) {
     const { writes, others, warnings } = await planReset(root, neutralTop, paths);
+    const refusal = sessionRefusal(root, nodeqos.stateDir, { needsLock: params.neutral });
+    if (refusal !== undefined) io.warn(`without --dry-run, reset would fail: ${refusal}`);
     return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };
   }
   const writer = {

@@ -19,11 +19,10 @@ import {
 } from '#agent/inputs/published-kubelet.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { withSummaryCapacities } from '#agent/inputs/summary.ts';
-import { treeWarnings } from '#agent/inputs/tree-warnings.ts';
+import { requireTree, treeWarnings } from '#agent/inputs/tree-warnings.ts';
 import { reportWarnings } from '#agent/io.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
-import { requireCgroup2 } from '#agent/observe/node/root.ts';
 import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -99,10 +98,10 @@ export async function withClusterObjects(params: NodeParams, context: LoadContex
 
 async function readSetup(params: NodeParams, needs: NodeNeeds, context: LoadContext): Promise<NodeSetup> {
   const root = params.location && (await loadRoot(params.location));
-  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params);
+  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params, context);
   const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
-    requireCgroups(root, params);
+    requireCgroups(root, params, context);
   return setup;
 }
 
@@ -117,15 +116,15 @@ async function readNode(
   if (adopted !== undefined)
     return await readNode({ ...params, files: { ...params.files, ...adopted } }, needs, context);
 
-  // At once, since the first file that is missing may end the command.
-  reportWarnings(context, treeWarnings(read));
   const [setup, listed] = await Promise.all([
     heldAgainstNode(read, params, context),
     listPods(params.pods, read, needs, context),
   ]);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
-  if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
   const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
+  // At once, since the first file that is missing may end the command.
+  reportWarnings(context, treeWarnings(read, podSnapshot && pods));
+  if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
 
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
@@ -164,11 +163,11 @@ async function heldAgainstNode(
 }
 
 /** Where no option names a location, this machine may be a laptop that was never meant. */
-function requireCgroups(root: InputRoot, { location }: NodeParams): void {
+function requireCgroups(root: InputRoot, params: NodeParams, context: LoadContext): void {
   try {
-    requireCgroup2(root);
+    requireTree(root, params, context);
   } catch (error) {
-    if (!(error instanceof Failure) || root.kind !== 'host' || location?.cgroupRoot !== undefined)
+    if (!(error instanceof Failure) || root.kind !== 'host' || params.location?.cgroupRoot !== undefined)
       throw error;
     const hint =
       'for another node, plan, rank, status and explain take --from-cluster NODE, or its files with --offline';

@@ -1,4 +1,5 @@
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MI } from '#test/fakes/node/built-node.ts';
 import { NodeFolder } from '#test/fakes/node/node-folder.ts';
@@ -53,12 +54,32 @@ async function outputOf(argv: readonly string[], status: object = WITH_ID): Prom
 
 describe('a tree made by hand', () => {
   it.each([['apply'], TICK])('is told all that it lacks at once, by %s', async (...argv) => {
-    const rest = /proc\/meminfo.*memory\.stat \(with anon.*memory\.high.*cgroup\.kill.*containerID/;
+    const rest =
+      /docs\/reference\/inputs\.md.*proc lacks meminfo.*memory\.stat \(with anon.*memory\.high.*cgroup\.kill/s;
     const output = await outputOf(argv);
     expect(output).toMatch(rest);
     expect(output).toContain('cgroup.controllers');
+    expect(output).not.toMatch(/metadata\.uid|containerID/);
     node.writeCgroup('cgroup.controllers', 'memory\n');
     expect(await outputOf(argv)).toMatch(rest);
+  });
+
+  it('is told of a container without an ID', async () => {
+    expect(await outputOf(['apply'], {})).toContain('pod default/shop needs {name: app, containerID: ');
+  });
+
+  it('is not asked for files in directories that are ignored', async () => {
+    for (const path of ['kubepods/spare', `${POD}/spare`]) mkdirSync(node.path(`sys/fs/cgroup/${path}`));
+    expect(await outputOf(['apply'])).not.toContain('spare');
+  });
+
+  it('is told of a misnamed directory even if no file is missing', async () => {
+    writeLeast();
+    const [from, to] = [node.path(`sys/fs/cgroup/${POD}/app`), node.path(`sys/fs/cgroup/${LEAF}`)];
+    renameSync(to, from);
+    const output = await outputOf(['apply', '--dry-run']);
+    expect(output).toContain(`move ${from} to ${to}`);
+    expect(output).not.toContain('lacks');
   });
 
   it('is not told that an existing cgroup is absent', async () => {
@@ -90,4 +111,67 @@ describe('a tree made by hand', () => {
     node.writeCgroup(`${POD}/memory.current`, `${4096 * MI}\n`);
     expect(await outputOf(TICK)).toMatch(/the pods use 4Gi, but kubepods only 300Mi.*--grow/);
   });
+});
+
+const CONTENTS: Readonly<Record<string, string>> = {
+  meminfo: 'MemTotal: 4194304 kB\nMemAvailable: 3145728 kB',
+  'cgroup.controllers': 'memory',
+  'memory.stat': 'anon 0\nfile 0\ninactive_file 0',
+  'memory.high': 'max',
+  'memory.max': 'max',
+};
+
+/** Does what a line of the error says. It fails if that is there already. */
+function follow(line: string): void {
+  const [, from, to = ''] = /^ {2}move (\S+) to (\S+)$/.exec(line) ?? [];
+  if (from !== undefined) {
+    expect(existsSync(to), line).toBe(false);
+    mkdirSync(dirname(to), { recursive: true });
+    renameSync(from, to);
+  }
+  const [, directory, files = ''] = /^ {2}(?:create )?(\S+) (?:lacks|with) (.*)$/.exec(line) ?? [];
+  if (directory === undefined) return;
+  mkdirSync(directory, { recursive: true });
+  for (const file of files.replaceAll(/ \(.*?\)/g, '').split(', '))
+    writeFileSync(`${directory}/${file}`, `${CONTENTS[file] ?? 0}\n`, { flag: 'wx' });
+}
+
+/** Named after their classes, as people name them for a trial. */
+const THREE_PODS = Object.entries({
+  guaranteed: { limits: { cpu: '1', memory: '1Gi' } },
+  burstable: { requests: { memory: '200Mi' }, limits: { memory: '1000Mi' } },
+  besteffort: {},
+}).map(([name, resources], at) => ({
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name, uid: `a-${at}` },
+  spec: { containers: [{ name: 'app', resources }] },
+  status: WITH_ID,
+}));
+
+it.each([
+  ['kubepods.slice', 1],
+  ['cgroup/kubepods/burstable/poda-1/c1', 1],
+  ['kubepods.slice/burstable/poda-1/app', 4],
+  ['sys/fs/cgroup/kubepods/guaranteed/poda-0/app', 2],
+  ['sys/fs/cgroup/kubepods/Burstable/pod-a-1/main', 3],
+  ['sys/fs/cgroup/kubepods/burstable/poda-2/cri-containerd-c1.scope', 2],
+  ['sys/fs/cgroup/kubepods.slice/kubepods-poda-0.slice/c1', 2],
+])('a tree that was begun as %s works at the second try', async (path, moves) => {
+  rmSync(node.path('sys'), { recursive: true });
+  mkdirSync(node.path(path), { recursive: true });
+  node.write(`${path}/memory.max`, 'max\n');
+  const pods = node.scratch.write(
+    'pods.json',
+    JSON.stringify({ apiVersion: 'v1', kind: 'List', items: THREE_PODS }),
+  );
+  const argv = ['apply', '--root', node.root, '--pods', pods, '--throttling-factor', '0.9'];
+  const first = await run(...argv);
+  const [, ...lines] = first.stderr.split('\n');
+  expect(first.status).toBe(69);
+  expect(lines.findIndex((line) => !line.startsWith('  move '))).toBe(moves);
+  for (const line of lines) follow(line);
+  const second = await run(...argv);
+  expect(second.stdout).toMatch(/\n2 values written, \d+ already as planned\n$/);
+  expect(second.warnings.join('\n')).not.toContain('tree');
 });

@@ -88,7 +88,9 @@ describe('places among cgroups', () => {
 
   it.each(['apply', 'reset'])('exit status 65: %s makes no state folder there either', async (command) => {
     on.configure('stateDir: /sys/fs/cgroup/nodeqos');
-    expect(await refusal(65, command)).toBe(`nodeqos: stateDir: NODE/sys/fs/cgroup/nodeqos ${ENDING}`);
+    expect(await refusal(65, command)).toBe(
+      `nodeqos: stateDir: NODE/sys/fs/cgroup/nodeqos ${ENDING} in nodeqos.yaml`,
+    );
   });
 
   it(

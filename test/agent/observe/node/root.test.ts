@@ -279,7 +279,10 @@ describe('cgroup v2', () => {
     expect(() => {
       requireCgroup2(root);
     }).toThrow(
-      new Failure(EXIT.unavailable, `${cgroups} is not a cgroup2 mount; --cgroup-root names another one`),
+      new Failure(
+        EXIT.unavailable,
+        `${cgroups} is not a cgroup2 mount; --cgroup-root names another one, and --root a tree of plain files`,
+      ),
     );
   });
 });
