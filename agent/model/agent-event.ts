@@ -84,6 +84,8 @@ export type AgentEvent =
       /** Facts about the host for the first record: kernel, memory, cgroup driver, root, thresholds. */
       readonly host: Readonly<Record<string, unknown>>;
       readonly evictionMode: ReportedEvictionMode;
+      /** The files and directories whose changes the agent follows, whether or not they exist yet. */
+      readonly watched?: readonly string[];
     }
   /** The eviction mode, when the agent's mode does not imply it: at startup and on every change. */
   | (ReportedEvictionMode & { readonly kind: 'standing' })
@@ -177,7 +179,8 @@ export type AgentEvent =
       readonly sentence: string;
       readonly over: boolean;
     }
-  | { readonly kind: 'stop'; readonly reason: string };
+  /** `values` is what has become of the cgroup values that nodeqos wrote. */
+  | { readonly kind: 'stop'; readonly reason: string; readonly values?: 'kept' | 'restored' | 'none' };
 
 /** Whether an event is left to the metrics, and to a later report that counts it: a kubelet causes several each minute. */
 export function isRoutine(event: AgentEvent): boolean {

@@ -14,7 +14,14 @@ import { attachEndpoints, healthInput } from './http.ts';
 import { closeClients } from './inputs.ts';
 import { lockProgram } from './lock-program.ts';
 import { loadOptionalParts } from './optional-parts.ts';
-import { closeCluster, drain, resetsOnStop, restoreLimits, startClusterDeadline } from './shutdown.ts';
+import {
+  closeCluster,
+  drain,
+  resetsOnStop,
+  restoreLimits,
+  startClusterDeadline,
+  stopEvent,
+} from './shutdown.ts';
 import { createDaemon, reportStart } from './startup.ts';
 import { discardStartupCode, ownsProcess } from './v8-flags.ts';
 import { startWakeSources } from './wake.ts';
@@ -69,7 +76,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
     const clusterDeadline = startClusterDeadline(io);
     await Promise.all([drain(daemon), daemon.history?.close()]);
     if (resetsOnStop(daemon)) await restoreLimits(daemon);
-    await reporter.event({ kind: 'stop', reason: io.signal.aborted ? String(io.signal.reason) : 'done' });
+    await reporter.event(stopEvent(daemon));
 
     // 6. Close. The cluster sinks still need the log and the clients; the lock is released last.
     await closeCluster(flushCluster, clusterDeadline, io);

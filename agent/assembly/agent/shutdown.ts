@@ -1,8 +1,10 @@
 // The steps of a shutdown that take time. Their order is in run-agent.ts.
+
 import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
 import { writeEvent } from '#agent/act/memory-qos/write-event.ts';
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Io } from '#agent/io.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type { Daemon } from './daemon.ts';
 
 /** How long a shutdown waits for writes that block in the kernel. */
@@ -56,6 +58,16 @@ export async function restoreLimits({ access: { limits }, reporter, env }: Daemo
     await reporter.event(writeEvent({ ...result, write: { ...result.write, ...owner } }));
   }
   await reporter.reportFailure('journal', notForgotten?.message);
+}
+
+/** The last event. It goes by the journal, which still has every value that a reset has failed to restore. */
+export function stopEvent(daemon: Daemon): AgentEvent {
+  const { signal } = daemon.env.io;
+  const stop = { kind: 'stop', reason: signal.aborted ? String(signal.reason) : 'done' } as const;
+  const records = daemon.access.limits?.journal.journal.records;
+  if (records === undefined) return { ...stop, values: daemon.memoryQos.totals.hasWritten ? 'kept' : 'none' };
+  if (records.size > 0) return { ...stop, values: 'kept' };
+  return { ...stop, values: resetsOnStop(daemon) ? 'restored' : 'none' };
 }
 
 /** The deadline for `closeCluster`, to be started when the shutdown begins. */

@@ -9,27 +9,34 @@ import { filesWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
 import type { WakeSource } from '#agent/ports.ts';
 import type { Daemon } from './daemon.ts';
 
+/** Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP. */
+export function watchedPaths({
+  env,
+  inputs: { node, taints },
+}: Daemon): Readonly<Record<'configuration' | 'pods' | 'taints', readonly string[]>> {
+  const configuration = configurationPaths(env.params, node.texts.kubelet.paths).filter(
+    (path) => !isKeptPipe(path),
+  );
+  return { configuration, pods: podPaths(node), taints: taints.paths };
+}
+
 /** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */
 export async function startWakeSources(daemon: Daemon, hangups: WakeSource | undefined): Promise<void> {
   const { agent, reporter, reload, mitigations } = daemon;
-  const { params, root, native, wakeup } = daemon.env;
-  const { node, taints } = daemon.inputs;
+  const { root, native, wakeup } = daemon.env;
+  const { node } = daemon.inputs;
   const { signal } = daemon.stopping;
   const requestReload = (): void => {
     reload.request();
     wakeup.wake();
   };
   const failed = (message: string): void => void reporter.reportFailure('native', message);
-  // Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP.
-  const configuration = configurationPaths(params, node.texts.kubelet.paths).filter(
-    (path) => !isKeptPipe(path),
-  );
-  const pods = podPaths(node);
+  const { configuration, pods, taints } = watchedPaths(daemon);
   filesWake('configuration', configuration, failed).start(requestReload, signal);
   filesWake('pods', pods, failed).start(wakeup.wakeSoon, signal);
-  filesWake('taints', taints.paths, failed).start(wakeup.wake, signal);
+  filesWake('taints', taints, failed).start(wakeup.wake, signal);
   const stale = (message: string | undefined): void => void reporter.reportFailure('stale-mount', message);
-  watchReplacedMounts([...configuration, ...pods, ...taints.paths], stale, signal);
+  watchReplacedMounts([...configuration, ...pods, ...taints], stale, signal);
   hangups?.start(requestReload, signal);
   // A kubelet that publishes other amounts has restarted, perhaps with other flags.
   void daemon.nodeWatch.follow(() => daemon.inputs, requestReload, signal);

@@ -6,6 +6,7 @@ import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, leavesProperties, writesMemoryQos } from './likely-writer.ts';
@@ -23,6 +24,7 @@ export function planWarnings(
   return [
     ...kernelWarning(inputs.machine.kernelRelease),
     ...gateWarning(inputs),
+    ...assumedReleaseWarning(inputs),
     ...releaseWarning(inputs),
     ...leftToKubeletWarnings(inputs),
     ...safeWarning(inputs),
@@ -54,6 +56,13 @@ function gateWarning({ kubelet, layout, isFake }: PlanInputs): readonly Warning[
   const rest = leavesProperties(kubelet, layout.driver) ? '; nodeqos doctor lists the further steps' : '';
   const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet)}${rest}`;
   return [warning('memory-qos-gate', message)];
+}
+
+/** Only with the gate on does an older kubelet's release change the plan. */
+function assumedReleaseWarning({ kubelet }: PlanInputs): readonly Warning[] {
+  if (kubelet.version !== undefined || kubelet.memoryQosGateStatedTrue !== true) return [];
+  const message = `kubelet 1.${DEFAULT_MINOR} is assumed, but with the MemoryQoS gate on, the values depend on the release; give yours with --kubelet-version`;
+  return [warning('kubelet-version-assumed', message)];
 }
 
 /** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */

@@ -95,7 +95,7 @@ function snapshotOf(
     pods: resolved.map(({ value }) => withGroupPriority(value, tree.value)),
     warnings: [
       ...manifests.warnings,
-      ...skipped(file, unused),
+      ...skipped(others),
       ...counted.warnings,
       ...limitRangeWarnings(unused, counted.pods),
       ...defaultClassWarnings(classes),
@@ -234,14 +234,16 @@ function noPods(file: string, collected: Collected): Finding {
   return findingOf(first.file, document, fault);
 }
 
-/** One warning for all objects of a file that nodeqos has no use for. */
-function skipped(file: string, others: readonly ManifestObject[]): readonly Warning[] {
-  const kinds = others.filter(({ kind }) => kind !== 'Node').map(leftOutLabel);
+/** One warning for all objects that nodeqos has no use for, which names only the files that hold them. */
+function skipped(others: Collected['others']): readonly Warning[] {
+  const unused = others.filter(({ object }) => object.kind !== 'Node');
+  const files = truncatedList([...new Set(unused.map(({ file }) => file))]);
+  const kinds = unused.map(({ object }) => leftOutLabel(object));
   if (kinds.length === 0) {
     return [];
   }
   const objects =
     kinds.length === 1 ? '1 object that is not a pod was' : `${kinds.length} objects that are not pods were`;
-  const message = `${file}: ${objects} left out (${[...new Set(kinds)].sort().join(', ')})`;
+  const message = `${files}: ${objects} left out (${[...new Set(kinds)].sort().join(', ')})`;
   return [warning('objects-left-out', message)];
 }

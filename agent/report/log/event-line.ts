@@ -83,7 +83,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'trouble':
       return failureLine(event);
     case 'stop':
-      return { level: 'info', text: `nodeqos is stopping: ${event.reason}` };
+      return { level: 'info', text: stopText(event) };
   }
 }
 
@@ -93,11 +93,22 @@ function forecastLine(event: EventOf<'forecast'>): Line {
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-function startText({ version, pid, host }: EventOf<'start'>, mode: AgentMode): string {
+function startText({ version, pid, host, watched = [] }: EventOf<'start'>, mode: AgentMode): string {
   const facts = Object.entries(host)
     .filter(([, fact]) => ['string', 'number', 'bigint', 'boolean'].includes(typeof fact))
     .map(([name, fact]) => `, ${factText(name, fact)}`);
-  return `nodeqos ${version} starts (${mode}, PID ${pid}${facts.join('')})`;
+  const watching = watched.length === 0 ? '' : `; it watches ${watched.join(', ')}`;
+  return `nodeqos ${version} starts (${mode}, PID ${pid}${facts.join('')})${watching}`;
+}
+
+const VALUES_AT_STOP = {
+  kept: 'the cgroup values stay as they are, and nodeqos reset restores the originals',
+  restored: 'the original cgroup values are restored',
+  none: 'this run leaves no cgroup value changed',
+} as const;
+
+function stopText({ reason, values }: EventOf<'stop'>): string {
+  return `nodeqos is stopping: ${reason}${values === undefined ? '' : `; ${VALUES_AT_STOP[values]}`}`;
 }
 
 /** A fact's name ends in its unit. */

@@ -114,9 +114,20 @@ export const fakeTreeCommand = defineCommand({
     io.err(
       `The fake node is ready${inventedText(node)}. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`,
     );
+    io.err(copiesText(params));
     return EXIT.ok;
   },
 });
+
+function copiesText({ dir, pods, kubeletConfig }: FakeTreeParams): string {
+  const copies = [
+    ...(pods === undefined ? [] : [`the pods to ${join(dir, PODS_FILE)}`]),
+    ...(kubeletConfig === undefined ? [] : [`${kubeletConfig} to ${join(dir, KUBELET_FILE)}`]),
+  ];
+  return copies.length === 0
+    ? ''
+    : `Copied ${visible(copies.join(', and '))}. After you edit an original, run this command again.\n`;
+}
 
 function inventedText({ running, layout, usage }: FakeNodeInputs): string {
   const count = [...containerCgroups(running, layout).keys()].filter((key) => !usage.has(key)).length;
@@ -171,7 +182,7 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   // Pods that stay keep their usage, and what an agent has done to them.
   const staying = params.pods === undefined ? running : [];
   const kept = staying.length > 0 ? [...LIMIT_FILES, 'cgroup.freeze', 'cgroup.kill'] : LIMIT_FILES;
-  const stated = usageOf(params, running);
+  const stated = usageOf(params, running, io);
   for (const message of overLimitWarnings(running, stated)) io.warn(message);
   const usage = new Map([...existingUsage(directory, staying, machine.layout), ...stated]);
   const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
@@ -254,22 +265,22 @@ function settingsOf(text: TextFile | undefined): KubeletSettings {
   return settings;
 }
 
-function usageOf(params: FakeTreeParams, pods: readonly Pod[]): UsageByContainer {
+function usageOf(params: FakeTreeParams, pods: readonly Pod[], io: Pick<Io, 'warn'>): UsageByContainer {
   if (params.usage === undefined) return new Map();
   const input = readInputFile(params.usage);
   const documents = readDocuments(input);
   if ('finding' in documents) throw new Failure(EXIT.badData, formatFinding(documents.finding));
   const usage = readUsage(documents.documents[0]?.value ?? {});
-  const refusal = (message: string): Failure =>
-    new Failure(EXIT.badData, formatFinding({ file: input.file, path: '', message }));
-  if (!usage.ok) throw refusal(usage.message);
+  if (!usage.ok)
+    throw new Failure(EXIT.badData, formatFinding({ file: input.file, path: '', message: usage.message }));
   const known = new Set(
     pods.flatMap((pod) => pod.containers.map(({ name }) => `${pod.namespace}/${pod.name}/${name}`)),
   );
-  const unknown = [...usage.value.keys()].find((key) => !known.has(key));
-  if (unknown !== undefined)
-    throw refusal(`${unknown}: no such container is among the pods; ${usageKeyRemedy(unknown, [...known])}`);
-  return usage.value;
+  for (const key of [...usage.value.keys()].filter((one) => !known.has(one)))
+    io.warn(
+      `${input.file}: ${key} is ignored, since no such container is among the pods; ${usageKeyRemedy(key, [...known])}`,
+    );
+  return new Map([...usage.value].filter(([key]) => known.has(key)));
 }
 
 function attempt<T>(name: string, action: () => T): T {

@@ -101,7 +101,7 @@ export function usageKeyRemedy(key: string, known: readonly string[]): string {
   const ofWorkload = known.filter((name) => `${podOf(key)}-`.startsWith(`${podOf(name)}-`));
   const near = ofWorkload.length > 0 ? ofWorkload : nearNames(key, known);
   return near.length === 0
-    ? `write namespace/pod/container, as in ${truncatedList(known.toSorted())}, or leave out --usage`
+    ? `write namespace/pod/container, as in ${truncatedList(known.toSorted())}, or delete that entry`
     : `did you mean ${near.join(' or ')}?`;
 }
 

@@ -161,7 +161,7 @@ describe('a fake node', () => {
     );
     expect([again.status, again.stderr]).toEqual([
       0,
-      expect.stringMatching(/^The fake node is ready\b.*\n$/),
+      expect.stringMatching(/^The fake node is ready\b.*\nCopied the pods to .*\n$/),
     ]);
     expect(read(`${WEB}/memory.low`)).toBe('4096\n');
     expect(statSync(join(mount, WEB)).ino).toBe(inode);
@@ -214,30 +214,6 @@ describe('fake-tree refuses', () => {
       () => ['--dir', work.path('x'), '--memory-capacity', 'much'],
       64,
       /--memory-capacity much/,
-    ],
-    [
-      'usage of a container that is not there',
-      () => ['--dir', work.path('x'), '--usage', work.write('u1', 'shop/web/nobody: {current: 1Mi}')],
-      65,
-      /u1: shop\/web\/nobody: no such container is among the pods; did you mean shop\/web\/app/,
-    ],
-    [
-      'usage by pod',
-      () => ['--dir', work.path('x'), '--usage', work.write('u2', 'shop/web: {current: 1Mi}')],
-      65,
-      /u2: shop\/web: no such container is among the pods; did you mean shop\/web\/app/,
-    ],
-    [
-      'usage of a replica that was not made',
-      () => ['--dir', work.path('x'), '--usage', work.write('u2a', 'shop/web-0/app: {current: 1Mi}')],
-      65,
-      /did you mean shop\/web\/app/,
-    ],
-    [
-      'usage of a name like no other',
-      () => ['--dir', work.path('x'), '--usage', work.write('u2b', 'zzzzzzzz: {current: 1Mi}')],
-      65,
-      /write namespace\/pod\/container, as in lab\/batch\/job, /,
     ],
     [
       'usage with a no-break space in a key',

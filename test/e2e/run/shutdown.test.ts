@@ -28,7 +28,9 @@ describe.concurrent('run that is told to end', () => {
         expect(limits(on)).toEqual(written);
         expect(on.records().at(-1)).toMatchObject({ kind: 'stop', mode: 'enforce', reason: signal });
         expect(agent.stdout.trimEnd().split('\n').at(-1)).toMatch(
-          new RegExp(`^\\S+ info: nodeqos is stopping: ${signal}$`),
+          new RegExp(
+            `^\\S+ info: nodeqos is stopping: ${signal}; the cgroup values stay as they are, and nodeqos reset `,
+          ),
         );
         expect(isUnlocked(on)).toBe(true);
         expect((await beside(['plan', '--root', on.node.root, '--check'])).status).toBe(0);
@@ -204,7 +206,7 @@ describe.concurrent('run under a service manager', () => {
       const lines = readFileSync(env.OUT, 'utf8').trimEnd().split('\n');
       expect(lines[0]).toMatch(/^<6>nodeqos \S+ starts \(dry-run, PID \d+/);
       for (const line of lines) expect(line).toMatch(/^<[0-7]>/);
-      expect(lines.at(-1)).toBe('<6>nodeqos is stopping: done');
+      expect(lines.at(-1)).toBe('<6>nodeqos is stopping: done; this run leaves no cgroup value changed');
       // The other stream goes to a file that is no journal.
       expect(readFileSync(env.ERR, 'utf8')).toMatch(/^warning: /);
     }),
