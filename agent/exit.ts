@@ -22,7 +22,7 @@ export type ExitStatus = (typeof EXIT)[keyof typeof EXIT];
  */
 export class Failure extends Error {
   readonly status: ExitStatus;
-  /** A list that the message introduces, printed one item to a line. */
+  /** Lines that are printed above the message, which stays the last line. */
   readonly details: readonly string[];
 
   constructor(status: ExitStatus, message: string, details: readonly string[] = []) {

@@ -53,8 +53,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
     // People read from the top; scripts and log viewers take the last line for the error.
     if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
+      for (const line of error.details) printDiagnostic(io, line);
       printDiagnostic(io, `nodeqos: ${error.message}`);
-      for (const line of error.details) printDiagnostic(io, `  ${line}`);
       return error.status;
     }
     io.err(`nodeqos: internal error, please report it: ${describeBug(error, io)}\n`);

@@ -14,26 +14,26 @@ import { podCgroups } from '../observe/pods/pods-in-tree.ts';
 import { loadConfiguration } from './configuration.ts';
 import { loadSetup, type NodeSetup } from './node-setup.ts';
 import type { LoadContext, NodeParams } from './params.ts';
-import { podsInFiles } from './pod-files.ts';
 import { countedPods } from './pods.ts';
 import type { InputRoot } from './root.ts';
 
 /** `requireCgroup2`, but the Failure of a tree that was made by hand lists all its faults, so that the next try works. */
-export function requireTree(root: InputRoot, params: NodeParams, context: LoadContext): void {
+export async function requireTree(root: InputRoot, params: NodeParams, context: LoadContext): Promise<void> {
   const fault = cgroup2Fault(root);
   if (fault === undefined) return;
   if (fault.status !== EXIT.unavailable || !isHandMade(root)) throw fault;
-  const { layout, pods } = expectedCgroups(root, params, context);
+  const { layout, pods } = await expectedCgroups(root, params, context);
   const faults = treeFaults(root, layout, pods);
   throw faults.length === 0 ? fault : new Failure(fault.status, incompleteText(root), faults);
 }
 
 /** As far as the other inputs can be read. A mistake in them is only a warning here, since the tree decides the exit status. */
-function expectedCgroups(
+async function expectedCgroups(
   root: InputRoot,
   params: NodeParams,
   context: LoadContext,
-): { readonly layout: CgroupLayout; readonly pods?: readonly Pod[] } {
+): Promise<{ readonly layout: CgroupLayout; readonly pods?: readonly Pod[] }> {
+  const { podsInFiles } = await import('./pod-files.ts');
   try {
     const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
     const listed = podsInFiles(setup);
@@ -47,7 +47,7 @@ function expectedCgroups(
 }
 
 function incompleteText({ name }: InputRoot): string {
-  return `the tree in ${name} needs these changes (${TREE_RECIPE}):`;
+  return `${name}: this tree needs the changes above; ${TREE_RECIPE}`;
 }
 
 /** None on a real node or a capture. */
@@ -57,7 +57,7 @@ export function treeWarnings(
 ): readonly Warning[] {
   if (root === undefined || stats.kind !== 'cgroup' || !isPlainDirectory(root)) return [];
   const faults = isHandMade(root) ? treeFaults(root, layout, pods) : [];
-  const lines = faults.length === 0 ? [] : [incompleteText(root), ...faults.map((line) => `  ${line}`)];
+  const lines = faults.length === 0 ? [] : [...faults, incompleteText(root)];
   const currentOf = (cgroup: string): bigint | undefined =>
     parseCounter(textOf(root.cgroups, `${cgroup}/memory.current`));
   const podsBytes = podCgroups({ tree: root.cgroups, layout }).reduce(

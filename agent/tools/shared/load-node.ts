@@ -98,10 +98,10 @@ export async function withClusterObjects(params: NodeParams, context: LoadContex
 
 async function readSetup(params: NodeParams, needs: NodeNeeds, context: LoadContext): Promise<NodeSetup> {
   const root = params.location && (await loadRoot(params.location));
-  if (root !== undefined && needs.cgroups === 'required') requireCgroups(root, params, context);
+  if (root !== undefined && needs.cgroups === 'required') await requireCgroups(root, params, context);
   const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
   if (root !== undefined && needs.cgroups === 'unless-summary' && setup.stats.kind === 'cgroup')
-    requireCgroups(root, params, context);
+    await requireCgroups(root, params, context);
   return setup;
 }
 
@@ -163,9 +163,9 @@ async function heldAgainstNode(
 }
 
 /** Where no option names a location, this machine may be a laptop that was never meant. */
-function requireCgroups(root: InputRoot, params: NodeParams, context: LoadContext): void {
+async function requireCgroups(root: InputRoot, params: NodeParams, context: LoadContext): Promise<void> {
   try {
-    requireTree(root, params, context);
+    await requireTree(root, params, context);
   } catch (error) {
     if (!(error instanceof Failure) || root.kind !== 'host' || params.location?.cgroupRoot !== undefined)
       throw error;

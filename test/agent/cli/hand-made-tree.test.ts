@@ -55,7 +55,7 @@ async function outputOf(argv: readonly string[], status: object = WITH_ID): Prom
 describe('a tree made by hand', () => {
   it.each([['apply'], TICK])('is told all that it lacks at once, by %s', async (...argv) => {
     const rest =
-      /docs\/reference\/inputs\.md.*proc lacks meminfo.*memory\.stat \(with anon.*memory\.high.*cgroup\.kill/s;
+      /proc lacks meminfo.*memory\.stat \(with anon.*memory\.high.*cgroup\.kill.*docs\/reference\/inputs\.md/s;
     const output = await outputOf(argv);
     expect(output).toMatch(rest);
     expect(output).toContain('cgroup.controllers');
@@ -123,13 +123,13 @@ const CONTENTS: Readonly<Record<string, string>> = {
 
 /** Does what a line of the error says. It fails if that is there already. */
 function follow(line: string): void {
-  const [, from, to = ''] = /^ {2}move (\S+) to (\S+)$/.exec(line) ?? [];
+  const [, from, to = ''] = /^move (\S+) to (\S+)$/.exec(line) ?? [];
   if (from !== undefined) {
     expect(existsSync(to), line).toBe(false);
     mkdirSync(dirname(to), { recursive: true });
     renameSync(from, to);
   }
-  const [, directory, files = ''] = /^ {2}(?:create )?(\S+) (?:lacks|with) (.*)$/.exec(line) ?? [];
+  const [, directory, files = ''] = /^(?:create )?(\S+) (?:lacks|with) (.*)$/.exec(line) ?? [];
   if (directory === undefined) return;
   mkdirSync(directory, { recursive: true });
   for (const file of files.replaceAll(/ \(.*?\)/g, '').split(', '))
@@ -167,9 +167,9 @@ it.each([
   );
   const argv = ['apply', '--root', node.root, '--pods', pods, '--throttling-factor', '0.9'];
   const first = await run(...argv);
-  const [, ...lines] = first.stderr.split('\n');
+  const lines = first.stderr.split('\n');
   expect(first.status).toBe(69);
-  expect(lines.findIndex((line) => !line.startsWith('  move '))).toBe(moves);
+  expect(lines.findIndex((line) => !line.startsWith('move '))).toBe(moves);
   for (const line of lines) follow(line);
   const second = await run(...argv);
   expect(second.stdout).toMatch(/\n2 values written, \d+ already as planned\n$/);
