@@ -17,6 +17,8 @@ export function expectReadmeSession(directory: string): readonly string[] {
   return expectSession(session, directory);
 }
 
+/** The pages show the agent's lines without their time and level. */
+const LOG_PREFIX = /^\S+Z \w+: /gm;
 const ALIAS = `alias nodeqos="'$PWD/dist/nodeqos.mjs'"\n`;
 
 /**
@@ -50,7 +52,10 @@ export function expectSession(
     });
     expect(statuses, `${command}\n${stderr}`).toContain(status);
     expect(
-      stdout.split('\n').filter((line) => shown.includes(line)),
+      stdout
+        .replaceAll(LOG_PREFIX, '')
+        .split('\n')
+        .filter((line) => shown.includes(line)),
       command,
     ).toEqual(shown);
     return stderr.split('\n').filter((line) => line.startsWith('warning: '));
