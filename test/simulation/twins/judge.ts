@@ -28,7 +28,7 @@ interface Room {
   readonly atMs: number;
 }
 
-/** A cause for which a refused pod may have been asked, and what it held then. */
+/** A cause for which a refused pod may have been asked, and the usage from which it certainly still has its gain. */
 interface KeptCause {
   readonly cause: PodWorkload;
   readonly heldMi: number;
@@ -40,8 +40,8 @@ export class Judge {
   readonly #sparedAtMs = new Map<PodWorkload, number>();
   #maybeSpared: { readonly pod: PodWorkload; readonly atMs: number }[] = [];
   readonly #rooms = new Map<PodWorkload, Room>();
-  /** The pods that were refused in this shortage, each with the causes for which it may have been asked. */
-  readonly #refused = new Map<PodWorkload, readonly KeptCause[]>();
+  /** The pods that were refused in this shortage, with the possible causes of each refusal. */
+  readonly #refused = new Map<PodWorkload, readonly (readonly KeptCause[])[]>();
   #requestedAtMs = -Infinity;
   #evictedAtMs = -Infinity;
   #sparedPodWentAtMs = -Infinity;
@@ -71,8 +71,11 @@ export class Judge {
     const causes = this.#mayHaveBeenSpared(victim) ? [] : possible;
     const [cause, ...others] = causes;
     if (this.#isKeptByBudget(victim)) {
-      const kept = causes.map((one) => ({ cause: one, heldMi: one.heldMi }));
-      this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), ...kept]);
+      const kept = causes.map((one) => ({
+        cause: one,
+        heldMi: one.heldMi - Math.max(0, this.#leastGainMi(one) - MIN_GAIN_MI - 2),
+      }));
+      this.#refused.set(victim, [...(this.#refused.get(victim) ?? []), kept]);
     } else if (cause !== undefined && others.length === 0) {
       this.#rooms.set(cause, { victims: new Set([...this.#victimsFor(cause), victim]), atMs: time.nowMs });
     }
@@ -118,8 +121,9 @@ export class Judge {
     const holdsItsGain = ({ cause, heldMi }: KeptCause): boolean =>
       kernel.pods.includes(cause) && cause.heldMi >= heldMi;
     return [...this.#refused]
-      .filter(([pod, kept]) => !kubelet.isEnding(pod) && kept.every(holdsItsGain))
-      .flatMap(([, kept]) => kept.map(({ cause }) => cause));
+      .flatMap(([pod, refusals]) => (kubelet.isEnding(pod) ? [] : refusals))
+      .filter((kept) => kept.every(holdsItsGain))
+      .flatMap((kept) => kept.map(({ cause }) => cause));
   }
 
   #forgetPastRefusals(): void {

@@ -400,3 +400,36 @@ describe('a step back needs its cause', () => {
     expect(new Set(requests(node).slice(before)), node.story).toEqual(new Set(['POST batch']));
   });
 });
+
+describe('while a step back is suspended', () => {
+  /** The request to make room for `db` fails, and its peak ends. */
+  async function suspended(others): Promise<RacingNode> {
+    const node = shipped(430, [db(50, { growsFromMs: 20_000 }), steady('batch', 350), ...others]);
+    node.faults = [noAnswer('the connection was reset')];
+    await untilAsked(node);
+    await node.runFor(200);
+    Object.assign(node.pod('db').racer, { usedMib: 500, mibPerSecond: 0 });
+    node.protectedPods.add('batch').add('report');
+    await node.runFor(10_000);
+    return node;
+  }
+
+  it('a refusal of the same pod keeps another cause too', async () => {
+    const node = await suspended([db(0, { name: 'db2' })]);
+    node.pod('db2').racer.mibPerSecond = 50;
+    await node.runFor(25_000);
+    expect([node.evicted, node.leftMib], node.story).toEqual([[], 0]);
+  });
+
+  it('a second one begins, whose cause stays when the first resumes', async () => {
+    const node = await suspended([
+      steady('report', 400, { priority: 1 }),
+      db(0, { name: 'web', priority: 500, peakMib: 810 }),
+    ]);
+    node.pod('web').racer.mibPerSecond = 50;
+    await node.runFor(10_000);
+    node.pod('db').racer.mibPerSecond = 50;
+    await node.runFor(15_000);
+    expect([node.evicted, node.leftMib], node.story).toEqual([[], 0]);
+  });
+});
