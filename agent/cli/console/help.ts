@@ -138,7 +138,7 @@ export function overview(commands: readonly AnyCommand[], columns: number): stri
   const groups = { ...COMMAND_GROUPS, 'Other:': [...lines.keys()].filter((name) => !grouped.includes(name)) };
   const paragraphs = [
     'nodeqos <command> [options]',
-    'Memory QoS and node-pressure eviction for a cgroup v2 node. Dry-run by default.',
+    'Memory QoS and node-pressure eviction for a cgroup v2 node.',
     START,
     ...Object.entries(groups).map(([title, names]) =>
       [title, ...names.flatMap((name) => lines.get(name) ?? [])].join('\n'),

@@ -50,7 +50,10 @@ export function rejectWrongTypes(argv: readonly string[], { options, positionals
       );
     const isBoolean = negation === undefined && (value === 'true' || value === 'false');
     if (isSwitch.get(name) === true && value !== undefined && !isBoolean)
-      throw new Failure(EXIT.usage, `${option} takes no value, and ${JSON.stringify(value)} was given`);
+      throw new Failure(
+        EXIT.usage,
+        `${option} takes only true or false, but ${JSON.stringify(value)} was given`,
+      );
   }
 }
 

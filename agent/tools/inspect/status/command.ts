@@ -192,7 +192,8 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
 
 function pressureLine(status: NodeStatus): readonly string[] {
   if (status.psi === undefined) return [];
-  if (status.psi === null) return ['Memory pressure (PSI): not supported by this kernel'];
+  if (status.psi === null)
+    return ['Memory pressure (PSI): not available, since /proc/pressure/memory of the node cannot be read'];
   const { some, full } = status.psi;
   const fullText = full === undefined ? '' : `; all tasks ${full.avg10}%, ${full.avg60}%, ${full.avg300}%`;
   return [

@@ -16,8 +16,16 @@ describe('a command line that is invalid', () => {
       ['plna', '--offline'],
       'unknown command plna (did you mean plan?); see nodeqos --help',
     ],
-    ['a value for a switch', ['plan', '--check=foo'], '--check takes no value, and "foo" was given'],
-    ['an empty value for a switch', ['plan', '--offline='], '--offline takes no value, and "" was given'],
+    [
+      'a value for a switch',
+      ['plan', '--check=foo'],
+      '--check takes only true or false, but "foo" was given',
+    ],
+    [
+      'an empty value for a switch',
+      ['plan', '--offline='],
+      '--offline takes only true or false, but "" was given',
+    ],
     ['an empty root', ['plan', '--root', ''], '--root is empty; give a value or leave it out'],
     ['an empty node name', ['plan', '--node-name='], '--node-name is empty; give a value or leave it out'],
     ['an empty argument', ['explain', ''], 'pod is empty; give a value'],

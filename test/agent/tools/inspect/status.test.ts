@@ -168,7 +168,7 @@ describe('the table of a status', () => {
       'The two are 32Gi apart: the cause is not known.',
       '32Gi are set aside as huge pages; memory.available excludes them unless the feature gate',
       '  HugepageAwareEviction is false.',
-      'Memory pressure (PSI): not supported by this kernel',
+      'Memory pressure (PSI): not available, since /proc/pressure/memory of the node cannot be read',
       '',
     ]);
   });
