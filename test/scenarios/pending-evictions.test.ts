@@ -263,3 +263,12 @@ it("does not wait for an evicted pod's swap to return as memory", () => {
     EVICTS('new'),
   );
 });
+
+it('a pod that has gone is skipped during its backoff, although a stale list still has it', () => {
+  const story = new Story(policyOf(THRESHOLDS, { backOffMs: 60_000 }));
+  const evictedAt = (seconds: number) =>
+    story.look(seconds, { 'memory.available': '600Mi' }, { pods: [A] }).evict;
+  expect(evictedAt(0)).toEqual(EVICTS('a'));
+  story.end(1, { kind: 'gone' });
+  expect([evictedAt(60), evictedAt(61)]).toEqual([[], EVICTS('a')]);
+});

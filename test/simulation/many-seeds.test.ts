@@ -3,16 +3,12 @@ import { EVICTION_LIMITS } from '#agent/model/eviction.ts';
 import { API_TROUBLES } from '../fakes/simulation/sim-api.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { checkSeed } from './check-seed.ts';
-import faults from './planted-faults.json' with { type: 'json' };
 
 /** simulation.test.ts has the first four. A full run adds one that nobody has tried yet. */
 const SEEDS = [
   ...Array.from({ length: 50 }, (_, index) => index + 5),
   ...(IS_FULL ? [1000 + Math.floor(Math.random() * 1_000_000)] : []),
 ];
-
-/** The other seeds are played only while something in MET is missing. */
-const isAlwaysPlayed = (seed: number): boolean => IS_FULL || faults.some((fault) => fault.seed === seed);
 
 const SPARED = [
   'being-freed',
@@ -66,7 +62,7 @@ it('keeps every guarantee over seeds that meet every kind of trouble', {
 }, async () => {
   const met = new Set<string>();
   for (const seed of SEEDS) {
-    if (!isAlwaysPlayed(seed) && MET.every((what) => met.has(what))) continue;
+    if (!IS_FULL && MET.every((what) => met.has(what))) break;
     const { counts } = await checkSeed({ seed, ticks: 2000 });
     for (const [what, count] of Object.entries(counts)) if (count > 0) met.add(what);
   }

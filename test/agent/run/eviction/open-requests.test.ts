@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { db, deedsOf, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 const LATER = { growsFromMs: 20_000 };
 const [A, B] = [steady('a', 2000), steady('b', 1500)];
@@ -51,4 +52,26 @@ it('the kill of a terminating pod does not wait for the disk when no memory is l
   node.pod('a').racer.endsAtMs = node.clock.nowMs() + 30_000;
   await node.runFor(300);
   expect(node.done, node.story).toContain('kill a/app');
+});
+
+it('no eviction starts if the memory is back when the signal is read again', async () => {
+  const node = new RacingNode(250, [A]);
+  const { usage } = node.reader;
+  // A tick reads the pods' usage between its two readings of the signal.
+  node.reader.usage = (...args) => {
+    node.pod('a').racer.usedMib = 1000;
+    return usage(...args);
+  };
+  await node.runFor(500);
+  expect(node.lines).toContain('MemoryPressure is True (memory.available)');
+  expect(node.orders).toEqual([]);
+});
+
+it('a pod whose budget refuses is not deleted if the shortage has ended meanwhile', async () => {
+  const node = Object.assign(new RacingNode(250, [A]), { budgetRefused: 'delete' });
+  node.protectedPods.add('a');
+  await untilAsked(node);
+  node.pod('a').racer.usedMib = 1000;
+  await node.runFor(2000);
+  expect(deedsOf(node)).toBe('POST a');
 });

@@ -1,6 +1,7 @@
 // An agent that takes over in a shortage finishes the pending evictions, and otherwise starts afresh.
 import { describe, expect, it } from 'vitest';
 import { db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
   it('knows of no refusal, and evicts a cause that it has itself seen outgrow the refused pod', async () => {
@@ -69,4 +70,13 @@ describe.each(['SIGTERM', 'SIGKILL'])('after %s, the successor', (signal) => {
     await node.runFor(15_000);
     expect(node.evicted, node.story).toEqual(['batch']);
   });
+});
+
+it("the evictions of a killed agent count towards its successor's limits", async () => {
+  const node = new RacingNode(100, [steady('a', 60), steady('b', 50)]);
+  node.policy = { ...node.policy, limits: { ...node.policy.limits, perHour: 1 } };
+  await node.runFor(5000);
+  node.restart('SIGKILL', 300);
+  await node.runFor(5000);
+  expect(node.evicted, node.story).toEqual(['a']);
 });
