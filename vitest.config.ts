@@ -18,14 +18,18 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
   // These start many processes, wait for real timers, or try many inputs.
   slow: [
     'test/{e2e,properties,simulation}/**/*.test.ts',
-    'test/agent/cli/{input-limits,peer-hints}.test.ts',
-    'test/agent/observe/{files/list-file,pods/manifest-directory-churn}.test.ts',
+    'test/agent/cli/{demo,input-limits,peer-hints}.test.ts',
+    'test/agent/observe/{files/list-file,pods/manifest-directory-churn,wake/wake}.test.ts',
     'test/agent/peers/{*/disconnects,api/pod-informer}.test.ts',
     'test/agent/report/audit/audit-file.test.ts',
     'test/agent/report/cluster/{cluster-events,node-status}.test.ts',
-    'test/agent/run/history-step.test.ts',
+    'test/agent/run/eviction/{awaited-memory,freezing,making-room,refused-neighbours,stepping-back,successor,turns,victims}.test.ts',
+    'test/agent/run/{history-step,memory-qos/beside-kubelet}.test.ts',
     'test/agent/tools/whatif/read/large-snapshot.test.ts',
-    'test/scenarios/{incomplete-list,pods-within-requests,runtimes}.test.ts',
+    'test/config/{text/document,watch}.test.ts',
+    'test/docs/rehearsal.test.ts',
+    'test/peers/recorded.test.ts',
+    'test/scenarios/{incomplete-list,pods-within-requests,protect-priority,protect-rule,runtimes}.test.ts',
     'test/tools/steps.test.ts',
   ],
 };

@@ -69,7 +69,7 @@ const ENDED = {
 export const KINDS: Kinds = {
   start: {
     when: 'The agent starts',
-    events: [{ kind: 'start', pid: 1, version: '', host: {}, evictionMode: MODE }],
+    events: [{ kind: 'start', pid: 1, version: '', host: {}, evictionMode: MODE, watched: [] }],
   },
   standing: {
     when: 'In enforce mode, evictions become `on`, `dry` or `off`',
@@ -246,7 +246,7 @@ export const KINDS: Kinds = {
     when: 'A part of the agent fails, or recovers (`over`)',
     events: [{ kind: 'trouble', part: 'pods', sentence: '', over: false }],
   },
-  stop: { when: 'The agent stops', events: [{ kind: 'stop', reason: '' }] },
+  stop: { when: 'The agent stops', events: [{ kind: 'stop', values: 'kept', reason: '' }] },
 };
 
 export const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
@@ -273,7 +273,7 @@ export function auditTables(): string {
         events.map((event) => auditRecord({ event, ...STAMP })),
       ),
   );
-  const lost = lostRecord({ event: { kind: 'stop', reason: '' }, ...STAMP }, 1);
+  const lost = lostRecord({ event: { kind: 'stop', values: 'kept', reason: '' }, ...STAMP }, 1);
   return [
     '## Kinds',
     table(['Kind', 'When', 'Fields'], [...kinds, kindRow('lost', 'Records could not be written', [lost])]),

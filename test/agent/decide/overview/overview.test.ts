@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { evictionDecided } from '#agent/decide/eviction/pending/lifecycle.ts';
+import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
@@ -90,7 +90,7 @@ it('names the next pod once an eviction under way has ended the shortage', () =>
   const short = overviewInputs(pods, '400Mi');
   const { decision } = decideEviction(INITIAL_EVICTION_STATE, short.observation, short.policy);
   const state = decision.evictions.reduce(
-    (before, order) => evictionDecided(before, order, 0),
+    (before, order) => evictionStarted(before, order, short.observation, short.policy),
     INITIAL_EVICTION_STATE,
   );
   expect(nodeOverview({ ...short, state }).verdict).toMatchObject({ pod: null, reason: 'being-freed' });

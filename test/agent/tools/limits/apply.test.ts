@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { acquireLock } from '#cgroup/disk/lock-file.ts';
+import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
 import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import {
   argumentsFor,
@@ -266,4 +267,10 @@ describe('what keeps apply from writing', () => {
     expect(node.cgroups()).toEqual(before);
     expect(readdirSync(node.state)).toEqual(['journal.jsonl']);
   });
+});
+
+it('says why it writes nothing where Memory QoS is off', async () => {
+  const built = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
+  expect((await built.run('apply')).warnings.join()).toContain('Memory QoS is off in this configuration');
+  expect((await built.run('apply', '--profile', 'protect')).warnings.join()).not.toContain('is off');
 });
