@@ -205,3 +205,9 @@ export function pressureTransitionPeriodMs(kubelet: KubeletSettings, nodeqos: No
 export function maxPodGracePeriodSeconds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): number {
   return nodeqos.eviction.maxPodGracePeriodSeconds ?? kubelet.evictionMaxPodGracePeriodSeconds;
 }
+
+export function throttlesOrProtects(
+  policy: Reservation & Pick<MemoryQosPolicy, 'memoryThrottlingFactor'>,
+): boolean {
+  return policy.memoryThrottlingFactor !== null || protectsRequests(policy);
+}

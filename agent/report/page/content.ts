@@ -1,4 +1,5 @@
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
+import { shownOutcome } from '#agent/decide/overview/eviction-outcome.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision, PagePlan } from '#agent/model/page.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
@@ -9,6 +10,7 @@ const MAX_WRITES = 200;
 const OUTCOMES = new Map([
   ['evicting', 'is being evicted'],
   ['gone', 'was evicted'],
+  ['oom-killed', 'was OOM-killed during its eviction'],
   ['already-deleted', 'was already deleted when it was chosen'],
   ['dry-run', 'would be evicted'],
   ['still-there', 'outlived its eviction'],
@@ -27,10 +29,7 @@ export function evictionDecision(
   report?: string,
 ): PageDecision {
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
-  const what =
-    oomKilled === true
-      ? 'was OOM-killed during its eviction'
-      : OUTCOMES.get(alreadyDeleted === true ? 'already-deleted' : outcome);
+  const what = OUTCOMES.get(shownOutcome({ outcome, oomKilled, alreadyDeleted }));
   return {
     atMs,
     text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,

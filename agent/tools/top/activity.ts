@@ -1,4 +1,5 @@
-import type { NodeOverview, OverviewEviction, OverviewTier } from '#agent/model/overview.ts';
+import { shownOutcome } from '#agent/decide/overview/eviction-outcome.ts';
+import type { NodeOverview, OverviewTier } from '#agent/model/overview.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { fileValueText } from '#agent/text/limit-change.ts';
 import { bytesText } from './amounts.ts';
@@ -20,12 +21,6 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['vanished', ['cgroup gone', 'dim']],
 ]);
 
-/** A pod can be `gone` without nodeqos having ended it. */
-function outcomeOf({ outcome, oomKilled, alreadyDeleted }: OverviewEviction): string {
-  if (oomKilled === true) return 'oom-killed';
-  return alreadyDeleted === true ? 'already-deleted' : outcome;
-}
-
 /** At most `count` lines: the last evictions, then the last writes. Evictions come first, but leave a line for a write. */
 export function recentLines(
   { recent, atMs: nowMs }: NodeOverview,
@@ -37,7 +32,7 @@ export function recentLines(
   const actions = [
     ...evictions.map((one) => ({
       ...one,
-      outcome: outcomeOf(one),
+      outcome: shownOutcome(one),
       target: one.pod,
       detail: `for ${one.cause}`,
     })),
