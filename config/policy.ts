@@ -206,8 +206,8 @@ export function maxPodGracePeriodSeconds(kubelet: KubeletSettings, nodeqos: Node
   return nodeqos.eviction.maxPodGracePeriodSeconds ?? kubelet.evictionMaxPodGracePeriodSeconds;
 }
 
-export function throttlesOrProtects(
-  policy: Reservation & Pick<MemoryQosPolicy, 'memoryThrottlingFactor'>,
-): boolean {
-  return policy.memoryThrottlingFactor !== null || protectsRequests(policy);
+/** Nothing is throttled or protected, and neither swap nor an override can give a pod a value. */
+export function isMemoryQosOff(policy: MemoryQosPolicy): boolean {
+  if (policy.memoryThrottlingFactor !== null || protectsRequests(policy)) return false;
+  return policy.swap === undefined && policy.overrides === undefined;
 }

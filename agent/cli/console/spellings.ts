@@ -48,8 +48,10 @@ export function rejectWrongTypes(argv: readonly string[], { options, positionals
         EXIT.usage,
         `${option}: only a switch can be negated; give --${name} a value, or leave it out`,
       );
-    const isBoolean = negation === undefined && (value === 'true' || value === 'false');
-    if (isSwitch.get(name) === true && value !== undefined && !isBoolean)
+    if (isSwitch.get(name) !== true || value === undefined) continue;
+    if (negation !== undefined)
+      throw new Failure(EXIT.usage, `${option} takes no value; give --${name}=true or --${name}=false`);
+    if (value !== 'true' && value !== 'false')
       throw new Failure(
         EXIT.usage,
         `${option} takes only true or false, but ${JSON.stringify(value)} was given`,

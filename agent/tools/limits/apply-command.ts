@@ -14,7 +14,7 @@ import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { applyWrites, type LimitWrite } from '#cgroup/write/apply.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
-import { throttlesOrProtects } from '#config/policy.ts';
+import { isMemoryQosOff } from '#config/policy.ts';
 import { coverageOf, type LoadedNode, loadNode } from '../shared/load-node.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { type ApplyReport, applyResult, printApplyResult, statusOfResults } from './apply-result.ts';
@@ -85,7 +85,7 @@ async function applyPlan(params: OnNodeParams, io: Io): Promise<ApplyReport> {
       return { plan, stalls, results: await writePlan(plan.entries, root, session) };
     },
   );
-  if (!throttlesOrProtects(plan.policy) && results.length === 0)
+  if (isMemoryQosOff(node.policy) && results.length === 0)
     io.warn('Memory QoS is off in this configuration; nodeqos plan says how to turn it on');
   const { keep, missing } = plan.summary;
   const result = applyResult(results, { keep, missing }, [...plan.warnings, ...stalls]);

@@ -78,6 +78,7 @@ describe.each((await allCommands()).map((command) => [commandName(command), comm
 it.each([
   ['apply -- --dry-run', 'nothing may follow --, but "--dry-run" does; leave out the --'],
   ['--dryRun=1 apply', '--dry-run takes only true or false, but "1" was given'],
+  ['apply --no-dry-run=true', '--no-dry-run takes no value; give --dry-run=true or --dry-run=false'],
   ['plan --no-pods', '--no-pods: only a switch can be negated; give --pods a value, or leave it out'],
   ['check a --file b', 'file is an argument, not an option; give it without --file'],
   ['apply --dry-run -o sh', '--output sh (did you mean nodeqos plan -o sh?): give one of table, json, yaml'],

@@ -162,6 +162,7 @@ describe('an eviction report', () => {
     [{ kind: 'gone' }, { evictor: 'cgroup', graceGrantedMs: 0 }, /killed at once.*was not deleted/],
     [{ kind: 'gone' }, { graceGrantedMs: 250 }, /cut to 250 ms.*Grace period +250 ms, cut from 1 s/s],
     [{ kind: 'gone' }, { graceGrantedMs: 2000 }, /given 2 s.*Grace period +2 s \(nodeqos asked for 1 s,/s],
+    [{ kind: 'gone', wasAlreadyDeleted: true }, {}, /was chosen for eviction.*was already deleted/s],
     [{ kind: 'gone' }, { oomKilled: true }, /was OOM-killed during its eviction.*OOM killer killed/s],
     [
       { kind: 'gone' },

@@ -57,6 +57,15 @@ it('follows the log through junk, many writes, a half-written line and a rotatio
   expect((await after(write(3)))?.writes.slice(0, 3).map(({ to }) => to)).toEqual([3, 2, 1]);
 });
 
+it('tells top and the report that a pod was already deleted', async () => {
+  const file = join(directory, 'deleted.jsonl');
+  const outcome = { kind: 'gone', wasAlreadyDeleted: true };
+  appendFileSync(file, line({ kind: 'evicting', ...started }));
+  appendFileSync(file, line({ kind: 'eviction', ...started, outcome, reactionMs: 1, tookMs: 1 }));
+  expect((await new AuditTail().read(file, pause))?.evictions).toMatchObject([{ alreadyDeleted: true }]);
+  expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([{ alreadyDeleted: true }]);
+});
+
 it('keeps it that the kernel was first, for top and for the report', async () => {
   const file = join(directory, 'struck.jsonl');
   const outcome = { kind: 'gone' } as const;

@@ -274,3 +274,14 @@ it('says why it writes nothing where Memory QoS is off', async () => {
   expect((await built.run('apply')).warnings.join()).toContain('Memory QoS is off in this configuration');
   expect((await built.run('apply', '--profile', 'protect')).warnings.join()).not.toContain('is off');
 });
+
+it('does not call Memory QoS off where the values of an override are in place', async () => {
+  const built = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
+  const config = built.json('nodeqos.json', {
+    apiVersion: 'nodeqos.dev/v1alpha1',
+    kind: 'NodeQosConfiguration',
+    overrides: { rules: [{ namespaces: ['default'], set: { 'memory-high': '2Gi' } }] },
+  });
+  expect((await built.run('apply', '--config', config)).stdout).toContain('1 value written');
+  expect((await built.run('apply', '--config', config)).warnings.join()).not.toContain('is off');
+});
