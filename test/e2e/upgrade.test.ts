@@ -52,7 +52,18 @@ async function nodeLeftBy(release: string) {
 }
 
 // 0.1.0-first is commit 345df62, and 0.1.0 is commit 820011e.
-const RELEASES = ['0.1.0-first', '0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'];
+const RELEASES = [
+  '0.1.0-first',
+  '0.1.0',
+  '0.2.0',
+  '0.3.0',
+  '0.4.0',
+  '0.5.0',
+  '0.6.0',
+  '0.7.0',
+  '0.8.0',
+  '0.9.0',
+];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
   const stored = `${FIXTURES}/${release}`;
@@ -141,6 +152,7 @@ describe.each([
   ['0.6.0', 9394],
   ['0.7.0', 9913],
   ['0.8.0', 8913],
+  ['0.9.0', 9289],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);
