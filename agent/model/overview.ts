@@ -1,9 +1,11 @@
 // A node at a glance, as `top` and the web page show it. It is for display and survives JSON: amounts are doubles, times are
 // milliseconds since the epoch, and null means unknown. Texts are raw, so whoever shows them has to escape them.
 // A field that is optional here is absent from an older agent.
+
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { listOf } from '#config/text/json-schemas.ts';
+import { OUTCOME_FLAGS } from './recorded-eviction.ts';
 import { ASSUMPTIONS, type VerdictEntry } from './verdict.ts';
 
 const number = z.number();
@@ -168,10 +170,7 @@ const eviction = z.object({
   cause: text,
   /** That of its audit record, or `evicting` while there is none. */
   outcome: text,
-  /** The kernel's OOM killer was first. */
-  oomKilled: z.boolean().optional(),
-  /** The API server no longer had the pod. */
-  alreadyDeleted: z.boolean().optional(),
+  ...OUTCOME_FLAGS,
 });
 
 /** `target` is `namespace/pod`, `namespace/pod/container`, or else the cgroup. `outcome` is that of its audit record. */

@@ -1,7 +1,8 @@
-// The audit records that are read back. Fields are named as in the log.
+// The audit records that are read back. Fields are named as in the log. The schema of an eviction also types its writer.
+// Logs outlive releases, so a new field has to be optional.
 import * as z from 'zod';
 import { SIGNALS } from '#config/signal.ts';
-import { integer, listOf } from '#config/text/json-schemas.ts';
+import { integer, lenient, listOf } from '#config/text/json-schemas.ts';
 import { PROMOTERS, ROOM_REASONS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 
@@ -47,37 +48,73 @@ const shortage = z.object({
   metSince: text.optional(),
 });
 
-export const CAUSE = z.union([
-  shortage,
-  z.object({ signal: z.enum(STORAGE_LIMITS) }),
-  z.object({ taint: z.object({ key: text, value: text, effect: text }) }),
-]);
+const taint = z.object({ key: text, value: text, effect: text });
 
-export const EVICTION = z.object({
-  time: text,
+export type RecordedCause = z.output<typeof CAUSE>;
+export const CAUSE = z.union([shortage, z.object({ signal: z.enum(STORAGE_LIMITS) }), z.object({ taint })]);
+
+/** What is known when an eviction begins, apart from its `CAUSE`. The record of its end repeats it. */
+export type RecordedStart = z.output<typeof start>;
+const start = z.object({
   ...identity,
   /** The kind of its controller; null if it has none. */
   controller: text.nullish(),
   /** Of the whole pod. Absent if a container has none, and in records of 0.1.0. */
   memoryLimitBytes: integer.optional(),
+  /** A signal or a storage limit; null for a taint. */
+  signal: text.nullish(),
+  taint: taint.optional(),
+  confirmedBy: text.optional(),
   growing,
   message: text,
   rank: listOf(candidate),
   evictor: text,
+  /** The configured evictor, if a fallback stood in for it. */
+  insteadOf: text.optional(),
   attempt: z.number().optional(),
   gracePeriodSeconds: z.number(),
-  graceGrantedMs: z.number().optional(),
+});
+
+/** What qualifies an outcome. Lists of evictions carry these fields too. */
+export const OUTCOME_FLAGS = {
+  /** The kernel's OOM killer was first. */
   oomKilled: z.boolean().optional(),
+  /** The API server no longer had the pod. */
   alreadyDeleted: z.boolean().optional(),
+};
+
+/** What the record of the kind `eviction` adds. */
+export type RecordedEnd = z.output<typeof EVICTION_END>;
+export const EVICTION_END = z.object({
   /** Absent if only the start of the eviction was recorded. */
   outcome: z.enum(['gone', 'still-there', 'refused', 'unreachable', 'dry-run']).optional(),
+  ...OUTCOME_FLAGS,
   why: text.optional(),
   because: text.optional(),
   handedOver: z.boolean().optional(),
+  reactionMs: lenient(z.number()),
+  tookMs: lenient(z.number()),
+  graceGrantedMs: z.number().optional(),
+  frozenMs: lenient(z.number()),
+  killedBecause: lenient(text),
+  alsoFrozen: lenient(listOf(z.object({ ...identity, frozenMs: z.number() }))),
+  warnings: lenient(listOf(text)),
 });
 
+export const EVICTION = z.object({ time: text, ...start.shape, ...EVICTION_END.shape });
+
+/** The fields that a list of evictions shows. It can also show an outcome that only a newer release knows. */
+export const EVICTION_SUMMARY = EVICTION.pick({
+  time: true,
+  namespace: true,
+  name: true,
+  uid: true,
+  signal: true,
+  taint: true,
+}).extend({ outcome: text.optional(), ...OUTCOME_FLAGS });
+
 export interface RecordedEviction extends z.output<typeof EVICTION> {
-  readonly cause: z.output<typeof CAUSE>;
+  readonly cause: RecordedCause;
   /** The forecast that announced the shortage, from an earlier record. */
   readonly forecast?: RecordedForecast;
 }

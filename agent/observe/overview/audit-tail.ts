@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import * as z from 'zod';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
+import { overviewEviction } from '#agent/decide/overview/eviction-outcome.ts';
 import type { OverviewEviction, OverviewWrite, RecentActions } from '#agent/model/overview.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { lenient, parseAs } from '#config/text/json-schemas.ts';
@@ -19,30 +20,6 @@ const limit = z
   .string()
   .catch('')
   .transform((value) => overviewLimit(parseLimit(value)));
-
-const EVICTION = z
-  .object({
-    time,
-    namespace: text,
-    name: text,
-    uid: text,
-    signal: text,
-    taint: lenient(z.object({ key: text })),
-    outcome: text,
-    oomKilled: lenient(z.literal(true)),
-    alreadyDeleted: lenient(z.literal(true)),
-  })
-  .transform(
-    (record): OverviewEviction => ({
-      atMs: record.time,
-      pod: [record.namespace, record.name].join('/'),
-      uid: record.uid ?? null,
-      cause: record.signal ?? ['taint', record.taint?.key].join(' '),
-      outcome: record.outcome ?? 'evicting',
-      oomKilled: record.oomKilled,
-      alreadyDeleted: record.alreadyDeleted,
-    }),
-  );
 
 const WRITE = z
   .object({
@@ -106,7 +83,8 @@ export class AuditTail {
     for (const line of lines) {
       const kind = KIND.exec(line)?.[1];
       if (kind === 'write') writes.push(line);
-      const eviction = kind === undefined || kind === 'write' ? undefined : parseAs(EVICTION, line);
+      const eviction =
+        kind === undefined || kind === 'write' ? undefined : overviewEviction(parseAs(z.unknown(), line));
       if (eviction === undefined) continue;
       // The outcome replaces the start, and a retry the attempt before it.
       const others = this.#evictions.filter(({ pod, uid }) => pod !== eviction.pod || uid !== eviction.uid);

@@ -4,6 +4,7 @@ import { amountsOf } from '#agent/decide/signals/accounting.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
 import type { EvictionEvidence, EvictionOrder, EvictionOutcome, Hastened } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { evictingFields, evictionFields, nameFields } from './eviction-fields.ts';
 
 /**
  * The audit record of an event. Its field names are a stable interface. An eviction's `rank` holds its candidates, the
@@ -38,11 +39,7 @@ function fieldsOf(event: AgentEvent): object {
     case 'drift':
       return driftFields(event);
     case 'evicting':
-      return {
-        ...orderFields(event.order),
-        evictor: event.evictor,
-        insteadOf: event.insteadOf,
-      };
+      return evictingFields(event);
     case 'eviction':
       return evictionFields(event);
     case 'no-eviction':
@@ -129,99 +126,4 @@ function withheldFields(event: EventOf<'no-eviction'>): object {
   }
   const { pod, taint, reason, why } = event;
   return { ...nameFields(pod), signal: null, taint, limit: event.limit, reason, why };
-}
-
-function nameFields({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): object {
-  return { namespace, name, uid: uid ?? null };
-}
-
-/** Durations are rounded to milliseconds. */
-function evictionFields({
-  order,
-  evictor,
-  outcome,
-  reactionMs,
-  graceGrantedMs,
-  tookMs,
-  isHandedOver,
-  hastened,
-  isOomKilled,
-  warnings,
-}: EventOf<'eviction'>): object {
-  return {
-    ...orderFields(order),
-    evictor,
-    outcome: outcome.kind,
-    ...whyOf(outcome),
-    handedOver: isHandedOver === true ? true : undefined,
-    reactionMs: reactionMs === undefined ? undefined : Math.round(reactionMs),
-    tookMs: Math.round(tookMs),
-    graceGrantedMs: graceGrantedMs === undefined ? undefined : Math.round(graceGrantedMs),
-    ...(hastened === undefined ? {} : hastenedFields(hastened)),
-    oomKilled: isOomKilled === true ? true : undefined,
-    warnings,
-  };
-}
-
-function hastenedFields({ frozenMs, killed, alsoFrozen }: Hastened): object {
-  const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
-  return {
-    frozenMs: frozenMs === undefined ? undefined : Math.round(frozenMs),
-    killedBecause: killed?.because,
-    alsoFrozen: others.length === 0 ? undefined : others,
-  };
-}
-
-function whyOf(outcome: EvictionOutcome): object {
-  switch (outcome.kind) {
-    case 'still-there':
-    case 'refused':
-    case 'unreachable':
-      return { why: outcome.why };
-    case 'dry-run':
-      return { because: outcome.because };
-    case 'gone':
-      return { alreadyDeleted: outcome.wasAlreadyDeleted };
-  }
-}
-
-function orderFields(order: EvictionOrder): object {
-  const { pod, trigger, gracePeriodSeconds, candidates, message, evidence } = order;
-  // null: the pod has no controller to recreate it.
-  const name = {
-    ...nameFields(pod),
-    controller: pod.controllerKind ?? null,
-    attempt: order.retry && order.retry.attempt,
-  };
-  if (trigger.kind !== 'threshold') {
-    const what =
-      trigger.kind === 'taint' ? { signal: null, taint: trigger.taint } : { signal: trigger.limit };
-    const limit = { ...name, ...what, threshold: null, available: null };
-    return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
-  }
-  const { signal, type, value } = trigger.threshold;
-  const memoryLimitBytes = podMemoryLimitBytes(pod);
-  return {
-    ...name,
-    memoryLimitBytes: memoryLimitBytes ?? undefined,
-    signal,
-    threshold: { signal, type, value },
-    ...amountsOf(trigger),
-    ...evidenceFields(evidence),
-    gracePeriodSeconds,
-    rank: candidates,
-    message,
-  };
-}
-
-/** Field names follow NodeStatus, except for the time, which is formatted like the record's other times. */
-function evidenceFields(evidence: EvictionEvidence = {}): object {
-  const { memAvailableBytes, psi, metSinceMs, confirmedBy, growing } = evidence;
-  return {
-    growing,
-    memAvailableBytes,
-    psi,
-    confirmedBy,
-    metSince: metSinceMs === undefined ? undefined : new Date(metSinceMs).toISOString(),
-  };
 }

@@ -17,19 +17,12 @@ const OUTCOMES = new Map([
 ]);
 
 export function evictionDecision(
-  {
-    atMs,
-    pod,
-    cause,
-    outcome,
-    oomKilled,
-    alreadyDeleted,
-    insteadOf,
-  }: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string },
+  eviction: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string },
   report?: string,
 ): PageDecision {
+  const { atMs, pod, cause, outcome, insteadOf } = eviction;
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
-  const what = OUTCOMES.get(shownOutcome({ outcome, oomKilled, alreadyDeleted }));
+  const what = OUTCOMES.get(shownOutcome(eviction));
   return {
     atMs,
     text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,

@@ -1,4 +1,5 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { overviewEviction } from '#agent/decide/overview/eviction-outcome.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
 import { type EvictionTrigger, isEarly } from '#agent/model/eviction.ts';
@@ -30,23 +31,13 @@ export class DecisionRecorder {
   add(timed: TimedEvent): void {
     const { event, wallMs } = timed;
     if (event.kind === 'evicting' || event.kind === 'eviction') {
-      const { pod, trigger } = event.order;
+      const record = auditRecord(timed);
+      const eviction = overviewEviction(record);
+      if (eviction === undefined) return;
+      const { pod } = event.order;
+      const atMs = event.kind === 'eviction' ? wallMs - event.tookMs : wallMs;
       this.evictions.delete(podKey(pod));
-      this.evictions.set(podKey(pod), {
-        ...(event.kind === 'eviction'
-          ? {
-              atMs: wallMs - event.tookMs,
-              outcome: event.outcome.kind,
-              oomKilled: event.isOomKilled,
-              alreadyDeleted: event.outcome.kind === 'gone' ? event.outcome.wasAlreadyDeleted : undefined,
-            }
-          : { atMs: wallMs, outcome: 'evicting' }),
-        pod: podName(pod),
-        uid: pod.uid ?? null,
-        cause: triggerName(trigger),
-        record: auditRecord(timed),
-        insteadOf: this.#replaceChoice(event),
-      });
+      this.evictions.set(podKey(pod), { ...eviction, atMs, record, insteadOf: this.#replaceChoice(event) });
       for (const key of [...this.evictions.keys()].slice(0, -KEPT)) this.evictions.delete(key);
     } else if (!OMITTED.includes(event.kind) && !isRoutine(event)) {
       if (event.kind === 'condition' && !event.status) this.#chosen.delete(event.type);
@@ -76,9 +67,4 @@ export class DecisionRecorder {
     this.others.push({ atMs: wallMs, text: line });
     if (this.others.length > KEPT) this.others.shift();
   }
-}
-
-function triggerName(trigger: EvictionTrigger): string {
-  if (trigger.kind === 'threshold') return trigger.threshold.signal;
-  return trigger.kind === 'taint' ? `taint ${trigger.taint.key}` : trigger.limit;
 }

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import {
+  EVICTION_END,
   FORECAST,
   OOM_KILL,
   type RecordedEviction,
@@ -61,7 +62,7 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
       const stall = IS_STALL.test(line) ? parseAs(STALL, line) : undefined;
       if (stall?.pod === pod) stalls = [stall];
       if (!IS_EVICTION.test(line)) return;
-      const record = recordedEviction(parsedOrUndefined(line));
+      const record = recordedEviction(parseAs(z.unknown(), line));
       if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
       else if (podName(record) === pod) addRecord(evictions, withForecast(record, forecasts));
       else {
@@ -88,26 +89,10 @@ function withForecast(
 function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
   const last = evictions.at(-1);
   const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
-  const { outcome, why, handedOver, graceGrantedMs, oomKilled, alreadyDeleted } = record;
+  const { outcome, why, handedOver } = record;
   if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
-  else
-    evictions[evictions.length - 1] = {
-      ...last,
-      outcome,
-      why,
-      handedOver,
-      graceGrantedMs,
-      oomKilled,
-      alreadyDeleted,
-    };
-}
-
-function parsedOrUndefined(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
+  // What the earlier run did to the pod still holds, but its reason for handing over does not.
+  else evictions[evictions.length - 1] = { ...last, ...EVICTION_END.parse(record), why, handedOver };
 }
 
 async function forEachLine(file: string, take: (line: string, number: number) => void): Promise<void> {
