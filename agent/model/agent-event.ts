@@ -161,6 +161,8 @@ export type AgentEvent =
       readonly hastened?: Hastened;
       /** The kernel's OOM killer struck in the pod before the eviction had ended it. */
       readonly isOomKilled?: boolean;
+      /** A PodDisruptionBudget refused the eviction, and nodeqos deleted the pod anyway. */
+      readonly isBudgetOverridden?: boolean;
       /** What went wrong without ending the eviction. */
       readonly warnings?: readonly string[];
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */

@@ -81,6 +81,8 @@ export const OUTCOME_FLAGS = {
   oomKilled: z.boolean().optional(),
   /** The API server no longer had the pod. */
   alreadyDeleted: z.boolean().optional(),
+  /** The pod was deleted although a PodDisruptionBudget had refused. */
+  budgetOverridden: z.boolean().optional(),
 };
 
 /** What the record of the kind `eviction` adds. */

@@ -23,16 +23,21 @@ export interface Workload {
   readonly endsInMs: number;
 }
 
+export const CREDENTIALS = ['service account', 'kubelet'] as const;
+export type Credentials = (typeof CREDENTIALS)[number];
+
 /** A fake node of a real cluster with an agent on it. Its pods are in a namespace of the node's name. */
 export class ClusterNode {
   readonly name = `node-${randomBytes(4).toString('hex')}`;
   readonly tree: NodeTree;
   readonly #cluster: Cluster;
+  readonly credentials: Credentials;
   readonly #api: Api;
   readonly #deployments = `/apis/apps/v1/namespaces/${this.name}/deployments`;
   #agent: RunningNodeqos | undefined;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, credentials: Credentials = 'service account') {
+    this.credentials = credentials;
     this.#cluster = cluster;
     this.#api = cluster.plane.api;
     this.tree = new NodeTree(join(cluster.plane.folder, this.name));
@@ -72,7 +77,7 @@ export class ClusterNode {
     return this.#cluster.kubelets.podsOf(this.name).length;
   }
 
-  /** The installed ConfigMap and the service account's token, with a test's own settings on top. */
+  /** The installed ConfigMap and the agent's credentials, with a test's own settings on top. */
   configure(settings: object = {}): void {
     const { plane, installation } = this.#cluster;
     const main = {
@@ -89,7 +94,12 @@ export class ClusterNode {
     for (const [name, text] of Object.entries(dropIns))
       this.tree.write(`etc/nodeqos/nodeqos.yaml.d/${name}`, text);
     this.tree.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(main));
-    this.tree.write('etc/nodeqos/kubeconfig', plane.kubeconfig({ tokenFile: 'token' }));
+    this.tree.write(
+      'etc/nodeqos/kubeconfig',
+      this.credentials === 'kubelet'
+        ? plane.kubeletKubeconfig(this.name)
+        : plane.kubeconfig({ tokenFile: 'token' }),
+    );
     this.setToken(installation.token);
   }
 

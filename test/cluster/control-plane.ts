@@ -43,7 +43,7 @@ interface Ports {
   readonly kubelet: number;
 }
 
-/** Real etcd, kube-apiserver (RBAC, the default admission plugins, an audit log) and kube-controller-manager on the loopback. */
+/** Real etcd, kube-apiserver (RBAC, the rights of nodes, admission, an audit log) and kube-controller-manager on the loopback. */
 export class ControlPlane {
   readonly folder = mkdtempSync(join(tmpdir(), 'nodeqos-cluster-'));
   readonly audit = new ServerAudit(this.#path('audit.jsonl'));
@@ -160,6 +160,16 @@ export class ControlPlane {
     });
   }
 
+  /** The text of a kubeconfig as that node's kubelet has it. */
+  kubeletKubeconfig(node: string): string {
+    const { certificate, key } = this.#authority.issue({
+      commonName: `system:node:${node}`,
+      organization: 'system:nodes',
+      use: 'client',
+    });
+    return this.kubeconfig({ 'client-certificate-data': btoa(certificate), 'client-key-data': btoa(key) });
+  }
+
   /** Writes pods straight into etcd, with their status. For thousands of them, that is much cheaper than the API. */
   async storePods(
     pods: readonly { readonly metadata: { namespace: string; name: string } }[],
@@ -273,13 +283,13 @@ export class ControlPlane {
             'enable-priority-and-fairness': false,
           }
         : {
-            'authorization-mode': 'RBAC',
+            'authorization-mode': 'Node,RBAC',
+            'enable-admission-plugins': 'NodeRestriction',
+            'client-ca-file': 'ca.crt',
             'audit-policy-file': 'audit-policy.json',
             'audit-log-path': this.audit.file,
           }),
       ...(isWhole && {
-        'authorization-mode': 'Node,RBAC',
-        'enable-admission-plugins': 'NodeRestriction',
         'allow-privileged': true,
         'kubelet-client-certificate': 'client.crt',
         'kubelet-client-key': 'client.key',

@@ -1,14 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { apiClient } from '#agent/peers/api/api-client.ts';
 import { beside } from '../e2e/support/agent-on-node.ts';
+import { podOf } from '../fakes/cluster/pods.ts';
 import { BINDINGS, Cluster, SERVICE_ACCOUNT } from './cluster.ts';
+import { CREDENTIALS } from './cluster-node.ts';
 import { play, type Story } from './story.ts';
 import { until } from './until.ts';
 
 const FIRST_SEED = Number(process.env['NODEQOS_SEED'] ?? 1);
 const SEED_COUNT = Number(process.env['NODEQOS_SEEDS'] ?? 1);
-/** So many seeds share a control plane. Each has an agent of some 120 MB. */
-const SIDE_BY_SIDE = 20;
+/** So many seeds share a control plane. Each has up to two agents of some 120 MB. */
+const SIDE_BY_SIDE = 10;
 const SEEDS = Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index);
 const BATCHES = SEEDS.flatMap((_, index) =>
   index % SIDE_BY_SIDE === 0 ? [SEEDS.slice(index, index + SIDE_BY_SIDE)] : [],
@@ -54,6 +59,8 @@ async function beginWithBudgets(
 }
 
 describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds %s', (_, seeds) => {
+  const playWithBoth = (script: Parameters<typeof play>[2]) => play(cluster, seeds, script, CREDENTIALS);
+
   beforeAll(async () => {
     cluster = await Cluster.start();
     await install();
@@ -80,7 +87,7 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
     ])(
       'with %s over the hog, only pods above their requests go, and the remedy is named',
       (_name, budgets, status) =>
-        play(cluster, seeds, (each) =>
+        playWithBoth((each) =>
           each(async (story) => {
             const { node } = story;
             await beginWithBudgets(story, budgets);
@@ -93,13 +100,14 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
             await story.hogAnswered(status, 2);
             await story.removeBudgets();
             await story.hogReplaced();
+            expect(await story.hogReported()).not.toContain('overrode');
             expect(node.requests('delete pods')).toEqual([]);
           }),
         ),
     );
 
     it('budgetRefused: retry asks until the budget lets the hog go', () =>
-      play(cluster, seeds, (each) =>
+      playWithBoth((each) =>
         each(async (story) => {
           await beginWithBudgets(story, ['one'], { budgetRefused: 'retry' });
           await story.hogAnswered(429, 3);
@@ -108,6 +116,23 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
           );
           await story.removeBudgets();
           await story.hogReplaced();
+        }),
+      ));
+
+    it('a pod that the server no longer has counts as already deleted', () =>
+      playWithBoth((each) =>
+        each(async (story) => {
+          await story.prepare();
+          story.mayGo.add('removed');
+          const { tree, name: namespace } = story.node;
+          const access = { kubeconfig: `${tree.root}/etc/nodeqos/kubeconfig`, deadlineMs: 60_000 };
+          const client = await apiClient({ access, env: {}, clock: systemClock });
+          const pod = podOf({ metadata: { namespace, name: 'removed', uid: 'u1' } });
+          const outcome = await createApiEvictor({ client, clock: systemClock }).evict(
+            { pod, place: undefined, gracePeriodSeconds: 1 },
+            new AbortController().signal,
+          );
+          expect(outcome).toEqual({ kind: 'gone', wasAlreadyDeleted: true });
         }),
       ));
 
@@ -133,7 +158,7 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
   it('components/override-budgets deletes the hog that a budget protects', async ({ onTestFinished }) => {
     onTestFinished(() => install());
     await install('override-budgets');
-    await play(cluster, seeds, (each) =>
+    await playWithBoth((each) =>
       each(async (story) => {
         await story.start({ eviction: API_ONLY });
         await story.protectHog('one');
@@ -141,6 +166,8 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
         await story.hogAnswered(429);
         await story.hogReplaced();
         expect(story.node.requests('delete pods')[0]).toMatchObject({ name: story.hog });
+        expect(await story.hogReported()).toContain("overrode the pod's PodDisruptionBudget");
+        expect(story.node.records('eviction')).toMatchObject([{ budgetOverridden: true }]);
       }),
     );
   });
@@ -169,7 +196,7 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
     }));
 
   it('an API server that hangs costs no pod but the hog', () =>
-    play(cluster, seeds, async (each) => {
+    playWithBoth(async (each) => {
       await each((story) => story.start({ eviction: API_ONLY, api: SHORT_DEADLINE }));
       await cluster.plane.whileHanging(async () => {
         await each(beginEvicting);
@@ -192,7 +219,7 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
     }));
 
   it('an API server that is down when the shortage begins costs no pod but the hog', () =>
-    play(cluster, seeds, async (each) => {
+    playWithBoth(async (each) => {
       await each((story) => story.start({ eviction: API_ONLY }));
       await cluster.plane.whileDown(async () => {
         await each(beginEvicting);

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { SimRandom } from '../fakes/simulation/sim-random.ts';
 import type { Api } from './api.ts';
 import type { Cluster } from './cluster.ts';
-import { ClusterNode, type Workload } from './cluster-node.ts';
+import { ClusterNode, type Credentials, type Workload } from './cluster-node.ts';
 import { until } from './until.ts';
 
 const EVICT = 'create pods/eviction';
@@ -23,8 +23,8 @@ export class Story {
   readonly #seed: number;
   readonly #budgets: string;
 
-  constructor(cluster: Cluster, seed: number) {
-    this.node = new ClusterNode(cluster);
+  constructor(cluster: Cluster, seed: number, credentials?: Credentials) {
+    this.node = new ClusterNode(cluster, credentials);
     this.random = new SimRandom(seed);
     this.#api = cluster.plane.api;
     this.#seed = seed;
@@ -90,6 +90,20 @@ export class Story {
     expect(this.node.tree.killed, 'pods killed behind the API server’s back').toEqual([]);
   }
 
+  /** Waits until the audit log and an Event say that the hog was evicted, and returns the Event's message. */
+  async hogReported(): Promise<string | undefined> {
+    const { node } = this;
+    await this.until('the eviction is recorded as done', () =>
+      node.records('eviction').some(({ name, outcome }) => name === this.hog && outcome === 'gone'),
+    );
+    const events = () =>
+      this.#api.list<{ readonly message: string }>(
+        `/api/v1/namespaces/${node.name}/events?fieldSelector=reason=Evicted,involvedObject.name=${this.hog}`,
+      );
+    await this.until('the eviction is posted as done', async () => (await events()).length > 0);
+    return (await events())[0]?.message;
+  }
+
   async shortageOver(): Promise<void> {
     await this.until('the agent sees no shortage', async () => {
       const state = await this.node.state();
@@ -122,7 +136,10 @@ export class Story {
       await run(this);
     } catch (cause) {
       const log = this.node.log.replace(/^.* wrote memory\..*\n/gm, '');
-      throw new Error(`seed ${this.#seed}: ${String(cause)}\n${log.slice(-6000)}`, { cause });
+      throw new Error(
+        `seed ${this.#seed}, as the ${this.node.credentials}: ${String(cause)}\n${log.slice(-6000)}`,
+        { cause },
+      );
     }
   }
 }
@@ -131,13 +148,14 @@ type Step = (story: Story) => Promise<void>;
 /** Runs a step on the nodes of all seeds at once, and waits for all of them. */
 type OnEachNode = (step: Step) => Promise<void>;
 
-/** Plays a story on one node for each seed, side by side, so that they share the control plane's outages. */
+/** Plays a story on one node for each seed and kind of credentials, side by side, so that they share the control plane's outages. */
 export async function play(
   cluster: Cluster,
   seeds: readonly number[],
   script: (each: OnEachNode) => Promise<void>,
+  credentials: readonly Credentials[] = ['service account'],
 ): Promise<void> {
-  const stories = seeds.map((seed) => new Story(cluster, seed));
+  const stories = seeds.flatMap((seed) => credentials.map((one) => new Story(cluster, seed, one)));
   const each: OnEachNode = async (step) => {
     const results = await Promise.allSettled(stories.map((story) => story.step(step)));
     for (const result of results) if (result.status === 'rejected') throw result.reason;

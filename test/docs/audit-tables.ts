@@ -63,6 +63,7 @@ const ENDED = {
     failures: [],
   },
   isOomKilled: true,
+  isBudgetOverridden: true,
   warnings: [],
 } as const;
 

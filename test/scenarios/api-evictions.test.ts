@@ -29,7 +29,7 @@ function nodeWith(answer: (request: string) => ScriptedAnswer): { node: ShortNod
       asked.push(request);
       return answer(request);
     });
-    return createApiEvictor({ client, clock, budgetRefused: 'pass-over' });
+    return createApiEvictor({ client, clock });
   };
   return { node: new ShortNode(evictor), asked };
 }

@@ -15,7 +15,7 @@ import { API_TROUBLES, SimApi } from '../fakes/simulation/sim-api.ts';
 class Shop {
   readonly api = new SimApi();
   readonly node = new ShortNode((clock) =>
-    createApiEvictor({ client: this.api.client(clock, () => undefined), clock, budgetRefused: 'pass-over' }),
+    createApiEvictor({ client: this.api.client(clock, () => undefined), clock }),
   );
   readonly ended: string[] = [];
   #seconds = 0;

@@ -104,6 +104,7 @@ function fromTable(random: SimRandom): EvictionSettings {
     policy: {
       ...policy,
       ...(evictor === 'api' && { neverKills: true }),
+      ...(budgetRefused === 'delete' && { overridesBudgets: true }),
       ...(budgetRefused === 'retry' && { retriesBudgets: true }),
     },
     evictor,

@@ -237,7 +237,7 @@ export class SimulatedAgent {
   }
 
   #config(settings: SimSettings): ActiveConfiguration {
-    const { mode, policy, evictions, evictor, budgetRefused, memoryQos, intervals } = settings;
+    const { mode, policy, evictions, evictor, memoryQos, intervals } = settings;
     this.#reader.own = this.#ownReader(settings);
     const { kernel } = this.#parts;
     const clock = this.#clock;
@@ -247,10 +247,7 @@ export class SimulatedAgent {
       reader: this.#reader,
       eviction: {
         policy,
-        evictor:
-          evictor === 'cgroup'
-            ? this.#evictor
-            : this.#observed(createApiEvictor({ client, clock, budgetRefused })),
+        evictor: evictor === 'cgroup' ? this.#evictor : this.#observed(createApiEvictor({ client, clock })),
         mayKill: kernel !== undefined && evictor === 'auto' && evictions === 'on',
         fallbacks: evictor === 'auto' ? [this.#evictor] : [],
         evictions,

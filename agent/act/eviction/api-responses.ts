@@ -20,12 +20,20 @@ export type Verdict =
   | { readonly kind: 'gone'; readonly wasAlreadyDeleted?: true }
   /** The UID differs, or a concurrent update won: reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
-  | { readonly kind: 'budget'; readonly why: string; readonly retryAfterMs?: number }
-  | { readonly kind: 'refused'; readonly why: string }
+  | BudgetRefusal
+  | { readonly kind: 'refused'; readonly why: string; readonly isWithdrawn?: true }
   /** A 429 or 5xx that is not a refusal: the same request may succeed in a moment. */
   | { readonly kind: 'busy'; readonly why: string; readonly retryAfterMs?: number }
   /** About the server, the credentials or the role; it says nothing about the pod. */
   | { readonly kind: 'unreachable'; readonly why: string };
+
+export interface BudgetRefusal {
+  readonly kind: 'budget';
+  readonly why: string;
+  readonly retryAfterMs?: number;
+  /** Set if the deletion that was to override the budget has been refused as well. */
+  readonly whyNotDeleted?: string;
+}
 
 /**
  * Classifies the response to POST pods/NAME/eviction or DELETE pods/NAME. A disruption budget refuses with 429 and the
@@ -65,15 +73,18 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
 /** Whether a 404 is about the pod or its namespace, and not about the path, or from something that is not an API server. */
 function isPodMissing(answer: ApiAnswer): boolean {
   const kind = missingKind(answer);
-  return kind === 'pods' || kind === 'namespaces';
+  // NodeRestriction looks the pod up first, and uses the singular.
+  return kind === 'pods' || kind === 'pod' || kind === 'namespaces';
 }
 
 function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
   if (statusKind(answer) === 'poddisruptionbudget') return { kind: 'budget', why: statusText(answer) };
   // A terminating namespace accepts no new objects, and deletes its pods anyway.
-  return statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating')
-    ? { kind: 'accepted', isLeftToNamespace: true }
-    : { kind: isAuthFailure(answer) ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
+  if (statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating'))
+    return { kind: 'accepted', isLeftToNamespace: true };
+  // A role that may not delete can still evict the pods that no budget protects.
+  const concernsAllPods = isAuthFailure(answer) && asked.verb !== 'delete';
+  return { kind: concernsAllPods ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
 }
 
 function tooMany(answer: ApiAnswer): Verdict {
@@ -119,6 +130,19 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
   const endsBy = asString(metadata['deletionTimestamp']);
   const finalizers = (asList(metadata['finalizers']) ?? []).flatMap((one) => asString(one) ?? []);
   return { kind: 'there', finalizers, endsBy };
+}
+
+/** The node whose own credentials a 403 has turned down; undefined for any other response or user. */
+export function forbiddenNode({ status, body }: ApiAnswer): string | undefined {
+  const message = asString(asRecord(body)?.['message']) ?? '';
+  return status === 403 ? /User "system:node:([a-z0-9.-]+)"/.exec(message)?.[1] : undefined;
+}
+
+/** Like `readEvictedPod`, for a list that selects the pod by its name. */
+export function readListedPod(answer: ApiAnswer, uid: string, asked: RbacRequest): EvictedPodStatus {
+  const items = isDone(answer) ? asList(asRecord(answer.body)?.['items']) : undefined;
+  if (items?.length === 0) return { kind: 'gone' };
+  return readEvictedPod({ ...answer, body: items?.[0] ?? answer.body }, uid, asked);
 }
 
 /** Why an evicted pod is still there, as the end of a message. */

@@ -102,11 +102,7 @@ async function apiEvictor({ env, inputs }: Parts): Promise<Evictor | string> {
   const client = await orFailure(() => inputs.peers.api());
   if (client instanceof Failure) return client.message;
   const { createApiEvictor } = await import('#agent/act/eviction/evict-api.ts');
-  return createApiEvictor({
-    client,
-    clock: env.clock,
-    budgetRefused: inputs.settings.eviction.budgetRefused,
-  });
+  return createApiEvictor({ client, clock: env.clock });
 }
 
 function lazyEvictor(

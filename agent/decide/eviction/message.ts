@@ -143,3 +143,6 @@ function consumption(who: string, used: bigint, request: Quantity, resource: str
   const usage = formatQuantity(quantityOf(used, 'BinarySI'));
   return `${who} was using ${usage}, request is ${formatQuantity(request)}, has larger consumption of ${resource}. `;
 }
+
+export const BUDGET_OVERRIDDEN =
+  "nodeqos overrode the pod's PodDisruptionBudget (eviction.budgetRefused: delete)";

@@ -3,6 +3,7 @@ import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal } from '#config/signal.ts';
+import { BUDGET_OVERRIDDEN } from '../eviction/message.ts';
 import { podName } from '../pods/pod.ts';
 import { amountText, type StarvedResource, starvedResource, valueText } from '../signals/usage.ts';
 import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';
@@ -46,6 +47,7 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
     title: `${podName(eviction)} ${evictionVerdict(eviction)}`,
     happened: [
       ...causeSentences(eviction),
+      ...(eviction.budgetOverridden === true ? [`${BUDGET_OVERRIDDEN}.`] : []),
       outcomeSentence(eviction),
       ...(eviction.controller === null ? [NO_CONTROLLER] : []),
     ],

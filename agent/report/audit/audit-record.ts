@@ -1,9 +1,5 @@
 import { forecastEntry } from '#agent/decide/forecast/describe.ts';
-import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
-import { amountsOf } from '#agent/decide/signals/accounting.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
-import type { EvictionEvidence, EvictionOrder, EvictionOutcome, Hastened } from '#agent/model/eviction.ts';
-import type { Pod } from '#agent/model/pod.ts';
 import { evictingFields, evictionFields, nameFields } from './eviction-fields.ts';
 
 /**

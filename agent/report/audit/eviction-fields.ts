@@ -1,8 +1,7 @@
 // Writes the records of an eviction. Their types come from the schema that reads them back.
-import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { amountsOf } from '#agent/decide/signals/accounting.ts';
-import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type { EvictionEvidence, EvictionOrder, EvictionOutcome, Hastened } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type {
@@ -38,6 +37,7 @@ export function evictionFields({
   isHandedOver,
   hastened,
   isOomKilled,
+  isBudgetOverridden,
   warnings,
 }: EventOf<'eviction'>): RecordedStart & RecordedEnd {
   return {
@@ -51,6 +51,7 @@ export function evictionFields({
     graceGrantedMs: graceGrantedMs === undefined ? undefined : Math.round(graceGrantedMs),
     ...(hastened === undefined ? {} : hastenedFields(hastened)),
     oomKilled: isOomKilled === true ? true : undefined,
+    budgetOverridden: isBudgetOverridden === true ? true : undefined,
     warnings,
   };
 }

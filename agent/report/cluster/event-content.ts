@@ -1,4 +1,4 @@
-import { resourceName } from '#agent/decide/eviction/message.ts';
+import { BUDGET_OVERRIDDEN, resourceName } from '#agent/decide/eviction/message.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { amountText, valueText } from '#agent/decide/signals/usage.ts';
@@ -62,7 +62,8 @@ export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   if (outcome.kind === 'gone' && outcome.wasAlreadyDeleted === true) return [];
   const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
   if (isRepeat || event.isHandedOver === true) return [];
-  const [reason, message] = reasonAndMessage(event);
+  const [reason, text] = reasonAndMessage(event);
+  const message = event.isBudgetOverridden === true ? `${text.trimEnd()} ${BUDGET_OVERRIDDEN}.` : text;
   return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
 }
 

@@ -1,3 +1,4 @@
+import { BUDGET_OVERRIDDEN } from '#agent/decide/eviction/message.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -250,7 +251,11 @@ function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line 
 function evictionLine(event: EventOf<'eviction'>): Line {
   const { hastened, warnings = [] } = event;
   const { level, text } = outcomeLine(event);
-  const clauses = [...(hastened === undefined ? [] : hastenedClauses(hastened, event.order)), ...warnings];
+  const clauses = [
+    ...(event.isBudgetOverridden === true ? [BUDGET_OVERRIDDEN] : []),
+    ...(hastened === undefined ? [] : hastenedClauses(hastened, event.order)),
+    ...warnings,
+  ];
   const isRaised = clauses.length > 0 && (level === 'debug' || (level === 'notice' && warnings.length > 0));
   return { level: isRaised ? 'warning' : level, text: [text, ...clauses].join('; ') };
 }

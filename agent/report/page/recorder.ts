@@ -2,7 +2,7 @@ import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { overviewEviction } from '#agent/decide/overview/eviction-outcome.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
-import { type EvictionTrigger, isEarly } from '#agent/model/eviction.ts';
+import { isEarly } from '#agent/model/eviction.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision } from '#agent/model/page.ts';
 import { conditionOf, type NodeCondition } from '#config/signal.ts';

@@ -180,6 +180,7 @@ export function outcomeEvent(
     tookMs: ended.endedAtMs - ended.startedAtMs,
     graceGrantedMs: wasAsked ? grantedMs : undefined,
     isOomKilled: ended.isOomKilled || undefined,
+    isBudgetOverridden: ended.isBudgetOverridden || undefined,
     warnings: warnings.length === 0 ? undefined : warnings,
     isFallback: ended.isFallback || undefined,
     isHandedOver: (isStopping && outcome.kind === 'still-there') || undefined,

@@ -206,27 +206,24 @@ describe('datagrams', () => {
 });
 
 describe('triggers on pressure', () => {
-  it('call when they fire, and never again after they were disarmed', async () => {
+  it('call when they fire, unless they were disarmed', async () => {
     const before = openDescriptors();
-    let trigger: ArmedTrigger | undefined;
-    const fired = await new Promise<number>((resolve, reject) => {
-      let calls = 0;
+    const calls = { disarmed: 0, witness: 0 };
+    const arm = (name: keyof typeof calls): ArmedTrigger => {
       const armed = native.armPressureTrigger(PRESSURE, EASY_TRIGGER, () => {
-        calls += 1;
-        resolve(calls);
+        calls[name] += 1;
       });
-      if (!armed.ok) {
-        reject(new Error(armed.code));
-        return;
-      }
-      trigger = armed.value;
-      for (let count = 0; count < 6; count += 1) start('while :; do :; done');
-      setTimeout(reject, LONGEST_EVENT_MS, new Error('it did not fire'));
-    });
-    expect(fired).toBe(1);
-    trigger?.disarm();
-    trigger?.disarm();
+      if (!armed.ok) throw new Error(armed.code);
+      return armed.value;
+    };
+    const [disarmed, witness] = [arm('disarmed'), arm('witness')];
+    disarmed.disarm();
+    disarmed.disarm();
+    for (let count = 0; count < 6; count += 1) start('while :; do :; done');
+    await expect.poll(() => calls.witness, { timeout: LONGEST_EVENT_MS }).toBeGreaterThan(0);
+    witness.disarm();
     await expect.poll(openDescriptors, { timeout: LONGEST_EVENT_MS }).toBe(before);
+    expect(calls.disarmed).toBe(0);
   });
 
   it.each([

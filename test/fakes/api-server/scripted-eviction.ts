@@ -1,6 +1,7 @@
-import { type ApiEvictorOptions, createApiEvictor } from '#agent/act/eviction/evict-api.ts';
+import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { type PodParts, podOf } from '../cluster/pods.ts';
@@ -40,7 +41,7 @@ export interface Scene {
   readonly remove?: readonly ScriptedAnswer[];
   readonly metadata?: PlainRecord;
   readonly grace?: number;
-  readonly budgetRefused?: ApiEvictorOptions['budgetRefused'];
+  readonly budgetRefused?: NodeQosSettings['eviction']['budgetRefused'];
   readonly abortAtMs?: number;
 }
 
@@ -50,6 +51,7 @@ export interface Played {
   readonly asked: readonly string[];
   readonly api: ScriptedApi;
   readonly warnings: readonly string[];
+  readonly isBudgetOverridden: boolean;
   /** When the evictor allowed a kill. */
   readonly deletedAtMs: readonly number[];
   readonly endedAtMs: number | undefined;
@@ -68,18 +70,23 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
     const left = answers[method as keyof typeof answers];
     return (left.length > 1 ? left.shift() : left[0]) ?? GONE;
   });
-  const evictor = createApiEvictor({ client: api, clock, budgetRefused: scene.budgetRefused ?? 'pass-over' });
+  const evictor = createApiEvictor({ client: api, clock });
   const parts: PodParts = { metadata: { namespace: 'shop', name: 'cache', uid: 'u1', ...scene.metadata } };
   const warnings: string[] = [];
   const onWarning = (sentence: string) => warnings.push(sentence);
   const deletedAtMs: number[] = [];
   const onDeleted = () => deletedAtMs.push(clock.nowMs());
+  let isBudgetOverridden = false;
   const target = {
     pod: podOf(parts),
     place: undefined,
     gracePeriodSeconds: scene.grace ?? 1,
     onWarning,
     onDeleted,
+    overridesBudgets: () => scene.budgetRefused === 'delete',
+    onBudgetOverridden: () => {
+      isBudgetOverridden = true;
+    },
   };
   const end = new AbortController();
   let outcome: EvictionOutcome | undefined;
@@ -97,5 +104,5 @@ export async function play(scene: Scene, forMs = 120_000): Promise<Played> {
   const asked = api.requests.map(
     ({ method, path, atMs }) => `${method}${path.slice(POD.length)} ${atMs / 1000}`,
   );
-  return { outcome, asked, api, warnings, deletedAtMs, endedAtMs };
+  return { outcome, asked, api, warnings, isBudgetOverridden, deletedAtMs, endedAtMs };
 }

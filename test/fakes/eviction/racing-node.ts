@@ -1,4 +1,3 @@
-import type { ApiEvictorOptions } from '#agent/act/eviction/evict-api.ts';
 import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
@@ -6,6 +5,7 @@ import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import type { CgroupIdentity, Clock, NodeReader } from '#agent/ports.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { answered, noAnswer, podNotFound } from '../api-server/scripted-api.ts';
 import { BUDGET, TOLD } from '../api-server/scripted-eviction.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
@@ -69,7 +69,7 @@ export class RacingNode {
   agent: RacingAgent;
   pendingText = '{"schemaVersion":1,"bootId":null,"pending":[]}';
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });
-  budgetRefused: ApiEvictorOptions['budgetRefused'] = 'pass-over';
+  budgetRefused: NodeQosSettings['eviction']['budgetRefused'] = 'pass-over';
   intervals: TickIntervals = { intervalMs: 50, minIntervalMs: 50 };
   /** Usage moves in steps of this length. */
   stepMs = 10;

@@ -9,6 +9,8 @@ export interface KeyPair {
 /** Who a certificate is for. */
 export interface CertificateOf {
   readonly commonName: string;
+  /** A Kubernetes API server takes it as the user's group. */
+  readonly organization?: string;
   readonly use: 'server' | 'client';
   /** Such as `IP:127.0.0.1` and `DNS:localhost`, which are those of a server unless others are given. */
   readonly names?: readonly string[];
@@ -24,7 +26,7 @@ export class CertificateAuthority implements KeyPair {
   constructor(commonName = 'test-authority', parent?: CertificateAuthority) {
     const issuer = parent && { commonName: parent.#commonName, key: parent.key };
     const { certificate, key } = made(
-      commonName,
+      { commonName },
       [extension(BASIC_CONSTRAINTS, der(TAG.boolean, hex('ff')))],
       issuer,
     );
@@ -40,7 +42,7 @@ export class CertificateAuthority implements KeyPair {
       extension(EXTENDED_KEY_USAGE, USES[of.use]),
       ...(names.length === 0 ? [] : [extension(SUBJECT_ALT_NAME, ...names.map(generalName))]),
     ];
-    return made(of.commonName, extensions, { commonName: this.#commonName, key: this.key });
+    return made(of, extensions, { commonName: this.#commonName, key: this.key });
   }
 }
 
@@ -60,6 +62,7 @@ const TAG = {
 const NAME_TAGS: Readonly<Record<string, number>> = { email: 0x81, DNS: 0x82, URI: 0x86, IP: 0x87 };
 
 const COMMON_NAME = der(TAG.oid, hex('550403'));
+const ORGANIZATION = der(TAG.oid, hex('55040a'));
 const SUBJECT_KEY_IDENTIFIER = der(TAG.oid, hex('551d0e'));
 const SUBJECT_ALT_NAME = der(TAG.oid, hex('551d11'));
 const BASIC_CONSTRAINTS = der(TAG.oid, hex('551d13'));
@@ -71,7 +74,7 @@ const DAY_MS = 86_400_000;
 
 /** Without an issuer, it signs for itself. */
 function made(
-  commonName: string,
+  { commonName, organization }: Pick<CertificateOf, 'commonName' | 'organization'>,
   extensions: readonly Buffer[],
   issuer?: { readonly commonName: string; readonly key: string },
 ): KeyPair {
@@ -89,7 +92,7 @@ function made(
     ECDSA_WITH_SHA256,
     distinguishedName(signer.commonName),
     sequence(utcTime(Date.now() - DAY_MS), utcTime(Date.now() + 2 * DAY_MS)),
-    distinguishedName(commonName),
+    distinguishedName(commonName, organization),
     publicKey.export({ type: 'spki', format: 'der' }),
     der(TAG.extensions, sequence(...extensions, ...identifiers)),
   );
@@ -101,8 +104,13 @@ function identifierOf(key: string): Buffer {
   return createHash('sha1').update(key).digest();
 }
 
-function distinguishedName(commonName: string): Buffer {
-  return sequence(der(TAG.set, sequence(COMMON_NAME, der(TAG.utf8, Buffer.from(commonName)))));
+function distinguishedName(commonName: string, organization?: string): Buffer {
+  const part = (oid: Buffer, text: string): Buffer =>
+    der(TAG.set, sequence(oid, der(TAG.utf8, Buffer.from(text))));
+  return sequence(
+    ...(organization === undefined ? [] : [part(ORGANIZATION, organization)]),
+    part(COMMON_NAME, commonName),
+  );
 }
 
 function extension(oid: Buffer, ...values: readonly Buffer[]): Buffer {

@@ -137,7 +137,6 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
     },
   };
   const { minIntervalMs } = SETTINGS.loop;
-  const budgetRefused = twin.life.overridesBudgets ? 'delete' : SETTINGS.eviction.budgetRefused;
   const client = apiOf(twin, watcher).client(clock, () => undefined);
   return {
     mode: 'enforce',
@@ -147,8 +146,8 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
       node.layout,
     ),
     eviction: {
-      policy,
-      evictor: createApiEvictor({ client, clock, budgetRefused }),
+      policy: { ...policy, overridesBudgets: twin.life.overridesBudgets || undefined },
+      evictor: createApiEvictor({ client, clock }),
       mayKill: true,
       evictions: 'on',
       maxSampleAgeMs: 3 * SETTINGS.loop.intervalMs,

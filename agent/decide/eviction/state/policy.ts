@@ -44,6 +44,8 @@ export interface EvictionPolicy {
    * Set by `eviction.budgetRefused: retry`: after a disruption budget refuses, ask again for a while before trying other pods.
    */
   readonly retriesBudgets?: true;
+  /** Set by `eviction.budgetRefused: delete`: after a disruption budget refuses, delete the pod. */
+  readonly overridesBudgets?: true;
   /**
    * Set if eviction.evictor is explicitly `api`. nodeqos then leaves stopping pods to the kubelet, and so cannot shorten a grace
    * period that has begun.
@@ -89,6 +91,7 @@ export function evictionPolicy(
     overrides: nodeqos.overrides,
     groups: nodeqos.eviction.groups,
     hasOwnThresholds: derivesThresholds(nodeqos) || thresholds !== undefined ? true : undefined,
+    overridesBudgets: budgetRefused === 'delete' ? true : undefined,
     retriesBudgets: budgetRefused === 'retry' ? true : undefined,
     neverKills: evictor === 'api' ? true : undefined,
     backOffMs: nodeqos.eviction.backOffMs,

@@ -1,7 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
-import { BUDGET, NEEDED, POD, play, REMEDY, TOLD } from '#test/fakes/api-server/scripted-eviction.ts';
+import {
+  BUDGET,
+  DYING,
+  GONE,
+  NEEDED,
+  POD,
+  play,
+  REMEDY,
+  type Scene,
+  TOLD,
+  there,
+} from '#test/fakes/api-server/scripted-eviction.ts';
 
 describe('a budget that refuses', () => {
   it.each(['pass-over', 'retry'] as const)(
@@ -89,7 +100,28 @@ describe('a budget that refuses', () => {
     const { outcome } = await play({ tell: [BUDGET], remove: [refusal(403)], budgetRefused: 'delete' });
     const why =
       'the API server at https://10.0.0.1:443 does not let nodeqos delete pods; grant it the verb "delete" on pods in a ClusterRole';
-    expect(outcome).toEqual({ kind: 'unreachable', why });
+    expect(outcome).toEqual({
+      kind: 'refused',
+      why: `a PodDisruptionBudget refuses it: ${NEEDED}; deleting it was refused too: ${why}`,
+      budget: {},
+    });
+  });
+
+  it.each<[string, Scene, boolean]>([
+    ['the deletion is accepted', {}, true],
+    [
+      'the deletion is committed, but its answer is an error',
+      { remove: [refusal(504)], look: [DYING, GONE] },
+      true,
+    ],
+    ['the deletion fails', { remove: [refusal(504)], look: [there()] }, false],
+    ['the deletion is forbidden', { remove: [refusal(403)] }, false],
+    ['somebody else has removed the pod', { remove: [GONE] }, false],
+    ['the budget allows the eviction', { tell: [TOLD] }, false],
+  ])('delete: tells whether the budget was overridden if %s', async (_, scene, isBudgetOverridden) => {
+    expect(await play({ tell: [BUDGET], budgetRefused: 'delete', ...scene })).toMatchObject({
+      isBudgetOverridden,
+    });
   });
 
   it('delete: a server that speaks of budgets there too is not asked for ever', async () => {

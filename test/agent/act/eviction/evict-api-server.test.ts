@@ -36,9 +36,10 @@ afterEach(async () => {
 async function evicted(
   more: Partial<ApiEvictorOptions> = {},
   gracePeriodSeconds = 1,
+  overridesBudgets = () => false,
 ): Promise<EvictionOutcome> {
-  const evictor = createApiEvictor({ client, clock, budgetRefused: 'pass-over', ...more });
-  const target = { pod: podOf({ metadata: CACHE }), place: undefined, gracePeriodSeconds };
+  const evictor = createApiEvictor({ client, clock, ...more });
+  const target = { pod: podOf({ metadata: CACHE }), place: undefined, gracePeriodSeconds, overridesBudgets };
   return await evictor.evict(target, new AbortController().signal);
 }
 
@@ -107,7 +108,7 @@ describe('over the wire, the API evictor', () => {
     evictions.budgets.push({ name: 'b', needed: 2, healthy: 2, pods: ['shop/cache'] });
     // Setting the condition has a short deadline, which must not pass on a busy machine.
     const slow = new FastClock(0.1);
-    expect(await evicted({ budgetRefused: 'delete', clock: slow }, 20)).toEqual({ kind: 'gone' });
+    expect(await evicted({ clock: slow }, 20, () => true)).toEqual({ kind: 'gone' });
     expect(writes()).toEqual([`POST ${POD}/eviction`, `PATCH ${POD}/status`, `DELETE ${POD}`]);
     expect(evictions.told).toEqual([
       { pod: 'shop/cache', uid: 'u1', way: 'deleted', gracePeriodSeconds: 20 },

@@ -16,7 +16,7 @@ describe('the API evictor', () => {
   it('names itself', () => {
     const clock = new FakeClock();
     const client = new ScriptedApi(clock, () => TOLD);
-    expect(createApiEvictor({ client, clock, budgetRefused: 'retry' }).name).toBe('api');
+    expect(createApiEvictor({ client, clock }).name).toBe('api');
   });
 
   it('sends grace period and UID to the API server, and polls until the pod is gone', async () => {

@@ -78,6 +78,17 @@ it('keeps it that the kernel was first, for top and for the report', async () =>
   expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([{ oomKilled: true }]);
 });
 
+it('reports an overridden budget when the next run has finished the eviction', async () => {
+  const file = join(directory, 'overridden.jsonl');
+  const ended = { kind: 'eviction', ...started, reactionMs: 1, tookMs: 1 } as const;
+  const outcome = { kind: 'still-there', why: 'the agent stopped' } as const;
+  appendFileSync(file, line({ ...ended, outcome, isHandedOver: true, isBudgetOverridden: true }));
+  appendFileSync(file, line({ ...ended, outcome: { kind: 'gone' } }));
+  expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([
+    { outcome: 'gone', budgetOverridden: true, why: undefined, handedOver: undefined },
+  ]);
+});
+
 it.each(['missing', '.'])('knows nothing of a log that is no regular file: %s', async (name) => {
   expect(await new AuditTail().read(join(directory, name), pause)).toBeUndefined();
 });

@@ -59,6 +59,15 @@ describe('a turn', () => {
     expect(scene.files.calls).toEqual([]);
   });
 
+  it('drops its queued writes at a reload to dry-run', async () => {
+    scene.with('more', 8n, UNTOUCHED);
+    scene.wanted = [want('pods', 'memory.min', 8192n), want('more', 'memory.min', 8192n)];
+    await scene.loop.reconcile(PODS, 0);
+    scene.use({ mode: 'dry-run' });
+    await scene.loop.idle(0);
+    expect(scene.files.calls.filter((call) => call.startsWith('write')).length).toBeLessThan(2);
+  });
+
   it('begins no more writes than it may in one tick', async () => {
     scene.with('more', 8n, UNTOUCHED);
     scene.wanted = [want('pods', 'memory.min', 8192n), want('more', 'memory.min', 8192n)];
