@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { LimitOwner } from '#agent/model/agent-event.ts';
 import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import {
@@ -158,7 +157,7 @@ export class LimitWrites {
       const { file } = one.kind === 'ready' ? one.write : one.result.write;
       const isHigh = file === 'memory.high';
       if (isBehindHighs && !isHigh) {
-        await this.#waitForHighs();
+        await this.#highQueue.idle(this.#highWaitMs);
         isBehindHighs = false;
       }
       if (this.#isEnding) {
@@ -173,13 +172,6 @@ export class LimitWrites {
         await this.#write(one);
       }
     }
-  }
-
-  async #waitForHighs(): Promise<void> {
-    const timer = new AbortController();
-    const timeout = sleep(this.#highWaitMs, undefined, { signal: timer.signal }).catch(() => undefined);
-    await Promise.race([this.#highQueue.idle(), timeout]);
-    timer.abort();
   }
 
   async #writeHigh(prepared: Prepared<RequestedWrite>): Promise<void> {
@@ -232,7 +224,7 @@ class TaskQueue {
   readonly #concurrency: number;
   readonly #waiting: (() => Promise<void>)[] = [];
   #running = 0;
-  #idleWaiters: (() => void)[] = [];
+  readonly #idleWaiters = new Set<() => void>();
 
   constructor(concurrency: number) {
     this.#concurrency = concurrency;
@@ -249,10 +241,16 @@ class TaskQueue {
     this.#notifyIdle();
   }
 
-  /** Resolves when no task is left. */
-  idle(): Promise<void> {
+  /** Resolves when no task is left, or after `timeoutMs`. A task can hang for good, so a wait that has ended leaves nothing behind. */
+  idle(timeoutMs?: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#idleWaiters.push(resolve);
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#idleWaiters.delete(end);
+        resolve();
+      };
+      const timer = timeoutMs === undefined ? undefined : setTimeout(end, timeoutMs);
+      this.#idleWaiters.add(end);
       this.#notifyIdle();
     });
   }
@@ -274,9 +272,7 @@ class TaskQueue {
 
   #notifyIdle(): void {
     if (this.#running === 0 && this.#waiting.length === 0) {
-      for (const resolve of this.#idleWaiters.splice(0)) {
-        resolve();
-      }
+      for (const end of this.#idleWaiters) end();
     }
   }
 }

@@ -1,4 +1,4 @@
-import { EventEmitter } from 'node:events';
+import { EventEmitter, setMaxListeners } from 'node:events';
 import type * as Dbus from '@jellybrick/dbus-next';
 import type { MessageBus, Variant } from '@jellybrick/dbus-next';
 
@@ -31,8 +31,8 @@ const BUS_TIMES: BusTimes = { answerMs: 15_000, tryAgainMs: 10_000 };
 interface Connection {
   readonly bus: MessageBus;
   readonly library: typeof Dbus;
-  /** Resolves with why it cannot be used any more. */
-  readonly lost: Promise<string>;
+  /** Aborted with the reason why it cannot be used any more. */
+  readonly lost: AbortSignal;
 }
 
 /**
@@ -54,11 +54,10 @@ export class SystemBus {
   async call(call: BusCall): Promise<BusReply> {
     const connection = await this.#opened();
     if (typeof connection === 'string') return { kind: 'away', why: connection };
-    const late: BusReply = {
-      kind: 'away',
-      why: `${call.member} had no answer for ${this.#times.answerMs / 1000} s`,
-    };
-    const reply = await within(this.#times.answerMs, answerTo(call, connection), late);
+    const { answerMs } = this.#times;
+    const late = `${call.member} had no answer for ${answerMs / 1000} s`;
+    const answer = await within(answerMs, answerTo(call, connection), late, connection.lost);
+    const reply: BusReply = typeof answer === 'string' ? { kind: 'away', why: answer } : answer;
     if (reply.kind === 'away') {
       this.#connection = Promise.resolve(reply.why);
       this.#failedAtMs = performance.now();
@@ -96,36 +95,35 @@ async function connect(path: string, timeoutMs: number): Promise<Connection | st
   const bus = library.sessionBus({ busAddress: `unix:path=${path}` });
   // The library's types leave this event out, and without a listener it would end the process.
   const emitter: NodeJS.EventEmitter = bus;
-  const lost = new Promise<string>((resolve) => {
-    emitter.on('error', (error: unknown) => {
-      resolve(`${path}: ${messageOf(error)}`);
-    });
-    // Nor does it report that the peer closed the socket, which would leave a call hanging until its timeout.
-    const connection: unknown = Reflect.get(bus, '_connection');
-    if (connection instanceof EventEmitter) {
-      connection.once('end', () => {
-        resolve(`${path} was closed`);
-      });
-    }
+  const loss = new AbortController();
+  const lost = loss.signal;
+  setMaxListeners(0, lost);
+  emitter.on('error', (error: unknown) => {
+    loss.abort(`${path}: ${messageOf(error)}`);
   });
+  // Nor does it report that the peer closed the socket, which would leave a call hanging until its timeout.
+  const connection: unknown = Reflect.get(bus, '_connection');
+  if (connection instanceof EventEmitter) {
+    connection.once('end', () => {
+      loss.abort(`${path} was closed`);
+    });
+  }
   const greeted = new Promise<Connection>((resolve) => {
     bus.once('connect', () => {
       resolve({ bus, library, lost });
     });
   });
-  const opened = await within(timeoutMs, Promise.race([greeted, lost]), `${path} does not answer`);
+  const opened = await within(timeoutMs, greeted, `${path} does not answer`, lost);
   if (typeof opened === 'string') bus.disconnect();
   return opened;
 }
 
-async function answerTo(call: BusCall, { bus, library, lost }: Connection): Promise<BusReply> {
+async function answerTo(call: BusCall, { bus, library }: Connection): Promise<BusReply> {
   try {
     const body = call.body((type, value) => new library.Variant(type, value));
     const message = new library.Message({ ...call, body });
-    const reply = await Promise.race([bus.call(message), lost]);
-    return typeof reply === 'string'
-      ? { kind: 'away', why: reply }
-      : { kind: 'reply', body: reply?.body ?? [] };
+    const reply = await bus.call(message);
+    return { kind: 'reply', body: reply?.body ?? [] };
   } catch (error) {
     return error instanceof library.DBusError
       ? { kind: 'error', name: error.type, text: error.text }
@@ -137,16 +135,23 @@ function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-async function within<T>(ms: number, wanted: Promise<T>, late: T): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<T>((resolve) => {
-    timer = setTimeout(() => {
-      resolve(late);
-    }, ms);
+/**
+ * Waits for `wanted`, or returns why it will not come. The loss is a signal and not a promise, because a race against a
+ * promise keeps each result for as long as that promise is pending.
+ */
+function within<T>(ms: number, wanted: Promise<T>, late: string, lost: AbortSignal): Promise<T | string> {
+  return new Promise((resolve) => {
+    const end = (result: T | string): void => {
+      clearTimeout(timer);
+      lost.removeEventListener('abort', onLost);
+      resolve(result);
+    };
+    const onLost = (): void => {
+      end(String(lost.reason));
+    };
+    const timer = setTimeout(end, ms, late);
+    lost.addEventListener('abort', onLost);
+    if (lost.aborted) onLost();
+    void wanted.then(end);
   });
-  try {
-    return await Promise.race([wanted, timeout]);
-  } finally {
-    clearTimeout(timer);
-  }
 }

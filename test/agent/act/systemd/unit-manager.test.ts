@@ -2,6 +2,7 @@ import { Message, Variant } from '@jellybrick/dbus-next';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemBus } from '#agent/act/systemd/system-bus.ts';
 import { polkitSupport, systemdVersion, unitManager } from '#agent/act/systemd/unit-manager.ts';
+import { collectGarbage } from '#test/fakes/program/collect-garbage.ts';
 import { FakeSystemd, RunningBus } from '#test/fakes/systemd/message-bus.ts';
 import { lacking } from '#test/package/support/tools.ts';
 
@@ -59,6 +60,21 @@ describe.skipIf(lacking('systemd over a message bus', { 'dbus-daemon': 'dbus-dae
         cgroup: '',
         kept: new Map([['OOMPolicy', 'continue']]),
       });
+    });
+
+    it('keeps no reply while the connection stays open', async () => {
+      await bus.peer('org.example.Peer', (call) => Message.newMethodReturn(call, 's', ['pong']));
+      const ping = async (): Promise<WeakRef<object>> => {
+        const peer = { destination: 'org.example.Peer', path: '/', interface: 'org.example.Peer' };
+        const reply = await systemBus.call({ ...peer, member: 'Ping', signature: '', body: () => [] });
+        if (reply.kind !== 'reply') throw new Error(JSON.stringify(reply));
+        return new WeakRef(reply.body);
+      };
+      const replies = [await ping(), await ping(), await ping()];
+      // The library may still refer to the last one.
+      await ping();
+      collectGarbage();
+      expect(replies.filter((reply) => reply.deref() !== undefined)).toHaveLength(0);
     });
 
     it('sets properties until the next boot, exact to the byte', async () => {

@@ -1,15 +1,11 @@
 import { getEventListeners } from 'node:events';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
 import { apiPods } from '#agent/peers/api/pod-informer.ts';
 import type { Clock } from '#agent/ports.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { PodOfAgent } from '#test/fakes/api-server/pod-of-agent.ts';
 import { scaledClock } from '#test/fakes/clocks/scaled-clock.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
+import { collectGarbage } from '#test/fakes/program/collect-garbage.ts';
 
 it('a watch that has ended leaves nothing on the heap while the agent continues', async () => {
   const server = new ApiServer();
