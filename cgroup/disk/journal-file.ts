@@ -3,6 +3,8 @@ import {
   emptyJournal,
   type Journal,
   type JournalReading,
+  type LiveCgroups,
+  mergeJournals,
   parseJournal,
   printJournal,
   printRecords,
@@ -13,7 +15,7 @@ import {
 } from '../write/journal.ts';
 import { type JournalRecord } from '../write/journal-record.ts';
 import { recordedOriginal } from '../write/originals.ts';
-import { readTextFile } from './bounded-read.ts';
+import { readLines } from './read-lines.ts';
 import {
   appendDurably,
   failureOf,
@@ -30,10 +32,7 @@ export type JournalFileRead =
   | { readonly kind: 'damaged'; readonly message: string }
   | ({ readonly kind: 'failed' } & StateFailure);
 
-/**
- * Appending is cheap. The file is compacted only when repeated lines outnumber the records, or new records outnumber the
- * old ones, by this margin.
- */
+/** Appending is cheap. The file is compacted only when it has doubled since the last time, and grown by this many lines more. */
 const SPARE_LINES = 1000;
 
 /** The journal's file in a state directory. */
@@ -42,10 +41,11 @@ export function journalPath(stateDirectory: string): string {
 }
 
 /** Reads the journal of a state directory; changes nothing. */
-export function readJournalFile(stateDirectory: string): JournalFileRead {
+export function readJournalFile(stateDirectory: string, live: LiveCgroups): JournalFileRead {
   const file = journalPath(stateDirectory);
+  const lines = readLines(file);
   try {
-    const reading = parseJournal({ file, text: readTextFile(file) });
+    const reading = parseJournal(file, lines, live);
     return reading.ok
       ? { kind: 'read', reading: reading.value }
       : { kind: 'damaged', message: reading.message };
@@ -55,6 +55,8 @@ export function readJournalFile(stateDirectory: string): JournalFileRead {
     return code === 'EISDIR'
       ? { kind: 'damaged', message: unusableJournal(file, 'it is a directory') }
       : { kind: 'failed', code, message: systemErrorMessage(file, code) };
+  } finally {
+    lines.return();
   }
 }
 
@@ -68,46 +70,39 @@ export interface JournalFile extends JournalPort {
   forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined>;
   /** Records that a temporary value is over, unless a later write has ended it already. */
   endTemporary(key: string): Promise<StateFailure | undefined>;
+  /** Stores the records again after the file or the lock was lost, together with any that the file has by now. */
+  writeBack(): Promise<StateFailure | undefined>;
 }
 
 export type JournalOpening =
   | { readonly kind: 'open'; readonly journal: JournalFile }
   | Exclude<JournalFileRead, { readonly kind: 'read' | 'missing' }>;
 
-/** Reads the journal of a state directory and opens it; changes nothing yet. Parameters as for journalFile. */
-export function openJournalFile(
-  stateDirectory: string,
-  bootId: string | null,
-  inodeOf: (cgroup: string) => bigint | undefined,
-): JournalOpening {
-  const read = readJournalFile(stateDirectory);
+/** Reads the journal of a state directory and opens it; changes nothing yet. */
+export function openJournalFile(stateDirectory: string, live: LiveCgroups): JournalOpening {
+  const read = readJournalFile(stateDirectory, live);
   if (read.kind === 'damaged' || read.kind === 'failed') return read;
   const reading = read.kind === 'read' ? read.reading : undefined;
-  return { kind: 'open', journal: journalFile(stateDirectory, reading, bootId, inodeOf) };
+  return { kind: 'open', journal: journalFile(stateDirectory, reading, live) };
 }
 
 /**
- * Opens a journal from its parsed file. Stale records (see pruneJournal) are dropped at the next change, and when the
- * file has grown a lot: pods churn for months. Old values are appended and are durable before `record` resolves; every
- * other change replaces the file atomically.
+ * Opens a journal from its parsed file. Old values are appended and are durable before `record` resolves. Every other
+ * change replaces the file atomically and drops the stale records, since pods come and go for months.
  */
 export function journalFile(
   stateDirectory: string,
   read: JournalReading | undefined,
-  bootId: string | null,
-  inodeOf: (cgroup: string) => bigint | undefined,
+  live: LiveCgroups,
 ): JournalFile {
   const path = journalPath(stateDirectory);
-  let journal = read === undefined ? emptyJournal(bootId) : pruneJournal(read.journal, bootId, inodeOf);
-  const stale = (read?.journal.records.size ?? 0) - journal.records.size;
+  let journal = read?.journal ?? emptyJournal(live.bootId);
   /** Whether the file matches `journal`; only a current file can be appended to. */
   let onDisk: 'none' | 'current' | 'outdated' = 'none';
-  if (read !== undefined) {
-    onDisk = read.torn || stale > 0 || read.journal.bootId !== bootId ? 'outdated' : 'current';
-  }
-  let repeats = read?.repeats ?? 0;
+  if (read !== undefined) onDisk = read.isCurrent ? 'current' : 'outdated';
+  let lineCount = read?.lineCount ?? 0;
   /** The record count when the file was last read or rewritten. */
-  let whole = journal.records.size;
+  let compactCount = journal.records.size;
   let lastChange: Promise<unknown> = Promise.resolve();
 
   async function serialized<T>(change: () => Promise<T>): Promise<T> {
@@ -122,26 +117,34 @@ export function journalFile(
     return failure;
   }
 
-  async function replace(next: Journal): Promise<StateFailure | undefined> {
+  async function replace(
+    kept: Journal,
+    added: readonly JournalRecord[] = [],
+  ): Promise<StateFailure | undefined> {
+    const next = recordWrites(pruneJournal(kept, live.inodeOf), added);
     const failure =
       makeStateDirectory(stateDirectory) ??
       (await failureOf(path, () => replaceDurably(stateDirectory, path, printJournal(next))));
     if (failure === undefined) {
-      repeats = 0;
-      whole = next.records.size;
+      compactCount = next.records.size;
+      lineCount = compactCount;
     }
     return settle(next, failure);
   }
 
   async function record(records: readonly JournalRecord[]): Promise<StateFailure | undefined> {
-    const next = recordWrites(journal, records);
-    const { size } = next.records;
-    repeats += records.length - (size - journal.records.size);
-    if (size > 2 * whole + SPARE_LINES) {
-      return await replace(recordWrites(pruneJournal(journal, bootId, inodeOf), records));
-    }
-    if (onDisk !== 'current' || repeats > size + SPARE_LINES) return await replace(next);
-    return settle(next, await failureOf(path, () => appendDurably(path, printRecords(records))));
+    lineCount += records.length;
+    if (onDisk !== 'current' || lineCount > 2 * compactCount + SPARE_LINES)
+      return await replace(journal, records);
+    const failure = await failureOf(path, () => appendDurably(path, printRecords(records)));
+    return settle(recordWrites(journal, records), failure);
+  }
+
+  async function writeBack(): Promise<StateFailure | undefined> {
+    const stored = readJournalFile(stateDirectory, live);
+    if (stored.kind === 'failed') return stored;
+    if (stored.kind === 'damaged') return { code: 'EINVAL', message: stored.message };
+    return await replace(stored.kind === 'read' ? mergeJournals(journal, stored.reading.journal) : journal);
   }
 
   async function forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined> {
@@ -163,9 +166,10 @@ export function journalFile(
     get journal() {
       return journal;
     },
-    stale,
+    stale: read?.stale ?? 0,
     record: (records) => serialized(() => record(records)),
     forget: (keys) => serialized(() => forget(keys)),
     endTemporary: (key) => serialized(() => endTemporary(key)),
+    writeBack: () => serialized(writeBack),
   };
 }

@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import type { TextFile } from '#config/finding.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 import { targetKey } from '../tree/limit-port.ts';
@@ -18,14 +17,27 @@ export interface Journal {
   readonly records: ReadonlyMap<string, JournalRecord>;
 }
 
+/** The cgroups that exist now. A record of any other cgroup is stale: it can no longer be restored. */
+export interface LiveCgroups {
+  readonly bootId: string | null;
+  /** Returns undefined for a removed cgroup. */
+  readonly inodeOf: (cgroup: string) => bigint | undefined;
+}
+
 /** A parsed journal file. */
 export interface JournalReading {
+  /** The records that are not stale. */
   readonly journal: Journal;
-  /** A crash truncated the last line, whose write therefore never started. */
-  readonly torn: boolean;
-  /** The number of lines for files that already had a record. */
-  readonly repeats: number;
+  /** The number of records from another boot, or of removed or recreated cgroups. */
+  readonly stale: number;
+  /** The number of lines after the header. */
+  readonly lineCount: number;
+  /** Whether the file can be appended to: it is from this boot, has no stale record, and ends with a whole line. */
+  readonly isCurrent: boolean;
 }
+
+/** How many stale records are told apart while reading. Beyond that, one with several lines can be counted twice. */
+const MAX_STALE_KEYS = 10_000;
 
 const HEADER_KIND = 'NodeQosJournal';
 
@@ -40,12 +52,27 @@ export function emptyJournal(bootId: string | null): Journal {
  */
 export function recordWrites(journal: Journal, writes: readonly JournalRecord[]): Journal {
   const records = new Map(journal.records);
-  for (const write of writes) {
-    const key = targetKey(write);
-    const earlier = records.get(key);
-    records.set(key, earlier?.inode === write.inode ? writtenAgain(earlier, write) : write);
-  }
+  for (const write of writes) addWrite(records, write);
   return { bootId: journal.bootId, records };
+}
+
+function addWrite(records: Map<string, JournalRecord>, write: JournalRecord): void {
+  const key = targetKey(write);
+  const earlier = records.get(key);
+  records.set(key, earlier?.inode === write.inode ? writtenAgain(earlier, write) : write);
+}
+
+/**
+ * Combines the journal in memory with a file that another run may have written meanwhile. If that run found no record, it
+ * has taken a value of ours for the original, so its record counts as a later write.
+ */
+export function mergeJournals(remembered: Journal, stored: Journal): Journal {
+  const records = new Map(remembered.records);
+  for (const [key, record] of stored.records) {
+    if (records.get(key)?.before === record.before) records.set(key, record);
+    else addWrite(records, record);
+  }
+  return { bootId: remembered.bootId, records };
 }
 
 function writtenAgain(earlier: JournalRecord, write: JournalRecord): JournalRecord {
@@ -70,19 +97,11 @@ export function removeRecords(journal: Journal, keys: ReadonlySet<string>): Jour
   };
 }
 
-/**
- * Drops records that can no longer be restored: all after a reboot, otherwise those of removed or recreated cgroups.
- * `inodeOf` returns undefined for a removed cgroup.
- */
-export function pruneJournal(
-  journal: Journal,
-  bootId: string | null,
-  inodeOf: (cgroup: string) => bigint | undefined,
-): Journal {
-  if (journal.bootId !== bootId) return emptyJournal(bootId);
+/** Drops the records of removed or recreated cgroups. */
+export function pruneJournal({ bootId, records }: Journal, inodeOf: LiveCgroups['inodeOf']): Journal {
   return {
     bootId,
-    records: new Map([...journal.records].filter(([, record]) => inodeOf(record.cgroup) === record.inode)),
+    records: new Map([...records].filter(([, record]) => inodeOf(record.cgroup) === record.inode)),
   };
 }
 
@@ -101,25 +120,68 @@ export function printRecords(records: readonly JournalRecord[]): string {
 }
 
 /**
- * Parses a journal file. It is append-only, so a partial last line comes from a crash and is dropped: no cgroup is
- * written before its line is complete and durable. Any other damage is rejected with line number and remedy, since
- * starting a new journal would lose the old values.
+ * Parses the lines of a journal file, which include their line breaks. Stale records are dropped as they are read, so the
+ * file's size does not matter.
+ *
+ * The file is append-only, so a partial last line comes from a crash and is dropped: no cgroup is written before its line is
+ * complete and durable. Any other damage to this boot's records is rejected with line number and remedy, since starting a
+ * new journal would lose the old values.
  */
-export function parseJournal(input: TextFile): Parsed<JournalReading> {
-  const lines = input.text.split('\n');
-  const tail = lines.pop() ?? '';
-  const [first, ...rest] = lines;
+export function parseJournal(
+  file: string,
+  lines: IterableIterator<string>,
+  live: LiveCgroups,
+): Parsed<JournalReading> {
   const refusedAt = (line: number, why: string) =>
-    refused(`${input.file}:${line}: the journal of old values cannot be used: ${why}`);
-  if (first === undefined) return refusedAt(1, `its first line is incomplete; ${REMEDY}`);
-  const bootId = parseHeader(first);
+    refused(`${file}:${line}: the journal of old values cannot be used: ${why}`);
+  const first = lines.next();
+  const bootId = parseHeader(first.done === true ? '' : first.value);
   if (!bootId.ok) return refusedAt(1, bootId.message);
-  const read = rest.map((line) => parseAs(RECORD, line));
-  if (read.includes(undefined))
-    return refusedAt(read.indexOf(undefined) + 2, `this line is damaged; ${REMEDY}`);
-  const records = [...read, parseAs(RECORD, tail)].filter((record) => record !== undefined);
-  const journal = recordWrites(emptyJournal(bootId.value), records);
-  return parsed({ journal, torn: tail !== '', repeats: records.length - journal.records.size });
+  const isOfThisBoot = bootId.value === live.bootId;
+  const sieve = new RecordSieve(isOfThisBoot ? live.inodeOf : () => undefined);
+  let lineCount = 0;
+  let isTorn = false;
+  for (const line of lines) {
+    // What follows a line without a break is the rest of that line.
+    if (!isTorn) lineCount += 1;
+    const record = isTorn ? undefined : parseAs(RECORD, line);
+    isTorn = !line.endsWith('\n');
+    if (record !== undefined) sieve.add(record);
+    else if (isOfThisBoot && !isTorn) return refusedAt(lineCount + 1, `this line is damaged; ${REMEDY}`);
+  }
+  const { records, stale } = sieve;
+  const isCurrent = isOfThisBoot && !isTorn && stale === 0;
+  return parsed({ journal: { bootId: live.bootId, records }, stale, lineCount, isCurrent });
+}
+
+/** Keeps the records of live cgroups, and only counts the others. */
+class RecordSieve {
+  readonly records = new Map<string, JournalRecord>();
+  readonly #inodeOf: LiveCgroups['inodeOf'];
+  readonly #staleKeys = new Set<string>();
+  #forgottenKeys = 0;
+
+  constructor(inodeOf: LiveCgroups['inodeOf']) {
+    this.#inodeOf = inodeOf;
+  }
+
+  get stale(): number {
+    return this.#forgottenKeys + this.#staleKeys.size;
+  }
+
+  add(record: JournalRecord): void {
+    const key = targetKey(record);
+    if (this.#inodeOf(record.cgroup) === record.inode) {
+      addWrite(this.records, record);
+      this.#staleKeys.delete(key);
+      return;
+    }
+    this.records.delete(key);
+    this.#staleKeys.add(key);
+    if (this.#staleKeys.size < MAX_STALE_KEYS) return;
+    this.#forgottenKeys += this.#staleKeys.size;
+    this.#staleKeys.clear();
+  }
 }
 
 /** The error and remedy for a journal that is not a readable file, which is treated like a damaged one. */
@@ -131,6 +193,7 @@ const REMEDY =
   'move it away to continue without it; `nodeqos reset --neutral` then gives the kubepods cgroups the kernel defaults';
 
 function parseHeader(line: string): Parsed<string | null> {
+  if (!line.endsWith('\n')) return refused(`its first line is incomplete; ${REMEDY}`);
   const header = parseAs(z.looseObject({ kind: z.literal(HEADER_KIND) }), line);
   if (header === undefined) return refused(`this is not a nodeqos journal; ${REMEDY}`);
   const { version, bootId } = header;

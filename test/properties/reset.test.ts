@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
-import { journalFile, readJournalFile } from '#cgroup/disk/journal-file.ts';
+import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
 import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
@@ -69,13 +69,10 @@ function mortal(files: LimitFiles, { diesAt, diesAfterWriting }: Run): LimitFile
 
 async function applyAsAProcess(node: NodeFolder, one: Run): Promise<void> {
   const mount = openMount(node.mount, true);
-  const read = readJournalFile(node.state);
-  if (!mount.ok || read.kind === 'damaged' || read.kind === 'failed') {
-    throw new Error('the tree cannot be used');
-  }
   const tree = diskTree(node.mount);
-  const reading = read.kind === 'read' ? read.reading : undefined;
-  const journal = journalFile(node.state, reading, null, (cgroup) => tree.inodeOf(cgroup));
+  const opening = openJournalFile(node.state, { bootId: null, inodeOf: (cgroup) => tree.inodeOf(cgroup) });
+  if (!mount.ok || opening.kind !== 'open') throw new Error('the tree cannot be used');
+  const { journal } = opening;
   const files = mortal(limitFiles(mount.value), one);
   try {
     await applyWrites(one.writes, { files, journal, interrupted: () => false });

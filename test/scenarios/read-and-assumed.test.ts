@@ -64,7 +64,7 @@ describe('the agent', () => {
 
   it.each([
     ['mode: dry-run', 'this run leaves no cgroup value changed'],
-    ['mode: enforce', 'the cgroup values stay as they are, and nodeqos reset restores the originals'],
+    ['mode: enforce', 'some cgroup values stay changed, and nodeqos reset restores the originals'],
     ['mode: enforce\nmemoryQos: {onStop: reset}', 'the original cgroup values are restored'],
   ])('says at its stop what becomes of the values, with %j', async (settings, text) => {
     node.write(

@@ -14,7 +14,7 @@ export interface Restored extends Pick<Restorations, 'unchanged' | 'changedByOth
 }
 
 interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
-  readonly journal: Omit<JournalFile, 'endTemporary'>;
+  readonly journal: Omit<JournalFile, 'endTemporary' | 'writeBack'>;
   /** Called before the first write and after each. */
   readonly onProgress?: (done: number, total: number) => void;
 }

@@ -10,13 +10,12 @@ import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
 import { interruptibly } from '#agent/io.ts';
 import type { MachineChange } from '#agent/model/agent-event.ts';
 import type { Observation } from '#agent/model/observation.ts';
-import { type Machine, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
+import { liveCgroups, type Machine, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
 import { hasNewKubeletFlags } from '#agent/observe/node/running-kubelet.ts';
 import type { Evictor } from '#agent/ports.ts';
 import { counted } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
-import { pruneJournal } from '#cgroup/write/journal.ts';
 import { throttleRecords } from '#cgroup/write/temporary.ts';
 import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
 import { derivesThresholds } from '#config/policy.ts';
@@ -216,13 +215,10 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
 }
 
 /** An earlier run or `apply` may have left values of memory.high, which dry-run cannot raise. */
-function warnOfThrottles({ settings, node }: AgentInputs, { root, io }: AgentEnvironment): void {
-  const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory);
+function warnOfThrottles({ settings }: AgentInputs, { root, io }: AgentEnvironment): void {
+  const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory, liveCgroups(root));
   if (read.kind !== 'read') return;
-  const live = pruneJournal(read.reading.journal, node.machine.bootId ?? null, (cgroup) =>
-    root.cgroups.inodeOf(cgroup),
-  );
-  const inForce = throttleRecords(live).filter(({ restoreTo }) => restoreTo === undefined);
+  const inForce = throttleRecords(read.reading.journal).filter(({ restoreTo }) => restoreTo === undefined);
   if (inForce.length === 0) return;
   const count = counted(BigInt(inForce.length), 'container has', 'containers have');
   io.warn(

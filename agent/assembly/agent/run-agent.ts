@@ -75,8 +75,8 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
     daemon.memoryQos.halt();
     const clusterDeadline = startClusterDeadline(io);
     await Promise.all([drain(daemon), daemon.history?.close()]);
-    if (resetsOnStop(daemon)) await restoreLimits(daemon);
-    await reporter.event(stopEvent(daemon));
+    const restored = resetsOnStop(daemon) ? await restoreLimits(daemon) : undefined;
+    await reporter.event(stopEvent(daemon, restored));
 
     // 6. Close. The cluster sinks still need the log and the clients; the lock is released last.
     await closeCluster(flushCluster, clusterDeadline, io);

@@ -1,6 +1,6 @@
 // The steps of a shutdown that take time. Their order is in run-agent.ts.
 
-import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { type Restored, restoreJournal } from '#agent/act/memory-qos/restore.ts';
 import { writeEvent } from '#agent/act/memory-qos/write-event.ts';
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Io } from '#agent/io.ts';
@@ -28,21 +28,28 @@ export async function drain(daemon: Daemon): Promise<void> {
   // A throttle that stays behind can hang its container, so lifting it may take longer than a signal allows.
   let isDraining = true;
   io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon) || (isDraining && daemon.mitigations.isLifting));
-  const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]);
+  const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]).then(async () => {
+    // A reset at the stop works from memory, but a later one needs the file.
+    if (!resetsOnStop(daemon)) await daemon.access.secureJournal();
+  });
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
   await finishesWithin(drained, LAST_WRITES_MS, clock);
   isDraining = false;
 }
 
 /** Restores the original limits from the journal, and reports progress meanwhile. */
-export async function restoreLimits({ access: { limits }, reporter, env }: Daemon): Promise<void> {
-  if (limits === undefined) return;
+export async function restoreLimits({
+  access: { limits },
+  reporter,
+  env,
+}: Daemon): Promise<Restored | undefined> {
+  if (limits === undefined) return undefined;
   let progress = `checking ${limits.journal.journal.records.size} limits`;
   const report = (): void => {
     env.io.err(`onStop is reset: ${progress}\n`);
   };
   const timer = setInterval(report, RESET_PROGRESS_MS);
-  const { results, notForgotten } = await restoreJournal({
+  const restored = await restoreJournal({
     ...limits,
     interrupted: () => false,
     onProgress: (done, total) => {
@@ -52,22 +59,34 @@ export async function restoreLimits({ access: { limits }, reporter, env }: Daemo
     clearInterval(timer);
   });
   report();
-  for (const result of results) {
+  for (const result of restored.results) {
     // The journal records cgroups, not pods.
     const owner = { pod: null, container: null, from: result.write.current };
     await reporter.event(writeEvent({ ...result, write: { ...result.write, ...owner } }));
   }
-  await reporter.reportFailure('journal', notForgotten?.message);
+  await reporter.reportFailure('journal', restored.notForgotten?.message);
+  return restored;
 }
 
-/** The last event. It goes by the journal, which still has every value that a reset has failed to restore. */
-export function stopEvent(daemon: Daemon): AgentEvent {
+type StopEvent = Extract<AgentEvent, { kind: 'stop' }>;
+
+/** The last event. `restored` is the result of `restoreLimits`, if that has run. */
+export function stopEvent(daemon: Daemon, restored: Restored | undefined): StopEvent {
   const { signal } = daemon.env.io;
-  const stop = { kind: 'stop', reason: signal.aborted ? String(signal.reason) : 'done' } as const;
-  const records = daemon.access.limits?.journal.journal.records;
-  if (records === undefined) return { ...stop, values: daemon.memoryQos.totals.hasWritten ? 'kept' : 'none' };
-  if (records.size > 0) return { ...stop, values: 'kept' };
-  return { ...stop, values: resetsOnStop(daemon) ? 'restored' : 'none' };
+  const values = restored === undefined ? valuesLeft(daemon) : valuesAfterReset(restored);
+  return { kind: 'stop', reason: signal.aborted ? String(signal.reason) : 'done', values };
+}
+
+/** Without its journal, an agent that has written cannot promise that `reset` will find the originals. */
+function valuesLeft({ access, memoryQos }: Daemon): StopEvent['values'] {
+  if (access.limits === undefined) return memoryQos.totals.hasWritten ? undefined : 'none';
+  return access.limits.journal.journal.records.size > 0 ? 'kept' : 'none';
+}
+
+/** A memory.high that was lifted because its original is not known does not count as restored. */
+function valuesAfterReset({ results, lifted }: Restored): StopEvent['values'] {
+  if (results.some(({ outcome }) => outcome === 'failed')) return 'kept';
+  return lifted.length === 0 ? 'restored' : undefined;
 }
 
 /** The deadline for `closeCluster`, to be started when the shutdown begins. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
 import { writeDenial } from '#agent/decide/node/confinement.ts';
@@ -9,7 +10,7 @@ import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
-import type { JournalFile } from '#cgroup/disk/journal-file.ts';
+import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
 import { closeMount, type Mount } from '#cgroup/disk/mount.ts';
@@ -48,6 +49,8 @@ export class NodeWriteAccess {
   #mount: Mount | undefined;
   #control: ControlFiles | undefined;
   #limits: LockedLimits | undefined;
+  /** Outlives the lock, since it may hold the only copy of the original values. */
+  #journal: JournalFile | undefined;
   #nodeLimits: NodeLimits | undefined;
   #triedAtMs: number | undefined;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -93,17 +96,26 @@ export class NodeWriteAccess {
     if (lock.kind === 'taken') this.#lock = lock;
   }
 
-  /** Acquires whatever is missing and due for a retry. Dry-run needs only the lock. */
+  /** Acquires whatever is missing and due for a retry. An agent that has never enforced needs only the lock. */
   async ensure(mode: 'dry-run' | 'enforce'): Promise<void> {
     if (mode === 'enforce') await this.#openMount();
-    await this.#checkLock();
-    const isComplete = this.#lock !== undefined && (mode === 'dry-run' || this.#limits !== undefined);
+    await this.#checkFiles();
+    const needsLimits = mode === 'enforce' || this.#journal !== undefined;
+    const isComplete = this.#lock !== undefined && (!needsLimits || this.#limits !== undefined);
     const nowMs = this.#deps.clock.nowMs();
     const isDue = this.#triedAtMs === undefined || nowMs - this.#triedAtMs >= RETRY_MS;
     if (isComplete || !isDue) return;
     this.#triedAtMs = nowMs;
     if (this.#lock === undefined) await this.#retryLock();
-    if (mode === 'enforce' && this.#lock !== undefined) await this.#openLimits();
+    if (needsLimits && this.#lock !== undefined) await this.#openLimits();
+  }
+
+  /** Writes back a journal that was removed, without waiting for the next check. */
+  async secureJournal(): Promise<void> {
+    if (this.#journal === undefined) return;
+    this.#checkedAtMs = Number.NEGATIVE_INFINITY;
+    this.#triedAtMs = undefined;
+    await this.ensure('enforce');
   }
 
   /** Closes everything and releases the lock. */
@@ -114,15 +126,18 @@ export class NodeWriteAccess {
     this.#nodeLimits = undefined;
     this.#mount = undefined;
     this.#control = undefined;
+    this.#journal = undefined;
     this.#limits = undefined;
     this.#lock = undefined;
   }
 
-  /** A lock that was removed, perhaps with its directory, excludes no other run: it has to be taken again. */
-  async #checkLock(): Promise<void> {
+  /** Notices that the journal or the lock was removed, perhaps with its directory. Such a lock excludes no other run. */
+  async #checkFiles(): Promise<void> {
     const nowMs = this.#deps.clock.nowMs();
     if (this.#lock === undefined || nowMs - this.#checkedAtMs < RETRY_MS) return;
     this.#checkedAtMs = nowMs;
+    const hasRecords = this.#journal !== undefined && this.#journal.journal.records.size > 0;
+    if (hasRecords && !existsSync(journalPath(this.#deps.paths.stateDirectory))) this.#limits = undefined;
     if (isStillOurs(this.#lock)) return;
     this.#lock = undefined;
     this.#limits = undefined;
@@ -175,7 +190,7 @@ export class NodeWriteAccess {
   async #openLimits(): Promise<void> {
     if (this.#mount === undefined) return;
     try {
-      const journal = openJournal(this.#deps.root, this.#deps.paths);
+      const journal = await this.#storedJournal();
       this.#nodeLimits ??= await this.#limitsOf(this.#mount);
       this.#limits = { files: this.#nodeLimits.files, journal };
       await this.#deps.reporter.reportFailure('journal', undefined);
@@ -187,6 +202,15 @@ export class NodeWriteAccess {
         `${error.message}${this.#denialHint()}; no limit is written`,
       );
     }
+  }
+
+  /** Opens the journal, or writes back the one that is open. Throws Failure. */
+  async #storedJournal(): Promise<JournalFile> {
+    const failure = await this.#journal?.writeBack();
+    if (failure !== undefined)
+      throw new Failure(isPermission(failure.code) ? EXIT.notPermitted : EXIT.ioError, failure.message);
+    this.#journal ??= openJournal(this.#deps.root, this.#deps.paths);
+    return this.#journal;
   }
 
   #limitsOf(mount: Mount): Promise<NodeLimits> {

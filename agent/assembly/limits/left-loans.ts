@@ -3,7 +3,7 @@
 import { takeBack } from '#agent/act/memory-qos/take-back.ts';
 import { Failure } from '#agent/exit.ts';
 import type { UndoSettings } from '#agent/inputs/configuration.ts';
-import { readBootId } from '#agent/observe/node/machine.ts';
+import { liveCgroups } from '#agent/observe/node/machine.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { openLoans } from '#cgroup/write/loans.ts';
@@ -21,8 +21,8 @@ export async function takeBackLeftLoans(
   let isLeft = false;
   try {
     const paths = writablePaths(root, settings.stateDir);
-    const read = readJournalFile(paths.stateDirectory);
-    if (read.kind !== 'read' || read.reading.journal.bootId !== (readBootId(root.files) ?? null)) return;
+    const read = readJournalFile(paths.stateDirectory, liveCgroups(root));
+    if (read.kind !== 'read') return;
     const left = openLoans(read.reading.journal, root.cgroups);
     isLeft = left.length > 0;
     if (!isLeft || readLockStatus(paths.stateDirectory).kind === 'taken') return;

@@ -1,7 +1,7 @@
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import type { Io } from '#agent/io.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
-import { readBootId } from '#agent/observe/node/machine.ts';
+import { liveCgroups } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
 import { type JournalFile, openJournalFile } from '#cgroup/disk/journal-file.ts';
@@ -66,9 +66,7 @@ export function rejectStateInMount(root: NodeRoot, { stateDirectory, cgroupMount
 
 /** Opens the journal of a root; changes nothing yet. Throws Failure 65 for one that cannot be trusted, 74, 77. */
 export function openJournal(root: NodeRoot, paths: WritablePaths): JournalFile {
-  const opening = openJournalFile(paths.stateDirectory, readBootId(root.files) ?? null, (cgroup) =>
-    root.cgroups.inodeOf(cgroup),
-  );
+  const opening = openJournalFile(paths.stateDirectory, liveCgroups(root));
   switch (opening.kind) {
     case 'open':
       return opening.journal;

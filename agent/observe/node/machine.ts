@@ -3,6 +3,7 @@ import { endianness } from 'node:os';
 import type { HugepageReservation, Lru, Nesting } from '#agent/model/node.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import type { LiveCgroups } from '#cgroup/write/journal.ts';
 import { defined } from '#config/text/defined.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
 import { readLru } from './lru.ts';
@@ -228,4 +229,9 @@ export function parsePageSize(vector: Uint8Array, layout: VectorLayout): number 
     }
   }
   return undefined;
+}
+
+/** The cgroups of a root, against which the records of its journal are checked. */
+export function liveCgroups({ files, cgroups }: NodeRoot): LiveCgroups {
+  return { bootId: readBootId(files) ?? null, inodeOf: (cgroup) => cgroups.inodeOf(cgroup) };
 }

@@ -103,7 +103,7 @@ function startText({ version, pid, host, watched = [] }: EventOf<'start'>, mode:
 }
 
 const VALUES_AT_STOP = {
-  kept: 'the cgroup values stay as they are, and nodeqos reset restores the originals',
+  kept: 'some cgroup values stay changed, and nodeqos reset restores the originals',
   restored: 'the original cgroup values are restored',
   none: 'this run leaves no cgroup value changed',
 } as const;

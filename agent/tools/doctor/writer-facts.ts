@@ -1,6 +1,5 @@
-import { readBootId } from '#agent/observe/node/machine.ts';
+import { liveCgroups } from '#agent/observe/node/machine.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
-import { pruneJournal } from '#cgroup/write/journal.ts';
 import { propertyNameOf, unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import type { DoctorContext } from './context.ts';
 import { foreignValues, type JournalContents, unitDropIns } from './probes/foreign-values.ts';
@@ -46,18 +45,15 @@ async function othersOf(
 
 function journalOf({ root, stateDirectory }: DoctorContext): JournalContents {
   if (stateDirectory === undefined) return { whyUnavailable: 'a capture has no journal' };
-  const read = readJournalFile(stateDirectory);
+  const read = readJournalFile(stateDirectory, liveCgroups(root));
   switch (read.kind) {
     case 'missing':
       return { records: new Map() };
     case 'damaged':
     case 'failed':
       return { whyUnavailable: `the journal cannot be read (${read.message})` };
-    case 'read': {
-      const { files, cgroups } = root;
-      const bootId = readBootId(files) ?? null;
-      return pruneJournal(read.reading.journal, bootId, (cgroup) => cgroups.inodeOf(cgroup));
-    }
+    case 'read':
+      return read.reading.journal;
   }
 }
 

@@ -9,6 +9,7 @@ import { factorWarnings, profileWarnings } from '#agent/inputs/node-setup.ts';
 import type { ClusterTarget, LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { readSummaryText } from '#agent/inputs/summary.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
+import { liveCgroups } from '#agent/observe/node/machine.ts';
 import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
@@ -16,7 +17,7 @@ import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
-import { type Journal, pruneJournal } from '#cgroup/write/journal.ts';
+import { type Journal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
 import { isSafeSoft, memoryQosPolicy, statedThresholds } from '#config/policy.ts';
 import { agentPlanWarnings } from '../shared/agent-options.ts';
@@ -175,17 +176,15 @@ function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
-function journalForPlan({ root, nodeqos, machine, policy }: LoadedNode): {
+function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   readonly journal?: Journal;
   readonly warnings?: readonly Warning[];
 } {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
   if (root === undefined || directory === undefined) return {};
-  const read = readJournalFile(directory);
+  const read = readJournalFile(directory, liveCgroups(root));
   if (read.kind === 'read') {
-    const journal = pruneJournal(read.reading.journal, machine.bootId ?? null, (cgroup) =>
-      root.cgroups.inodeOf(cgroup),
-    );
+    const { journal } = read.reading;
     return { journal, warnings: reliefWarnings(journal) };
   }
   if (read.kind === 'missing' || policy.overrides === undefined) return {};

@@ -86,7 +86,10 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
   const signal = new AbortController().signal;
   const pending = new PendingFile(node.state, BOOT_ID);
   const evictions = evictionStep({ clock, reporter, pending, signal });
-  const opening = openJournalFile(node.state, BOOT_ID, (cgroup) => root.cgroups.inodeOf(cgroup));
+  const opening = openJournalFile(node.state, {
+    bootId: BOOT_ID,
+    inodeOf: (cgroup) => root.cgroups.inodeOf(cgroup),
+  });
   if (opening.kind !== 'open') throw new Error(opening.message);
   const writable = { files: limitFiles(limits.mount()), journal: opening.journal };
   const memoryQos = new MemoryQosReconciler(

@@ -39,18 +39,12 @@ afterEach(() => {
 const A: JournalRecord = { cgroup: 'k/a', file: 'memory.high', inode: 1n, before: 'max\n', written: '4096' };
 const B: JournalRecord = { cgroup: 'k/b', file: 'memory.min', inode: 2n, before: '0\n', written: '8192' };
 const INODES: Readonly<Record<string, bigint>> = { 'k/a': 1n, 'k/b': 2n };
+const LIVE = { bootId: 'boot', inodeOf: (cgroup: string) => INODES[cgroup] };
 
 function open(bootId: string | null = 'boot', inodes = INODES): JournalFile {
-  const read = readJournalFile(state);
-  if (read.kind === 'damaged' || read.kind === 'failed') {
-    throw new Error(read.message);
-  }
-  return journalFile(
-    state,
-    read.kind === 'read' ? read.reading : undefined,
-    bootId,
-    (cgroup) => inodes[cgroup],
-  );
+  const opening = openJournalFile(state, { bootId, inodeOf: (cgroup) => inodes[cgroup] });
+  if (opening.kind !== 'open') throw new Error(opening.message);
+  return opening.journal;
 }
 
 function text(): string {
@@ -63,7 +57,7 @@ function printed(...records: JournalRecord[]): string {
 
 describe('the journal on disk', () => {
   it('is made with its directory, for its owner alone', async () => {
-    expect(readJournalFile(state)).toEqual({ kind: 'missing' });
+    expect(readJournalFile(state, LIVE)).toEqual({ kind: 'missing' });
     expect(await open().record([A])).toBeUndefined();
     expect(text()).toBe(printed(A));
     expect(statSync(state).mode & 0o777).toBe(0o700);
@@ -185,12 +179,12 @@ describe('the journal on disk', () => {
 
   it('is not made only to forget', async () => {
     expect(await open().forget(new Set(['k/a/memory.high']))).toBeUndefined();
-    expect(readJournalFile(state)).toEqual({ kind: 'missing' });
+    expect(readJournalFile(state, LIVE)).toEqual({ kind: 'missing' });
   });
 });
 
 describe('opening the journal of a state directory', () => {
-  const opened = () => openJournalFile(state, 'boot', (cgroup) => INODES[cgroup]);
+  const opened = () => openJournalFile(state, LIVE);
 
   it('gives an empty one where there is none, and what is restorable where there is', async () => {
     expect(opened()).toMatchObject({ kind: 'open', journal: { stale: 0, journal: emptyJournal('boot') } });
@@ -203,10 +197,10 @@ describe('opening the journal of a state directory', () => {
   it('gives the reason where it is damaged or cannot be read', () => {
     mkdirSync(state, { recursive: true });
     writeFileSync(journalPath(state), 'junk\n');
-    expect(opened()).toEqual(readJournalFile(state));
+    expect(opened()).toEqual(readJournalFile(state, LIVE));
     rmSync(journalPath(state));
     mkdirSync(journalPath(state));
-    expect(opened()).toEqual(readJournalFile(state));
+    expect(opened()).toEqual(readJournalFile(state, LIVE));
   });
 });
 
@@ -214,7 +208,7 @@ describe('a journal that does not work', () => {
   it('is refused when it is damaged, and stays as it is', () => {
     mkdirSync(state, { recursive: true });
     writeFileSync(journalPath(state), 'junk\n');
-    expect(readJournalFile(state)).toEqual({
+    expect(readJournalFile(state, LIVE)).toEqual({
       kind: 'damaged',
       message: expect.stringContaining(
         `${journalPath(state)}:1: the journal of old values cannot be used`,
@@ -223,9 +217,17 @@ describe('a journal that does not work', () => {
     expect(text()).toBe('junk\n');
   });
 
+  it('is not overwritten from memory when it is damaged', async () => {
+    const journal = open();
+    await journal.record([A]);
+    writeFileSync(journalPath(state), 'junk\n');
+    expect((await journal.writeBack())?.message).toContain('this is not a nodeqos journal');
+    expect(text()).toBe('junk\n');
+  });
+
   it('is as good as damaged when it is a directory, with the same remedy', () => {
     mkdirSync(journalPath(state), { recursive: true });
-    expect(readJournalFile(state)).toEqual({
+    expect(readJournalFile(state, LIVE)).toEqual({
       kind: 'damaged',
       message: `${journalPath(state)}: the journal of old values cannot be used: it is a directory; move it away to continue without it; \`nodeqos reset --neutral\` then gives the kubepods cgroups the kernel defaults`,
     });
@@ -234,7 +236,7 @@ describe('a journal that does not work', () => {
   it('says why it was not kept when its directory cannot be made', async () => {
     mkdirSync(join(top, 'var'));
     writeFileSync(join(top, 'var', 'lib'), '');
-    const journal = journalFile(state, undefined, 'boot', () => 1n);
+    const journal = journalFile(state, undefined, LIVE);
     expect(await journal.record([A])).toEqual({
       code: 'ENOTDIR',
       message: `${state}: a part of the path is a symbolic link or not a directory; nodeqos does not follow it`,

@@ -4,7 +4,8 @@ import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 import {
   emptyJournal,
   type Journal,
-  parseJournal,
+  type LiveCgroups,
+  mergeJournals,
   printJournal,
   printRecords,
   pruneJournal,
@@ -12,6 +13,7 @@ import {
   removeRecords,
 } from '#cgroup/write/journal.ts';
 import { type JournalRecord } from '#cgroup/write/journal-record.ts';
+import { parseJournalText } from '#test/fakes/memory-qos/journal-text.ts';
 
 const BOOT = '7b0d1bd6-0c4e-4f0c-9f5f-5d6f8c7b1a01';
 
@@ -19,8 +21,17 @@ function record(cgroup: string, file: MemoryFile, inode: bigint, values: [string
   return { cgroup, file, inode, before: values[0], written: values[1] };
 }
 
-const HIGH = record('kubepods/pod1', 'memory.high', 18446744073709551615n, ['max\n', '993210368']);
+const HIGH = record('kubepods/pod1/c', 'memory.high', 18446744073709551615n, ['max\n', '993210368']);
 const MIN = record('kubepods/pod1', 'memory.min', 7n, ['0\n', '4096']);
+
+const INODES: Readonly<Record<string, bigint>> = {
+  [HIGH.cgroup]: HIGH.inode,
+  [MIN.cgroup]: MIN.inode,
+  'a/b': 1n,
+  a: 1n,
+  b: 2n,
+};
+const LIVE: LiveCgroups = { bootId: BOOT, inodeOf: (cgroup) => INODES[cgroup] };
 
 function journalOf(...records: JournalRecord[]): Journal {
   return recordWrites(emptyJournal(BOOT), records);
@@ -28,7 +39,7 @@ function journalOf(...records: JournalRecord[]): Journal {
 
 const WHOLE = [
   `{"kind":"NodeQosJournal","version":1,"bootId":"${BOOT}"}`,
-  '{"cgroup":"kubepods/pod1","file":"memory.high","inode":"18446744073709551615","before":"max\\n","written":"993210368"}',
+  '{"cgroup":"kubepods/pod1/c","file":"memory.high","inode":"18446744073709551615","before":"max\\n","written":"993210368"}',
   '{"cgroup":"kubepods/pod1","file":"memory.min","inode":"7","before":"0\\n","written":"4096"}',
   '',
 ].join('\n');
@@ -47,27 +58,28 @@ describe('printing and reading a journal', () => {
   });
 
   it('reads back what it prints, inodes beyond 2^53 exactly', () => {
-    expect(parseJournal({ file: 'J', text: WHOLE })).toEqual({
+    expect(parseJournalText(WHOLE, LIVE)).toEqual({
       ok: true,
-      value: { journal: journalOf(HIGH, MIN), torn: false, repeats: 0 },
+      value: { journal: journalOf(HIGH, MIN), stale: 0, lineCount: 2, isCurrent: true },
     });
   });
 
   it('reads a journal without records', () => {
-    expect(parseJournal({ file: 'J', text: printJournal(emptyJournal(null)) })).toEqual({
+    expect(parseJournalText(printJournal(emptyJournal(null)), { ...LIVE, bootId: null })).toEqual({
       ok: true,
-      value: { journal: emptyJournal(null), torn: false, repeats: 0 },
+      value: { journal: emptyJournal(null), stale: 0, lineCount: 0, isCurrent: true },
     });
   });
 
   it('keeps the first old value and the last written one of several lines for one file', () => {
     const again = record('kubepods/pod1', 'memory.min', 7n, ['4096\n', '8192']);
-    expect(parseJournal({ file: 'J', text: WHOLE + printRecords([again]) })).toEqual({
+    expect(parseJournalText(WHOLE + printRecords([again]), LIVE)).toEqual({
       ok: true,
       value: {
         journal: journalOf(HIGH, { ...MIN, written: '8192', previous: '4096\n' }),
-        torn: false,
-        repeats: 1,
+        stale: 0,
+        lineCount: 3,
+        isCurrent: true,
       },
     });
   });
@@ -76,24 +88,24 @@ describe('printing and reading a journal', () => {
     const again = { ...MIN, written: '8192', previous: '4096\n' };
     const text = WHOLE.replace('"written":"4096"}', '"written":"8192","previous":"4096\\n"}');
     expect(printJournal(journalOf(HIGH, again))).toBe(text);
-    expect(parseJournal({ file: 'J', text })).toEqual({
+    expect(parseJournalText(text, LIVE)).toEqual({
       ok: true,
-      value: { journal: journalOf(HIGH, again), torn: false, repeats: 0 },
+      value: { journal: journalOf(HIGH, again), stale: 0, lineCount: 2, isCurrent: true },
     });
   });
 
   it('leaves out half a line at the end, which a crash left', () => {
     const [first, second] = WHOLE.split('\n');
-    expect(parseJournal({ file: 'J', text: `${first}\n${second}\n{"cgroup":"kubepods/p` })).toEqual({
+    expect(parseJournalText(`${first}\n${second}\n{"cgroup":"kubepods/p`, LIVE)).toEqual({
       ok: true,
-      value: { journal: journalOf(HIGH), torn: true, repeats: 0 },
+      value: { journal: journalOf(HIGH), stale: 0, lineCount: 2, isCurrent: false },
     });
   });
 
   it('keeps a last line that lacks only its line break', () => {
-    expect(parseJournal({ file: 'J', text: WHOLE.trimEnd() })).toEqual({
+    expect(parseJournalText(WHOLE.trimEnd(), LIVE)).toEqual({
       ok: true,
-      value: { journal: journalOf(HIGH, MIN), torn: true, repeats: 0 },
+      value: { journal: journalOf(HIGH, MIN), stale: 0, lineCount: 2, isCurrent: false },
     });
   });
 
@@ -102,9 +114,14 @@ describe('printing and reading a journal', () => {
     `${JSON.stringify({ cgroup: 'a/b', file: 'memory.low', inode: '1', before: '0\n', written: '0', ...changes })}\n`;
 
   it('takes the record that the refusals below are made from', () => {
-    expect(parseJournal({ file: 'J', text: header + line({}) })).toEqual({
+    expect(parseJournalText(header + line({}), LIVE)).toEqual({
       ok: true,
-      value: { journal: journalOf(record('a/b', 'memory.low', 1n, ['0\n', '0'])), torn: false, repeats: 0 },
+      value: {
+        journal: journalOf(record('a/b', 'memory.low', 1n, ['0\n', '0'])),
+        stale: 0,
+        lineCount: 1,
+        isCurrent: true,
+      },
     });
   });
 
@@ -177,9 +194,9 @@ describe('printing and reading a journal', () => {
     ],
     ['a written value that is a number', header + line({ written: 0 }), 2, `this line is damaged; ${REMEDY}`],
   ])('refuses %s', (_, text, target, message) => {
-    expect(parseJournal({ file: '/s/journal.jsonl', text })).toEqual({
+    expect(parseJournalText(text, LIVE)).toEqual({
       ok: false,
-      message: `/s/journal.jsonl:${target}: ${CANNOT}: ${message}`,
+      message: `journal.jsonl:${target}: ${CANNOT}: ${message}`,
     });
   });
 });
@@ -219,18 +236,16 @@ describe('what a journal holds', () => {
   });
 
   it('keeps the files of a cgroup apart', () => {
-    expect(targetKey(HIGH)).toBe('kubepods/pod1/memory.high');
-    expect([...journalOf(HIGH, MIN).records.keys()]).toEqual([
+    const high = { ...HIGH, cgroup: MIN.cgroup };
+    expect(targetKey(high)).toBe('kubepods/pod1/memory.high');
+    expect([...journalOf(high, MIN).records.keys()]).toEqual([
       'kubepods/pod1/memory.high',
       'kubepods/pod1/memory.min',
     ]);
   });
 
   it('removes the given records, and the boot stays', () => {
-    const left = removeRecords(
-      journalOf(HIGH, MIN),
-      new Set(['kubepods/pod1/memory.high', 'other/memory.min']),
-    );
+    const left = removeRecords(journalOf(HIGH, MIN), new Set([targetKey(HIGH), 'other/memory.min']));
     expect(left).toEqual(journalOf(MIN));
   });
 
@@ -238,21 +253,33 @@ describe('what a journal holds', () => {
     const gone = record('kubepods/gone', 'memory.low', 9n, ['0\n', '4096']);
     const anew = record('kubepods/anew', 'memory.low', 10n, ['0\n', '4096']);
     const inodes: Readonly<Record<string, bigint>> = { 'kubepods/pod1': 7n, 'kubepods/anew': 11n };
-    expect(pruneJournal(journalOf(MIN, gone, anew), BOOT, (cgroup) => inodes[cgroup])).toEqual(
-      journalOf(MIN),
-    );
+    expect(pruneJournal(journalOf(MIN, gone, anew), (cgroup) => inodes[cgroup])).toEqual(journalOf(MIN));
   });
 
   it.each([
     ['another boot', 'other'],
     ['a boot that is not known', null],
-  ])('drops everything at %s', (_, bootId) => {
-    expect(pruneJournal(journalOf(MIN), bootId, () => 7n)).toEqual(emptyJournal(bootId));
+  ])('drops everything, damaged lines too, at %s', (_, bootId) => {
+    expect(parseJournalText(`${WHOLE}\0\0\0"}\n`, { ...LIVE, bootId })).toEqual({
+      ok: true,
+      value: { journal: emptyJournal(bootId), stale: 2, lineCount: 3, isCurrent: false },
+    });
   });
 
-  it('takes two boots that are not known for the same one', () => {
-    const journal = recordWrites(emptyJournal(null), [MIN]);
-    expect(pruneJournal(journal, null, () => 7n)).toEqual(journal);
+  it('counts a stale file once, however often it was written', () => {
+    const gone = { ...MIN, cgroup: 'kubepods/gone' };
+    expect(parseJournalText(WHOLE + printRecords([gone, gone]), LIVE)).toEqual({
+      ok: true,
+      value: { journal: journalOf(HIGH, MIN), stale: 1, lineCount: 4, isCurrent: false },
+    });
+  });
+
+  it('keeps its own original when another run has started a new journal', () => {
+    const ofOther = { ...MIN, before: '4096\n', written: '8192' };
+    expect([...mergeJournals(journalOf(MIN), journalOf(ofOther, HIGH)).records.values()]).toEqual([
+      { ...MIN, written: '8192', previous: '4096\n' },
+      HIGH,
+    ]);
   });
 });
 
@@ -261,6 +288,6 @@ it('reads and prints the sizes of a stored journal', () => {
 {"cgroup":"a","file":"memory.high","inode":"1","before":"4096\\n","written":"max","memoryMax":"16384","ofKubelet":"8192","afterResize":"8192"}
 {"cgroup":"b","file":"memory.high","inode":"2","before":"4096\\n","written":"8192","memoryMax":"max","afterResize":null}
 `;
-  const read = parseJournal({ file: 'journal.jsonl', text });
+  const read = parseJournalText(text, { ...LIVE, bootId: null });
   expect(read.ok && printJournal(read.value.journal)).toBe(text);
 });

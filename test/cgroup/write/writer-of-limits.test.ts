@@ -6,8 +6,9 @@ import type {
   WriteRoute,
 } from '#cgroup/tree/limit-port.ts';
 import { applyWrites } from '#cgroup/write/apply.ts';
-import { emptyJournal, parseJournal, printJournal, recordWrites } from '#cgroup/write/journal.ts';
+import { emptyJournal, printJournal, recordWrites } from '#cgroup/write/journal.ts';
 import { type JournalRecord } from '#cgroup/write/journal-record.ts';
+import { parseJournalText } from '#test/fakes/memory-qos/journal-text.ts';
 import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 
 /** Files of which those below `k.slice` are written through systemd, and what they were asked to write, and how. */
@@ -77,10 +78,11 @@ describe('the writer of a limit', () => {
     expect(text.split('\n')[1]).toBe(
       '{"cgroup":"k.slice","file":"memory.min","inode":"1","before":"0\\n","written":"4096","writer":"systemd"}',
     );
-    const reading = parseJournal({ file: 'J', text });
+    const live = { bootId: null, inodeOf: () => RECORD.inode };
+    const reading = parseJournalText(text, live);
     expect(reading.ok && [...reading.value.journal.records.values()]).toEqual([RECORD]);
     for (const other of ['"cgroupfs"', 'null', '7']) {
-      expect(parseJournal({ file: 'J', text: text.replace('"systemd"', other) }).ok).toBe(false);
+      expect(parseJournalText(text.replace('"systemd"', other), live).ok).toBe(false);
     }
   });
 });

@@ -75,7 +75,7 @@ interface Left {
  */
 function expectNothingLost(node: ChurningNode): Left {
   const changed = node.changed();
-  const read = readJournalFile(node.state);
+  const read = readJournalFile(node.state, node.liveCgroups);
   const records: ReadonlyMap<string, JournalRecord> =
     read.kind === 'read' ? read.reading.journal.records : new Map<string, JournalRecord>();
   expect(['read', 'missing']).toContain(read.kind);
@@ -107,7 +107,7 @@ async function expectRestored(node: ChurningNode): Promise<void> {
   expect(expectNothingLost(node).changed).toBeGreaterThan(40);
   await endsWell(['reset', '--root', node.root]);
   expect(node.changed()).toEqual([]);
-  const journal = readJournalFile(node.state);
+  const journal = readJournalFile(node.state, node.liveCgroups);
   expect(journal.kind === 'read' ? journal.reading.journal.records.size : -1).toBe(0);
   expect(readdirSync(node.state).filter((name) => name.startsWith('lock'))).toEqual([]);
 }

@@ -29,7 +29,7 @@ describe.concurrent('run that is told to end', () => {
         expect(on.records().at(-1)).toMatchObject({ kind: 'stop', mode: 'enforce', reason: signal });
         expect(agent.stdout.trimEnd().split('\n').at(-1)).toMatch(
           new RegExp(
-            `^\\S+ info: nodeqos is stopping: ${signal}; the cgroup values stay as they are, and nodeqos reset `,
+            `^\\S+ info: nodeqos is stopping: ${signal}; some cgroup values stay changed, and nodeqos reset `,
           ),
         );
         expect(isUnlocked(on)).toBe(true);

@@ -96,7 +96,7 @@ export class BrokenRun {
   expectJournalled(): void {
     // The agent writes the journal first, so it is read last.
     const changed = this.node.changed();
-    const read = readJournalFile(this.seen(this.node.state));
+    const read = readJournalFile(this.seen(this.node.state), this.node.liveCgroups);
     const records = read.kind === 'read' ? read.reading.journal.records : new Map<string, never>();
     for (const key of changed) {
       const original = this.node.originals.get(key);

@@ -266,7 +266,10 @@ export class MitigationNode {
 
   #openLimits() {
     const mount = openMount(this.root, true);
-    const opening = openJournalFile(`${this.root}/state`, 'boot', (cgroup) => this.tree.inodeOf(cgroup));
+    const opening = openJournalFile(`${this.root}/state`, {
+      bootId: 'boot',
+      inodeOf: (cgroup) => this.tree.inodeOf(cgroup),
+    });
     if (!mount.ok || opening.kind !== 'open') throw new Error(`${this.root} cannot be opened`);
     onTestFinished(() => {
       closeMount(mount.value);

@@ -1,7 +1,9 @@
 import { renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { MEMORY_FILES } from '#cgroup/tree/memory-files.ts';
+import type { LiveCgroups } from '#cgroup/write/journal.ts';
 import { LiveKernel } from '../kernel/live-kernel.ts';
 import type { SimRandom } from '../simulation/sim-random.ts';
 import { NodeFolder } from './node-folder.ts';
@@ -119,6 +121,11 @@ evictionHard: {memory.available: ${THRESHOLD_MI}Mi}
     this.#makeCgroup(container, IDLE_POD_MI);
     rmSync(old, { recursive: true });
     this.kernel.look();
+  }
+
+  get liveCgroups(): LiveCgroups {
+    const tree = diskTree(this.mount);
+    return { bootId: BOOT_ID, inodeOf: (cgroup) => tree.inodeOf(cgroup) };
   }
 
   /** The limits that differ from their originals, as `cgroup/file`. */

@@ -62,7 +62,7 @@ export class SimLimits implements LimitFiles {
   constructor(parts: LimitParts) {
     this.#parts = parts;
     const { node, state } = parts;
-    state.journal = pruneJournal(state.journal, 'boot', (cgroup) => node.limitsOf(cgroup)?.inode);
+    state.journal = pruneJournal(state.journal, (cgroup) => node.limitsOf(cgroup)?.inode);
     this.tree = {
       readFile: (path) => this.#readFile(path),
       readDirectory: (path) => this.#readDirectory(path),

@@ -1,9 +1,10 @@
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { NodeWriteAccess } from '#agent/assembly/agent/write-access.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
 import { openRoot } from '#agent/observe/node/root.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
+import type { JournalRecord } from '#cgroup/write/journal-record.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
@@ -99,4 +100,47 @@ it('writes no planned limit while another process holds the lock that was remove
     /without the lock, except to relieve or restore a memory\.high$/,
   );
   expect(events.at(-1)).toMatchObject({ kind: 'trouble', part: 'lock', over: false, sentence });
+});
+
+const JOURNAL = 'var/lib/nodeqos/journal.jsonl';
+
+function recordOfNewCgroup(cgroup: string): JournalRecord {
+  mkdirSync(`${node.mount}/${cgroup}`);
+  const inode = statSync(`${node.mount}/${cgroup}`, { bigint: true }).ino;
+  return { cgroup, inode, file: 'memory.low', before: '0\n', written: '4096' };
+}
+
+it('forgets the pods that have gone, also if each was written many times', async () => {
+  const { hold } = await holding();
+  await hold.ensure('enforce');
+  for (let pod = 0; pod < 20; pod += 1) {
+    const record = recordOfNewCgroup(`pod${pod}`);
+    await hold.limits?.journal.record(Array.from({ length: 300 }, () => record));
+    rmSync(`${node.mount}/${record.cgroup}`, { recursive: true });
+  }
+  expect(hold.limits?.journal.journal.records.size).toBeLessThanOrEqual(5);
+  expect(node.read(JOURNAL)).not.toContain('"pod0"');
+});
+
+it.each([
+  ['var/lib/nodeqos', 'enforce'],
+  ['var/lib/nodeqos', 'dry-run'],
+  ['var/lib/nodeqos', 'the stop'],
+  ['var/lib/nodeqos/lock', 'enforce'],
+  [JOURNAL, 'enforce'],
+] as const)('keeps the original values on disk if %s is removed during %s', async (path, during) => {
+  const { hold, clock } = await holding();
+  await hold.ensure('enforce');
+  await hold.limits?.journal.record([recordOfNewCgroup('pod')]);
+  const stored = node.read(JOURNAL);
+  await hold.ensure('enforce');
+  rmSync(node.path(path), { recursive: true });
+  if (during === 'the stop') {
+    await hold.secureJournal();
+  } else {
+    await clock.advance(10_000);
+    await hold.ensure(during);
+  }
+  expect(node.read(JOURNAL)).toBe(stored);
+  expect(hold.limits?.journal.journal.records.size).toBe(1);
 });
