@@ -83,11 +83,17 @@ export class FakeSystemd {
   readonly set: unknown[] = [];
   /** An error that SetUnitProperties answers with, by name. */
   refusal: string | undefined;
+  /** Takes the place of the list `set`, for a systemd that acts on its properties. */
+  onSet: ((unit: string, properties: readonly (readonly [string, Variant])[]) => void) | undefined;
   readonly #units = new Map<string, Readonly<Record<string, Variant>>>();
 
   with(unit: string, properties: Readonly<Record<string, Variant>>): this {
     this.#units.set(unit, properties);
     return this;
+  }
+
+  remove(unit: string): void {
+    this.#units.delete(unit);
   }
 
   async on(bus: RunningBus): Promise<this> {
@@ -104,7 +110,8 @@ export class FakeSystemd {
           : Message.newError(call, `${SYSTEMD}.NoSuchUnit`, `Unit ${String(first)} not loaded.`);
       case `${SYSTEMD}.Manager.SetUnitProperties`:
         if (this.refusal !== undefined) return Message.newError(call, this.refusal, 'the reason');
-        this.set.push([first, second, third]);
+        if (this.onSet === undefined) this.set.push([first, second, third]);
+        else this.onSet(String(first), third as [string, Variant][]);
         return Message.newMethodReturn(call);
       case 'org.freedesktop.DBus.Properties.Get':
         return Message.newMethodReturn(call, 'v', [new Variant('s', '252')]);
