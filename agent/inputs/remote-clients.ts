@@ -1,8 +1,9 @@
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import type { UnavailableEvictors } from '../decide/node/eviction-mode.ts';
+import { kubeconfigRemedy, type UnavailableEvictors } from '../decide/node/eviction-mode.ts';
 import { nodeNameOf } from '../decide/node/node-name.ts';
 import type { NodeRoot } from '../observe/node/root.ts';
+import { kubeletKubeconfig } from '../observe/node/running-kubelet.ts';
 import { runtimeSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
@@ -117,9 +118,9 @@ export class RemoteClients {
 
   /** The evictors that have no endpoint, each with a remedy. */
   get unavailableReasons(): UnavailableEvictors {
-    const { nodeqos, env } = this.options;
+    const { nodeqos, env, root } = this.options;
     const hasApi = knowsApi(nodeqos.api, env);
-    const api = 'no API server is known; name a kubeconfig in api.kubeconfig';
+    const api = kubeconfigRemedy(root && kubeletKubeconfig(root.files));
     const cri = 'no socket of a container runtime is known; name one in runtime.endpoint';
     return { ...(hasApi ? {} : { api }), ...(this.runtimeSocket === undefined ? { cri } : {}) };
   }

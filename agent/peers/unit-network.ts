@@ -1,6 +1,6 @@
 // The packaged units deny all addresses but the loopback. The kernel then drops packets without an error, so that a server
 // merely seems slow. Only the unit's files tell the two apart.
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 
 const UNIT_DIRECTORIES = [
@@ -8,11 +8,10 @@ const UNIT_DIRECTORIES = [
   '/run/systemd/system.control',
   '/etc/systemd/system',
   '/run/systemd/system',
+  '/usr/local/lib/systemd/system',
   '/usr/lib/systemd/system',
+  '/lib/systemd/system',
 ];
-/** systemd/install.js installs below /usr/local, and the Debian package below /usr. */
-const PREFIX = process.argv[1]?.startsWith('/usr/local/lib/nodeqos/') === true ? '/usr/local' : '/usr';
-const DROP_IN = `${PREFIX}/share/nodeqos/drop-ins/network.conf`;
 
 /** systemd.resource-control(5), IPAddressAllow. */
 const NAMED_NETWORKS: Readonly<Record<string, readonly string[]>> = {
@@ -34,10 +33,12 @@ export function blockedByUnit(url: string, root = ''): string | undefined {
   const dropIns = `/etc/systemd/system/${unit}.d/`;
   const restart = 'then reload systemd and restart the unit';
   if (allowed.every((network) => network === 'localhost')) {
-    return `${unit} blocks all addresses except loopback: copy ${DROP_IN} to ${dropIns}, ${restart}`;
+    // systemd/install.js installs below /usr/local, and the Debian package below /usr.
+    const prefix = existsSync(`${root}/usr/local/lib/systemd/system/${unit}`) ? '/usr/local' : '/usr';
+    return `${unit} blocks all addresses except loopback: copy ${prefix}/share/nodeqos/drop-ins/network.conf to ${dropIns}, ${restart}`;
   }
   const blocks = isIP(host) === 0 ? 'may block its address or the name server' : 'blocks its address';
-  return `${unit} ${blocks}: add it to IPAddressAllow in ${dropIns}network.conf, ${restart}`;
+  return `${unit} ${blocks}: add it to IPAddressAllow in a drop-in in ${dropIns}, ${restart}`;
 }
 
 function isAllowed(host: string, allowed: readonly string[]): boolean {

@@ -6,6 +6,11 @@ import { thresholdAmountText } from '../text/threshold-amount.ts';
 
 type Setting = readonly [path: string, text: string];
 
+/** These come first, since they explain most other changes. */
+const LEADING = ['profile', 'mode'];
+/** It follows from the profile, and no file can state it. */
+const INTERNAL = 'eviction.actsByProfile';
+
 /**
  * One sorted line per changed setting: `loop.intervalMs: 1000 -> 500`. An added or removed setting shows `none` on the
  * other side.
@@ -13,12 +18,13 @@ type Setting = readonly [path: string, text: string];
 export function settingsDiff(before: object, after: object): readonly string[] {
   const [old, fresh] = [byPath(before), byPath(after)];
   const changed = [...new Set([...old.keys(), ...fresh.keys()])].filter(
-    (path) => old.get(path) !== fresh.get(path),
+    (path) => path !== INTERNAL && old.get(path) !== fresh.get(path),
   );
   // When an empty list is filled or a list is emptied, its items say so.
   return changed
     .filter((path) => !changed.some((other) => other.startsWith(`${path}[`)))
     .sort()
+    .sort((a, b) => Number(LEADING.includes(b)) - Number(LEADING.includes(a)))
     .map((path) => `${path}: ${old.get(path) ?? 'none'} -> ${fresh.get(path) ?? 'none'}`);
 }
 

@@ -69,9 +69,9 @@ function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs):
 /** What the operator has to change so that evictions can go through the API server. */
 function apiRemedy(
   { actsByProfile, evictor: setting }: NodeQosSettings['eviction'],
-  { name, unavailable }: ChosenEvictor,
+  { name, reason }: ChosenEvictor,
 ): string | undefined {
-  if (name === 'api') return unavailable;
+  if (name === 'api') return reason;
   return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
 }
 
@@ -90,6 +90,8 @@ export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
   /** Why the evictor cannot be used; evictions are then dry-run only. */
   readonly unavailable?: string;
+  /** The part of `unavailable` that says what its peer lacks. */
+  readonly reason?: string;
 }
 
 /** Why each remote evictor is unavailable; absent if it is available. */
@@ -117,6 +119,7 @@ export function chooseEvictor(
   const from = setting === 'auto' && podSource !== undefined ? ` for pods from ${podSource}` : '';
   return {
     name,
+    reason,
     unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup`,
   };
 }
@@ -143,4 +146,10 @@ export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
     return 'api';
   }
   return podSource.startsWith('cri:') ? 'cri' : 'cgroup';
+}
+
+/** The remedy for an agent without credentials. `ofKubelet` is the running kubelet's `--kubeconfig`. */
+export function kubeconfigRemedy(ofKubelet: string | undefined): string {
+  const example = ofKubelet === undefined ? '' : `, such as the kubelet's ${ofKubelet}`;
+  return `name a valid kubeconfig in api.kubeconfig${example}`;
 }

@@ -7,6 +7,7 @@ import { kubeletPids } from './kubelet-process.ts';
 export interface RunningKubelet {
   readonly pid: number;
   readonly flags: KubeletFlags;
+  readonly kubeconfig?: string;
   /** undefined if its executable cannot be read. */
   readonly minor: number | undefined;
 }
@@ -19,17 +20,24 @@ export function runningKubelet(files: FileTree): RunningKubelet | undefined {
   const [pid, ...others] = kubeletPids(files).filter((candidate) => isNodeService(files, candidate));
   if (pid !== undefined && others.length === 0) {
     const file = `proc/${pid}/cmdline`;
-    const [program = '', ...args] = textOf(files, file).split('\0');
+    const commandLine = textOf(files, file);
+    const [program = '', ...args] = commandLine.split('\0');
     // `kubelet --version` is not the node's kubelet.
     if (args.some((argument) => /^--(?!version|help)/.test(argument))) {
       // Only root may open another user's /proc/PID/exe.
       const minor =
         executableMinor(files.nameOf(`proc/${pid}/exe`)) ??
         (program.startsWith('/') ? executableMinor(files.nameOf(program.slice(1))) : undefined);
-      lastSeen.set(files, { pid, flags: parseKubeletFlags(files.nameOf(file), args), minor });
+      const kubeconfig = /.*\0--kubeconfig[=\0]([^\0]+)/s.exec(commandLine)?.[1];
+      lastSeen.set(files, { pid, flags: parseKubeletFlags(files.nameOf(file), args), kubeconfig, minor });
     }
   }
   return lastSeen.get(files);
+}
+
+/** The `--kubeconfig` of the kubelet that `runningKubelet` has last seen. */
+export function kubeletKubeconfig(files: FileTree): string | undefined {
+  return lastSeen.get(files)?.kubeconfig;
 }
 
 /** Whether a kubelet has started since the last look, with flags other than those seen then. */

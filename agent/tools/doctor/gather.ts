@@ -8,6 +8,7 @@ import type { OnNodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
+import { kubeletKubeconfig } from '#agent/observe/node/running-kubelet.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import { currentClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { floorToPage } from '#cgroup/tree/memory-files.ts';
@@ -40,6 +41,7 @@ export async function gatherFacts(params: OnNodeParams, env: Io['env']): Promise
     systemd: { driver: context.driver, ...(await busOf(root)) },
     kubelet: {
       alive: runningKubelet(context),
+      kubeconfig: kubeletKubeconfig(context.root.files),
       configuration: kubeletFacts,
       version: nodeObject?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`),
       gate: kubelet.memoryQosGateStatedFalse ? false : kubelet.memoryQosGateStatedTrue,

@@ -7,14 +7,19 @@ import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 const NETWORK = readFileSync('systemd/drop-ins/network.conf', 'utf8');
 
 /** The verdict in the shipped unit with these drop-ins. */
-function verdict(host: string, dropIns: readonly string[], unit = 'nodeqos.service'): string | undefined {
+function verdict(
+  host: string,
+  dropIns: readonly string[],
+  unit = 'nodeqos.service',
+  prefix = 'usr',
+): string | undefined {
   const place = new TempFolder();
   onTestFinished(() => {
     place.remove();
   });
   const files = [
     ['proc/self/cgroup', `0::/nodeqos.slice/${unit}\n`],
-    [`usr/lib/systemd/system/${unit}`, readFileSync('systemd/nodeqos.service', 'utf8')],
+    [`${prefix}/lib/systemd/system/${unit}`, readFileSync('systemd/nodeqos.service', 'utf8')],
     ...dropIns.map((text, index) => [`etc/systemd/system/${unit}.d/${index}.conf`, text] as const),
   ] as const;
   for (const [path, text] of files) {
@@ -51,4 +56,8 @@ it.each([
 it('knows only its own two units', () => {
   expect(verdict('10.0.0.1', [], 'nodeqos-apply.service')).toContain('nodeqos-apply.service.d/');
   expect(verdict('10.0.0.1', [], 'other.service')).toBeUndefined();
+});
+
+it('finds the unit of install.js, and names the drop-in where that has put it', () => {
+  expect(verdict('10.0.0.1', [], 'nodeqos.service', 'usr/local')).toContain('copy /usr/local/share/nodeqos/');
 });

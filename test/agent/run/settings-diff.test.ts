@@ -92,3 +92,12 @@ it.each([
 ])('$name', ({ before, after, lines }) => {
   expect(settingsDiff(before, after)).toEqual(lines);
 });
+
+it('begins with the mode and the profile, and names only settings', () => {
+  const after = { eviction: { actsByProfile: true, enabled: true }, mode: 'enforce', profile: 'protect' };
+  expect(settingsDiff({}, after).map((line) => line.split(':')[0])).toEqual([
+    'mode',
+    'profile',
+    'eviction.enabled',
+  ]);
+});

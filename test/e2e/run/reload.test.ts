@@ -83,8 +83,8 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       });
       expect(reload).toMatchObject({ ok: true, mode: 'enforce' });
       expect(reload?.['changes']).toEqual([
-        'eviction.thresholds[hard memory.available]: 200Mi -> 300Mi',
         'mode: "dry-run" -> "enforce"',
+        'eviction.thresholds[hard memory.available]: 200Mi -> 300Mi',
       ]);
       await agent.says('info: configuration reloaded: ');
       // It acts by it: another threshold, and no dry-run any more.

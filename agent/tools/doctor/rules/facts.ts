@@ -139,6 +139,8 @@ export interface KubeletFacts {
   readonly handOver?: string;
   /** How a running kubelet was detected; null: none is running. */
   readonly alive?: string | null;
+  /** Its `--kubeconfig`. */
+  readonly kubeconfig?: string;
   readonly configuration: ConfigurationFacts;
   /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
   readonly version?: string;

@@ -1,4 +1,5 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
+import { kubeconfigRemedy } from '#agent/decide/node/eviction-mode.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
@@ -20,11 +21,6 @@ const LISTEN: Subject = { id: 'listen', group, title: 'Listen address' };
 /** The capabilities a non-root agent needs for other users' processes and cgroups. */
 const NEEDED = ['CAP_DAC_OVERRIDE', 'CAP_KILL'] as const;
 
-const MODES = {
-  'dry-run': 'dry-run: nodeqos run logs what it would do, and does nothing',
-  enforce: 'enforce: nodeqos run writes and evicts',
-} as const;
-
 /** Checks nodeqos itself: its configuration, sources, evictor, state and user. */
 export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { own, root } = facts;
@@ -32,7 +28,7 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
     configurationCheck(CONFIGURATION, own.configuration, {
       refused: 'nodeqos commands reject it, and its service does not start',
     }),
-    ok(MODE, MODES[own.agent?.mode ?? own.settings.mode]),
+    modeCheck(facts),
     sourceCheck(PODS, own.podsProbe, 'without pods nothing can be planned, written or evicted'),
     sourceCheck(STATS, own.statsProbe, 'without usage pods cannot be ranked, and none is evicted'),
     evictorCheck(facts),
@@ -43,6 +39,14 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
     nodeCheck(own),
     listenCheck(own, root.kind === 'host'),
   ];
+}
+
+function modeCheck(facts: DoctorFacts): DoctorCheck {
+  const { agent, settings } = facts.own;
+  if ((agent?.mode ?? settings.mode) === 'dry-run')
+    return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
+  const evicts = enforcedMode(facts, chosenEvictor(facts)).evictions === 'on';
+  return ok(MODE, `enforce: nodeqos run ${evicts ? 'writes and evicts' : 'writes, but evicts no pod'}`);
 }
 
 function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string): DoctorCheck {
@@ -63,17 +67,23 @@ function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string):
 function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const evictor = chosenEvictor(facts);
   const { because } = enforcedMode(facts, evictor);
-  if (evictor.unavailable === undefined || because !== evictor.unavailable) {
-    return ok(EVICTOR, because === undefined ? evictor.name : `none: ${because}`);
-  }
-  // A kubelet would restart what the cgroup evictor kills.
-  const otherwise = facts.kubelet.alive === null ? ', or set eviction.evictor: cgroup' : '';
-  return problem(EVICTOR, 'missing', evictor.unavailable, {
+  if (because === undefined) return ok(EVICTOR, evictor.name);
+  const isWanted = enforcedMode(facts, { name: evictor.name }).evictions === 'on';
+  if (!isWanted) return ok(EVICTOR, `none: ${because}`);
+  const { alive, kubeconfig } = facts.kubelet;
+  const remedy =
+    evictor.name === 'api'
+      ? kubeconfigRemedy(kubeconfig)
+      : 'name the socket of the runtime in runtime.endpoint';
+  if (typeof alive === 'string' && evictor.name === 'api')
+    return problem(EVICTOR, 'warning', `none: ${because}`, {
+      consequence: 'only the kubelet evicts pods',
+      remedy,
+    });
+  return problem(EVICTOR, 'missing', because, {
     consequence: 'no pod is evicted, however low memory is',
-    remedy:
-      evictor.name === 'api'
-        ? `name a valid kubeconfig in api.kubeconfig${otherwise}`
-        : `name the socket of the runtime in runtime.endpoint${otherwise}`,
+    // A kubelet would restart what the cgroup evictor kills.
+    remedy: alive === null ? `${remedy}, or set eviction.evictor: cgroup` : remedy,
   });
 }
 

@@ -139,7 +139,7 @@ describe('evictions', () => {
       {
         kubelet: KUBELET,
         eviction: { alongsideKubelet: 'act', thresholds: [] },
-        evictor: { name: 'api', unavailable: 'no api here' },
+        evictor: chooseEvictor('api', 'api', { api: 'no api here' }),
       },
       { evictions: 'dry', because: `${API_ONLY}; no api here` },
     ],
@@ -167,14 +167,14 @@ describe('the evictor', () => {
     [['auto', 'api', { cri: 'no socket' }], { name: 'api' }],
     [
       ['auto', 'api', { api: 'no server' }],
-      { name: 'api', unavailable: missing('api', ' for pods from api', 'no server') },
+      { name: 'api', ...missing('api', ' for pods from api', 'no server') },
     ],
     [
       ['auto', 'cri:/x.sock', { cri: 'no socket' }],
-      { name: 'cri', unavailable: missing('cri', ' for pods from cri:/x.sock', 'no socket') },
+      { name: 'cri', ...missing('cri', ' for pods from cri:/x.sock', 'no socket') },
     ],
-    [['cri', 'auto', { cri: 'no socket' }], { name: 'cri', unavailable: missing('cri', '', 'no socket') }],
-    [['api', undefined, { api: 'no server' }], { name: 'api', unavailable: missing('api', '', 'no server') }],
+    [['cri', 'auto', { cri: 'no socket' }], { name: 'cri', ...missing('cri', '', 'no socket') }],
+    [['api', undefined, { api: 'no server' }], { name: 'api', ...missing('api', '', 'no server') }],
   ])('of %j', ([setting, source, unavailableReasons], expected) => {
     expect(chooseEvictor(setting, source, unavailableReasons)).toEqual(expected);
   });
@@ -183,11 +183,11 @@ describe('the evictor', () => {
     expect(chooseEvictor('auto', 'api')).toEqual({ name: 'api' });
   });
 
-  function missing(name: string, from: string, why: string): string {
-    return (
-      `the evictor ${name}${from} is unavailable (${why}), so evictions are dry-run only; ` +
-      'a host without a kubelet can use eviction.evictor: cgroup'
-    );
+  function missing(name: string, from: string, reason: string): object {
+    const unavailable =
+      `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; ` +
+      'a host without a kubelet can use eviction.evictor: cgroup';
+    return { reason, unavailable };
   }
 });
 

@@ -67,6 +67,17 @@ describe('sources and the evictor', () => {
     expect(toldOf(id, change)).toBe(expected);
   });
 
+  it('show that protect cannot evict beside a kubelet without credentials', () => {
+    const change = {
+      own: { settings: settings('profile: protect\nmode: enforce') },
+      kubelet: { alive: 'a kubelet lives', kubeconfig: '/etc/kubelet.conf' },
+    };
+    expect(toldOf('mode', change)).toBe('ok: enforce: nodeqos run writes, but evicts no pod');
+    expect(toldOf('evictor', change)).toMatch(
+      /^warning: none: .* such as the kubelet's \/etc\/kubelet\.conf$/,
+    );
+  });
+
   it('are needed', () => {
     expect([
       whyUnavailable({}),
