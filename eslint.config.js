@@ -32,7 +32,7 @@ export default tseslint.config(
           allowDefaultProject: [
             '*.js',
             'vitest*.config.ts',
-            'systemd/install.js',
+            'systemd/install*.js',
             'test/bench/run.js',
             'test/tools/count-tests.js',
           ],

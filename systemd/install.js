@@ -1,4 +1,6 @@
-// Installs or upgrades the systemd service from a built clone or the npm package. --remove uninstalls it.
+// Installs or upgrades the systemd service from a built clone or the npm package.
+//   --kubeconfig FILE   gives the service these credentials, and lets it reach their API server
+//   --remove            uninstalls it
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -12,8 +14,15 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import {
+  CONFIGURATION,
+  ownDropIns,
+  planDropIns,
+  SERVICES,
+  suggestedKubeconfig,
+} from './install-kubeconfig.js';
 
 const SOURCE = dirname(import.meta.dirname);
 const PROGRAM = '/usr/local/lib/nodeqos';
@@ -22,27 +31,29 @@ const SHARE = '/usr/local/share/nodeqos';
 const UNIT_DIRECTORY = '/usr/local/lib/systemd/system';
 const SYSUSERS = '/etc/sysusers.d/nodeqos.conf';
 const POLKIT_RULE = '/etc/polkit-1/rules.d/nodeqos.rules';
-const CONFIGURATION = '/etc/nodeqos/nodeqos.yaml';
-const SERVICES = ['nodeqos.service', 'nodeqos-apply.service'];
 const UNITS = [...SERVICES, 'nodeqos.slice'];
 
 try {
-  const { values } = parseArgs({ options: { remove: { type: 'boolean' } } });
+  const { values } = parseArgs({ options: { remove: { type: 'boolean' }, kubeconfig: { type: 'string' } } });
+  if (values.remove && values.kubeconfig !== undefined)
+    throw new Error('give either --remove or --kubeconfig');
   if (process.getuid() !== 0) throw new Error('this needs root; run it with sudo');
   if (!existsSync('/run/systemd/system')) throw new Error('systemd is not running on this machine');
   process.umask(0o022);
   if (values.remove) remove();
-  else install();
+  else await install(values.kubeconfig);
 } catch (error) {
   process.stderr.write(`install.js: ${error.message}\n`);
   process.exitCode = 1;
 }
 
-function install() {
+/** @param {string | undefined} kubeconfig */
+async function install(kubeconfig) {
   if (existsSync('/usr/lib/nodeqos'))
     throw new Error('the Debian package is installed; upgrade that, or run apt remove nodeqos first');
   if (!existsSync(`${SOURCE}/dist/nodeqos.mjs`))
     throw new Error(`the program is not built; run npm start in ${SOURCE}`);
+  const dropIns = kubeconfig === undefined ? undefined : await planDropIns(resolve(kubeconfig));
   installProgram();
   write(COMMAND, `#!/bin/sh\nexec ${PROGRAM}/node ${PROGRAM}/nodeqos.mjs "$@"\n`, 0o755);
   for (const unit of UNITS) {
@@ -53,12 +64,29 @@ function install() {
   copy(`${SOURCE}/systemd/polkit/nodeqos.rules`, POLKIT_RULE);
   copy(`${SOURCE}/systemd/nodeqos.sysusers`, SYSUSERS);
   if (!existsSync(CONFIGURATION)) copy(`${SOURCE}/config/nodeqos/nodeqos.yaml`, CONFIGURATION);
+  for (const [path, text] of dropIns?.files ?? []) write(path, text);
   run('systemd-sysusers', SYSUSERS);
   run('systemctl', 'daemon-reload');
   run('systemctl', 'try-restart', 'nodeqos.service');
   process.stdout.write(
     `Installed, with the settings in ${CONFIGURATION}. To start it: systemctl enable --now nodeqos\n`,
   );
+  if (dropIns === undefined) suggestKubeconfig();
+  else process.stdout.write(`${dropIns.summary}\n`);
+}
+
+function suggestKubeconfig() {
+  const kubeconfig = suggestedKubeconfig();
+  if (kubeconfig === undefined) return;
+  const command = ['sudo', process.execPath, import.meta.filename, '--kubeconfig', kubeconfig];
+  process.stdout.write(
+    `A kubelet runs here, so the service needs the API server to evict pods. To use the kubelet's credentials:\n  ${command.map(shellWord).join(' ')}\n`,
+  );
+}
+
+/** @param {string} word */
+function shellWord(word) {
+  return /^[\w./@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** The service cannot read home directories, so it gets a copy. An earlier version is replaced only by one that runs. */
@@ -95,6 +123,10 @@ function remove() {
   run('systemctl', 'disable', '--now', ...SERVICES);
   if (existsSync('/sys/fs/cgroup/cgroup.controllers')) run(COMMAND, 'reset');
   erase(COMMAND, SHARE, SYSUSERS, POLKIT_RULE, ...UNITS.map((unit) => `${UNIT_DIRECTORY}/${unit}`), PROGRAM);
+  for (const path of ownDropIns()) {
+    erase(path);
+    if (readdirSync(dirname(path)).length === 0) erase(dirname(path));
+  }
   run('systemctl', 'daemon-reload');
   process.stdout.write('Removed. /etc/nodeqos, /var/lib/nodeqos and the user nodeqos are kept.\n');
 }

@@ -92,6 +92,7 @@ describe.skipIf(lacking('installing with npm', { git: 'git' }))('npm', { timeout
       'dist/NOTICES',
       'dist/nodeqos.mjs',
       'package.json',
+      'systemd/install-kubeconfig.js',
       'systemd/install.js',
       'systemd/nodeqos-apply.service',
       'systemd/nodeqos.service',

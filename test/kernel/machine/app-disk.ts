@@ -1,4 +1,4 @@
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { makeDisk } from './disk-image.ts';
@@ -24,4 +24,12 @@ export async function makeAppDisk(image: string, others: readonly string[]): Pro
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/** The files of the npm package, except for the bundle, which is on the disk already. */
+export function npmFiles(folder: string): string {
+  const { files } = JSON.parse(readFileSync('package.json', 'utf8')) as { files: string[] };
+  for (const path of ['package.json', ...files.filter((file) => !file.startsWith('dist/'))])
+    cpSync(path, join(folder, 'npm-package', path), { recursive: true });
+  return join(folder, 'npm-package');
 }

@@ -1,10 +1,10 @@
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
 import { builtImage, builtPackage } from '#test/package/support/built.ts';
 import { kustomized } from '#test/package/support/kubectl.ts';
-import { makeAppDisk } from '../machine/app-disk.ts';
+import { makeAppDisk, npmFiles } from '../machine/app-disk.ts';
 import { RELEASES } from '../systemd/releases.ts';
 import type { Batch } from './batches.ts';
 import { hasPreviousReleases, previousPackage } from './previous-release.ts';
@@ -30,14 +30,6 @@ async function olderPackage(): Promise<string> {
   if (await hasPreviousReleases()) return await previousPackage('0.2.0');
   console.log('the previous release is not in this clone, so the upgrade starts from the present sources');
   return builtPackage({ version: RELEASES['0.2.0'].version, compression: 'none' });
-}
-
-/** The files of the npm package, except for the bundle, which is on the disk already. */
-function npmFiles(folder: string): string {
-  const { files } = JSON.parse(readFileSync('package.json', 'utf8')) as { files: string[] };
-  for (const path of ['package.json', ...files.filter((file) => !file.startsWith('dist/'))])
-    cpSync(path, join(folder, 'npm-package', path), { recursive: true });
-  return join(folder, 'npm-package');
 }
 
 function renderManifests(folder: string): string {
