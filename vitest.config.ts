@@ -29,7 +29,7 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
     'test/config/{text/document,watch}.test.ts',
     'test/docs/rehearsal.test.ts',
     'test/peers/recorded.test.ts',
-    'test/scenarios/{incomplete-list,pods-within-requests,protect-priority,protect-rule,runtimes}.test.ts',
+    'test/scenarios/{incomplete-list,pods-within-requests,protect-priority,protect-rule,room-stays-free,runtimes}.test.ts',
     'test/tools/steps.test.ts',
   ],
 };

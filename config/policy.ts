@@ -201,6 +201,12 @@ export function pressureTransitionPeriodMs(kubelet: KubeletSettings, nodeqos: No
   return nodeqos.eviction.pressureTransitionPeriodMs ?? kubelet.evictionPressureTransitionPeriodMs;
 }
 
+/** How long the Node is tainted after a pod was asked to make room; 0 if it never is. */
+export function roomTaintMs(kubelet: KubeletSettings, nodeqos: NodeQosSettings): number {
+  const isOn = nodeqos.profile === 'protect' && nodeqos.api.taints !== false;
+  return isOn ? pressureTransitionPeriodMs(kubelet, nodeqos) : 0;
+}
+
 /** The maximum grace period of a soft eviction, in seconds; negative: the pod's own. */
 export function maxPodGracePeriodSeconds(kubelet: KubeletSettings, nodeqos: NodeQosSettings): number {
   return nodeqos.eviction.maxPodGracePeriodSeconds ?? kubelet.evictionMaxPodGracePeriodSeconds;

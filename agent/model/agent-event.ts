@@ -6,6 +6,7 @@ import type { ForecastNotice } from './forecast.ts';
 import type { MitigationEvent } from './mitigation-events.ts';
 import type { OomFigures } from './oom.ts';
 import type { Pod, QosClass } from './pod.ts';
+import type { ReportedRoomTaint } from './room.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
@@ -104,6 +105,10 @@ export type AgentEvent =
       /** The signals whose thresholds caused it, sorted; empty when it clears. */
       readonly signals: readonly string[];
     }
+  /** The taint that keeps room free was `set` or prolonged, has `ended`, or is `forbidden` to these credentials. */
+  | (ReportedRoomTaint & { readonly kind: 'taint'; readonly outcome: 'set' })
+  | { readonly kind: 'taint'; readonly outcome: 'ended' }
+  | { readonly kind: 'taint'; readonly outcome: 'forbidden'; readonly error: string }
   | {
       readonly kind: 'plan-applied';
       readonly written: number;

@@ -44,6 +44,8 @@ export const AGENT_STATE = z.object({
     /** Why the configuration on disk is not the one in force. */
     configurationError: text.optional(),
     psiTrigger: z.boolean(),
+    /** Set while the Node is tainted to keep room free. */
+    roomTaint: z.object({ pod: text, cause: text, until: text }).optional(),
   }),
   /** Current failures, one message each. */
   troubles: listOf(text),

@@ -3,6 +3,7 @@ import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
+import type { ReportedRoomTaint } from './room.ts';
 
 /** The pod count, memory requests and usage of one QoS tier. */
 export interface TierStats {
@@ -61,6 +62,8 @@ export interface AgentStatus {
   /** When the configuration in force was read, wall clock. */
   readonly configurationLoadedAtMs: number;
   readonly psiTrigger: boolean;
+  /** Set while the Node is tainted to keep room free. */
+  readonly roomTaint?: ReportedRoomTaint;
   /** Ticks in a row without memory.available, or without a list of pods. */
   readonly blindTicks: number;
   /** The consecutive blind ticks not solely due to an unresponsive peer, which a restart would not fix. */

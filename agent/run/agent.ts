@@ -47,6 +47,7 @@ type ProcessStatus = Pick<
   | 'configurationError'
   | 'configurationLoadedAtMs'
   | 'psiTrigger'
+  | 'roomTaint'
 >;
 
 export interface AgentDependencies {

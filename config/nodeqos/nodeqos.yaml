@@ -50,9 +50,11 @@ kind: NodeQosConfiguration
 #  # kubeconfig: /etc/nodeqos/kubeconfig
 #  # An Event for each eviction and OOM kill.
 #  events: true
-#  # Set nodeqos.dev/... conditions and taints on the Node, in enforce mode.
+#  # Set nodeqos.dev/... conditions on the Node, in enforce mode.
 #  conditions: false
-#  taints: false
+#  # Unset, the profile protect taints the Node while it keeps room free.
+#  # true adds a taint for each pressure condition, and false turns all off.
+#  # taints: true
 #  deadline: 10s
 
 # The container runtime (CRI) client.

@@ -88,6 +88,13 @@ export const KINDS: Kinds = {
     when: 'A pressure condition changes',
     events: [{ kind: 'condition', type: 'MemoryPressure', status: true, signals: [] }],
   },
+  taint: {
+    when: 'The taint that keeps room free is `set` or prolonged, has `ended`, or is first `forbidden`',
+    events: [
+      { kind: 'taint', outcome: 'set', pod: '', cause: '', until: '' },
+      { kind: 'taint', outcome: 'forbidden', error: '' },
+    ],
+  },
   write: {
     when: 'A limit is written, or would be',
     events: [

@@ -1,12 +1,13 @@
 import type { ApiClient } from '#agent/peers/api/api-client.ts';
 import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
-import { pressureTransitionPeriodMs } from '#config/policy.ts';
+import type { MarkSettings } from '#agent/report/cluster/node-status.ts';
+import type { NodeWriterDependencies } from '#agent/report/cluster/node-writer.ts';
+import { pressureTransitionPeriodMs, roomTaintMs } from '#config/policy.ts';
 import type { Daemon } from './daemon.ts';
 
-/** Reports Events and node conditions to the API server, as configured at startup. The returned function waits briefly for queued requests. */
+/** Reports Events, conditions and taints to the API server, once one is known. The returned function waits briefly for queued requests. */
 export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>> {
-  const { reporter, stateDirectory, env } = daemon;
-  const { events, conditions, taints } = daemon.inputs.settings.api;
+  const { events, conditions } = daemon.inputs.settings.api;
   // It is created on first use: credentials may appear after the agent has started.
   const client: ApiClient = {
     name: 'the API server',
@@ -14,56 +15,69 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
     request: async (...params) => await (await daemon.inputs.peers.api()).request(...params),
     watch: async (...params) => await (await daemon.inputs.peers.api()).watch(...params),
   };
-  const common = { client, nodeName: daemon.inputs.peers.nodeName, clock: env.clock };
-  const sinks: ClosableSink[] = [];
-  let hasEventSink = false;
+  const access = { client, nodeName: daemon.inputs.peers.nodeName, clock: daemon.env.clock, conditions };
+  let eventSink: ClosableSink | undefined;
   await daemon.onEachLoad(async ({ peers, settings }) => {
     const isNamed = [peers.options.source.kind, settings.eviction.evictor].includes('api');
-    const mayUseApiServer =
-      peers.unavailableReasons.api === undefined || isNamed || settings.api.conditions || settings.api.taints;
-    if (!events || hasEventSink || !mayUseApiServer) return;
-    const { clusterEvents } = await import('#agent/report/cluster/cluster-events.ts');
-    hasEventSink = true;
-    const sink = clusterEvents({
-      ...common,
-      reportFailure: (message) => void reporter.reportFailure('events', message),
-    });
-    sinks.push(sink);
-    reporter.add({
-      name: sink.name,
-      event: (event) => (usesApiServer(daemon) ? sink.event(event) : undefined),
-      tick: (record) => {
-        if (usesApiServer(daemon)) sink.tick?.(record);
-      },
-    });
+    const marksNode = settings.api.conditions || settings.api.taints === true;
+    if (peers.unavailableReasons.api !== undefined && !isNamed && !marksNode) return;
+    if (events) eventSink ??= await attachEvents(daemon, access);
+    // A single tick would mark the Node and unmark it at once.
+    if (!daemon.env.params.once && daemon.nodeStatus === undefined) await attachNodeStatus(daemon, access);
   });
-  // A single tick would mark the Node and unmark it at once.
-  if ((conditions || taints) && !env.params.once) {
-    const { nodeStatus } = await import('#agent/report/cluster/node-status.ts');
-    const sink = nodeStatus({
-      ...common,
-      conditions,
-      taints,
-      stateDirectory,
-      transitionPeriodMs: () =>
-        pressureTransitionPeriodMs(daemon.inputs.node.kubelet, daemon.inputs.settings),
-      reportFailure: (message) => reporter.reportFailure('node', message),
-    });
-    sinks.push(sink);
-    reporter.add(sink);
-  }
   return async () => {
-    await Promise.all(sinks.map((sink) => sink.close()));
+    await Promise.all([eventSink?.close(), daemon.nodeStatus?.close()]);
   };
 }
 
-/** Events are sent only if it is in use anyway: for pods, for evictions, for the Node, or because a kubeconfig is configured. */
+async function attachEvents(daemon: Daemon, access: NodeWriterDependencies): Promise<ClosableSink> {
+  const { reporter } = daemon;
+  const { clusterEvents } = await import('#agent/report/cluster/cluster-events.ts');
+  const sink = clusterEvents({
+    ...access,
+    reportFailure: (message) => void reporter.reportFailure('events', message),
+  });
+  reporter.add({
+    name: sink.name,
+    event: (event) => (usesApiServer(daemon) ? sink.event(event) : undefined),
+    tick: (record) => {
+      if (usesApiServer(daemon)) sink.tick?.(record);
+    },
+  });
+  return sink;
+}
+
+async function attachNodeStatus(daemon: Daemon, access: NodeWriterDependencies): Promise<void> {
+  const { reporter } = daemon;
+  const { NodeStatus } = await import('#agent/report/cluster/node-status.ts');
+  const { ConditionsFile } = await import('#agent/report/cluster/conditions-file.ts');
+  daemon.nodeStatus = new NodeStatus({
+    ...access,
+    store: new ConditionsFile(daemon.stateDirectory),
+    settings: () => markSettings(daemon),
+    report: (event) => reporter.event(event),
+    reportFailure: (message) => reporter.reportFailure('node', message),
+  });
+  reporter.add(daemon.nodeStatus);
+}
+
+function markSettings(daemon: Daemon): MarkSettings {
+  const { node, settings } = daemon.inputs;
+  return {
+    usesApiServer: usesApiServer(daemon),
+    taints: settings.api.taints === true,
+    transitionPeriodMs: pressureTransitionPeriodMs(node.kubelet, settings),
+    roomTaintMs: roomTaintMs(node.kubelet, settings),
+  };
+}
+
+/** Whether the API server is in use anyway: for pods, for evictions, for the Node, or because a kubeconfig is configured. */
 function usesApiServer({ inputs: { settings, resolvedMode } }: Daemon): boolean {
   const { kubeconfig, conditions, taints } = settings.api;
   return (
     kubeconfig !== undefined ||
     conditions ||
-    taints ||
+    taints === true ||
     [resolvedMode.podSource, resolvedMode.evictor].includes('api')
   );
 }

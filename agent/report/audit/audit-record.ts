@@ -31,6 +31,7 @@ function fieldsOf(event: AgentEvent): object {
     case 'reclaim':
     case 'ladder':
     case 'stuck':
+    case 'taint':
       return event;
     case 'drift':
       return driftFields(event);

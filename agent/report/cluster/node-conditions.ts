@@ -1,3 +1,4 @@
+import type { RoomTaint } from '#agent/model/room.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
 import { conditionOf, NODE_CONDITIONS, type NodeCondition } from '#config/signal.ts';
 
@@ -18,8 +19,17 @@ export interface ConditionHistory {
   readonly lastMet: LastMet;
 }
 
-/** Removes all of nodeqos' conditions and taints. */
+/** All that nodeqos wants on its Node. */
+export interface NodeMarks {
+  readonly conditions: DesiredConditions;
+  /** The conditions that come with a taint. */
+  readonly taints: DesiredConditions;
+  readonly room?: RoomTaint;
+}
+
 export const NO_CONDITIONS: DesiredConditions = new Map();
+/** Removes all of nodeqos' conditions and taints. */
+export const NO_MARKS: NodeMarks = { conditions: NO_CONDITIONS, taints: NO_CONDITIONS };
 
 /** One tick without readings is no reason to alert the cluster. */
 const UNKNOWN_AFTER_MS = 30_000;
@@ -59,7 +69,22 @@ function trueState(condition: NodeCondition, calmMs = 0): ConditionState {
   return condition === 'MemoryPressure' && calmMs >= EASING_AFTER_MS ? 'Easing' : 'True';
 }
 
-/** Whether every condition has the same state in both. */
-export function areSameConditions(one: DesiredConditions, other: DesiredConditions): boolean {
-  return NODE_CONDITIONS.every((condition) => one.get(condition) === other.get(condition));
+/** The marks for these conditions, as far as the settings publish them, and for the room that is kept free. */
+export function desiredMarks(
+  desired: DesiredConditions,
+  room: RoomTaint | undefined,
+  { conditions, taints }: Readonly<Record<'conditions' | 'taints', boolean>>,
+): NodeMarks {
+  return { conditions: conditions ? desired : NO_CONDITIONS, taints: taints ? desired : NO_CONDITIONS, room };
+}
+
+/** The state of each taint. While room is kept free, that for memory does not ease. */
+export function taintStates({ taints, room }: NodeMarks): DesiredConditions {
+  return room === undefined ? taints : new Map([...taints, ['MemoryPressure', 'True']]);
+}
+
+export function areSameMarks(one: NodeMarks, other: NodeMarks): boolean {
+  const isSame = (part: 'conditions' | 'taints'): boolean =>
+    NODE_CONDITIONS.every((condition) => one[part].get(condition) === other[part].get(condition));
+  return isSame('conditions') && isSame('taints') && one.room?.untilMs === other.room?.untilMs;
 }

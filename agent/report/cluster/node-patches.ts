@@ -1,16 +1,17 @@
 import type { NodeCondition } from '#config/signal.ts';
 import { asList, asRecord, asString, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { timestamp } from './event-document.ts';
-import type { ConditionState, DesiredConditions } from './node-conditions.ts';
+import { type ConditionState, type DesiredConditions, NO_CONDITIONS } from './node-conditions.ts';
 
 /** Nothing that a kubelet or a controller writes is in this domain. */
 const DOMAIN = 'nodeqos.dev';
 /** The maximum age of a condition's heartbeat (kubelet: nodeStatusReportFrequency). */
 export const HEARTBEAT_MS = 300_000;
 
+const MEMORY_TAINT = `${DOMAIN}/memory-pressure`;
 const OWN_TAINTS: readonly (readonly [NodeCondition, string])[] = [
   ['DiskPressure', `${DOMAIN}/disk-pressure`],
-  ['MemoryPressure', `${DOMAIN}/memory-pressure`],
+  ['MemoryPressure', MEMORY_TAINT],
   ['PIDPressure', `${DOMAIN}/pid-pressure`],
 ];
 const EFFECTS: Readonly<Partial<Record<ConditionState, string>>> = {
@@ -52,14 +53,15 @@ export function conditionPatch(
 }
 
 /**
- * The merge patch of nodes/NAME that sets the taints for the desired conditions; undefined if the Node has them. The list
- * is replaced as a whole: other taints are sent back unchanged, and the resourceVersion makes the patch fail after a
- * concurrent update. The taint of an Unknown condition is left as it is.
+ * The JSON patch of nodes/NAME that sets the taints for the desired conditions; undefined if the Node has them. The list is
+ * replaced as a whole, after a test that nobody has changed it. A resourceVersion would instead go stale with every update of
+ * the kubelet's status. The taint of an Unknown condition is left as it is.
  */
-export function taintPatch(node: PlainRecord, desired: DesiredConditions): PlainRecord | undefined {
-  const taints = asList(asRecord(node['spec'])?.['taints']) ?? [];
-  const isOf = (key: string, effect: string) => (taint: PlainValue) =>
-    asRecord(taint)?.['key'] === key && asRecord(taint)?.['effect'] === effect;
+export function taintPatch(
+  node: PlainRecord,
+  desired: DesiredConditions,
+): readonly PlainRecord[] | undefined {
+  const taints = taintsOf(node);
   const own = OWN_TAINTS.flatMap(([condition, key]) => {
     const state = desired.get(condition) ?? 'False';
     if (state === 'Unknown') return [];
@@ -71,14 +73,33 @@ export function taintPatch(node: PlainRecord, desired: DesiredConditions): Plain
   );
   if (missing.length === 0 && kept.length === taints.length) return undefined;
   const wanted = [...kept, ...missing.map(({ key, effect }) => ({ key, effect }))];
-  const resourceVersion = asString(asRecord(node['metadata'])?.['resourceVersion']) ?? '';
-  return { metadata: { resourceVersion }, spec: { taints: wanted.length === 0 ? null : wanted } };
+  return [
+    // The API server omits an empty list, and takes a missing field to be null.
+    { op: 'test', path: '/spec/taints', value: taints.length === 0 ? null : taints },
+    { op: 'add', path: '/spec/taints', value: wanted },
+  ];
+}
+
+export function hasOwnTaints(node: PlainRecord | undefined): boolean {
+  return node !== undefined && taintPatch(node, NO_CONDITIONS) !== undefined;
+}
+
+export function hasRoomTaint(node: PlainRecord | undefined): boolean {
+  return taintsOf(node).some(isOf(MEMORY_TAINT, 'NoSchedule'));
+}
+
+function taintsOf(node: PlainRecord | undefined): readonly PlainValue[] {
+  return asList(asRecord(node?.['spec'])?.['taints']) ?? [];
+}
+
+function isOf(key: string, effect: string): (taint: PlainValue) => boolean {
+  return (taint) => asRecord(taint)?.['key'] === key && asRecord(taint)?.['effect'] === effect;
 }
 
 /** Describes nodeqos' taints and conditions on a Node and how to remove them; undefined if there are none. */
 export function marksText(node: PlainRecord, nodeName: string): string | undefined {
   const keys = OWN_TAINTS.map(([, key]) => key);
-  const taints = (asList(asRecord(node['spec'])?.['taints']) ?? [])
+  const taints = taintsOf(node)
     .map((taint) => asString(asRecord(taint)?.['key']))
     .filter((key) => key !== undefined)
     .filter((key) => keys.includes(key));
@@ -94,7 +115,7 @@ export function marksText(node: PlainRecord, nodeName: string): string | undefin
       : [`kubectl taint node ${nodeName} ${taints.map((key) => `${key}-`).join(' ')}`]),
     ...(conditions.length === 0 ? [] : [`kubectl edit node ${nodeName} --subresource=status`]),
   ].join(' and ');
-  return `the Node ${nodeName} still has ${what} of nodeqos; a run in enforce that shuts down cleanly removes them, or ${ways}`;
+  return `the Node ${nodeName} still has ${what} of nodeqos; unless an enforcing agent takes them over, remove them with ${ways}`;
 }
 
 function ownConditions(node: PlainRecord): ReadonlyMap<string, PlainRecord> {

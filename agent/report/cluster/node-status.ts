@@ -1,139 +1,191 @@
 import { finishesWithin } from '#agent/deadline.ts';
+import { roomTaint } from '#agent/decide/eviction/protect/room-taint.ts';
+import type { ReportedRoomTaint, RoomRequest } from '#agent/model/room.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
+import type { KeepRoomFree } from '#agent/ports.ts';
 import type { ClosableSink } from './cluster-events.ts';
-import { ConditionsFile } from './conditions-file.ts';
+import type { MarksStore } from './conditions-file.ts';
 import {
-  areSameConditions,
+  areSameMarks,
   type ConditionHistory,
-  type DesiredConditions,
   desiredConditions,
+  desiredMarks,
   NO_CONDITIONS,
+  NO_MARKS,
+  type NodeMarks,
 } from './node-conditions.ts';
-import { HEARTBEAT_MS, marksText } from './node-patches.ts';
-import { NodeWriter, type NodeWriterDependencies } from './node-writer.ts';
+import { NodeNotices, type NodeNoticesDependencies } from './node-notices.ts';
+import { HEARTBEAT_MS, hasOwnTaints } from './node-patches.ts';
+import { NodeWriter, type NodeWriterDependencies, type SyncFailure } from './node-writer.ts';
 
 const INITIAL_BACKOFF_MS = 5000;
 const MAX_BACKOFF_MS = 60_000;
+/** How often a tainted Node is read. The chart's hook unmarks every Node, also where agents go on enforcing. */
+const WHILE_TAINTED_MS = 30_000;
 /** How long a shutdown waits for nodeqos' conditions and taints to be removed. */
 const LAST_PATCH_MS = 5000;
 /** The retry delay during shutdown. */
 const LAST_PAUSE_MS = 500;
 
-export interface NodeStatusDependencies extends NodeWriterDependencies {
-  readonly stateDirectory: string;
-  /** As configured now. */
-  readonly transitionPeriodMs: () => number;
-  /** Reports why the Node is out of date; undefined on recovery. */
-  readonly reportFailure: (message: string | undefined) => Promise<void> | void;
+/** The settings that a reload can change. */
+export interface MarkSettings {
+  readonly usesApiServer: boolean;
+  /** Whether each pressure condition comes with a taint. */
+  readonly taints: boolean;
+  readonly transitionPeriodMs: number;
+  /** How long the Node is tainted after a request for room; 0 if it never is. */
+  readonly roomTaintMs: number;
+}
+
+export interface NodeStatusDependencies extends NodeWriterDependencies, NodeNoticesDependencies {
+  readonly store: MarksStore;
+  readonly settings: () => MarkSettings;
 }
 
 /**
- * In enforce, keeps nodeqos' own conditions and taints on the Node in sync with its eviction decisions. The Node is read
- * and patched in the background, on every change and every five minutes. They are removed on shutdown and on a switch to
- * dry-run, since an unmaintained condition means nothing; the next run restores those whose transition period lasts. An
- * agent that starts in dry-run reads the Node once and reports what a killed run left there.
+ * The one writer of nodeqos' conditions and taints on the Node. In enforce, it patches the Node in the background on every
+ * change, and checks it every five minutes. It removes its marks on shutdown and on a switch to dry-run, since nothing would
+ * end them otherwise; the next run restores those whose period lasts. An agent that starts in dry-run only reports what an
+ * earlier run has left.
  */
-export function nodeStatus(deps: NodeStatusDependencies): ClosableSink {
-  return new NodeStatusSink(deps);
-}
-
-class NodeStatusSink implements ClosableSink {
+export class NodeStatus implements ClosableSink {
   readonly name = 'node';
   readonly #deps: NodeStatusDependencies;
   readonly #closing = new AbortController();
   readonly #writer: NodeWriter;
-  readonly #file: ConditionsFile;
+  readonly #notices: NodeNotices;
   #history: ConditionHistory;
+  #conditions = NO_CONDITIONS;
+  #lastRequest: RoomRequest | undefined;
   /** undefined: the agent has never enforced, and does not change the Node. */
-  #desired: DesiredConditions | undefined;
-  /** The conditions that were last synced. */
-  #synced: DesiredConditions | undefined;
+  #desired: NodeMarks | undefined;
+  #synced: NodeMarks | undefined;
   #working: Promise<void> | undefined;
   #nextAtMs = 0;
   #failures = 0;
-  #hasInspected = false;
+  #isInOutage = false;
 
   constructor(deps: NodeStatusDependencies) {
     this.#deps = deps;
     this.#writer = new NodeWriter(deps, this.#closing.signal);
-    this.#file = new ConditionsFile(deps.stateDirectory);
-    this.#history = { unseen: new Map(), lastMet: this.#file.read() };
+    this.#notices = new NodeNotices(deps);
+    const { lastMet, lastRequest } = deps.store.read();
+    this.#history = { unseen: new Map(), lastMet };
+    this.#lastRequest = lastRequest;
   }
+
+  /** The taint that keeps room free, once the Node is known to have it. */
+  get roomTaint(): ReportedRoomTaint | undefined {
+    return this.#notices.roomTaint;
+  }
+
+  /** It ignores the backoff, since a replacement can be scheduled within milliseconds. */
+  readonly keepRoomFree: KeepRoomFree = (room) => {
+    this.#lastRequest = { ...room, requestedAtMs: this.#deps.clock.wallMs() };
+    if (this.#enforce().room === undefined) return undefined;
+    return new Promise((resolve) => {
+      this.#enqueue(() => this.#sync(resolve).finally(resolve));
+    });
+  };
 
   event(): void {
     // Only the current state matters, which comes with every tick.
   }
 
   tick(record: TickRecord): void {
-    const { desired, ...history } = desiredConditions(record, this.#history, this.#deps.transitionPeriodMs());
-    this.#history = history;
-    if (record.agent.mode === 'enforce' && !this.#closing.signal.aborted) this.#file.save(history.lastMet);
+    const { usesApiServer, transitionPeriodMs } = this.#deps.settings();
+    if (this.#closing.signal.aborted || !(usesApiServer || this.#mayBeMarked)) return;
+    if (this.#publishesPressure) {
+      const { desired, ...history } = desiredConditions(record, this.#history, transitionPeriodMs);
+      [this.#conditions, this.#history] = [desired, history];
+    }
     // Dry-run only cleans up after this run's own time in enforce.
-    if (record.agent.mode === 'enforce') this.#desired = desired;
-    else if (this.#desired !== undefined) this.#desired = NO_CONDITIONS;
-    if (this.#closing.signal.aborted || this.#working !== undefined) return;
-    const isTime = this.#deps.clock.nowMs() >= this.#nextAtMs;
-    const shouldInspect = this.#desired === undefined && !this.#hasInspected && isTime;
-    if (!shouldInspect && !this.#isDue()) return;
-    this.#working = (shouldInspect ? this.#inspect() : this.#work()).finally(() => {
-      this.#working = undefined;
-    });
+    if (record.agent.mode === 'enforce') this.#enforce();
+    else if (this.#desired !== undefined) this.#desired = NO_MARKS;
+    if (this.#working === undefined && this.#isDue())
+      this.#enqueue(() => (this.#desired === undefined ? this.#inspect() : this.#sync()));
   }
 
   async close(): Promise<void> {
-    const { clock, reportFailure, nodeName } = this.#deps;
-    const end: { failure: string | undefined } = {
-      failure: `${this.#deps.client.name} does not answer in time`,
-    };
-    const last = async (): Promise<void> => {
+    const { clock, client, store } = this.#deps;
+    const mustUnmark = this.#desired !== undefined && this.#mayBeMarked;
+    let failure: SyncFailure | undefined = { message: `${client.name} does not answer in time` };
+    const unmark = async (): Promise<void> => {
       await this.#working;
-      while (this.#desired !== undefined && !this.#closing.signal.aborted) {
-        end.failure = await this.#writer.sync(NO_CONDITIONS);
-        if (end.failure === undefined) return;
+      while (!this.#closing.signal.aborted) {
+        failure = await this.#writer.sync(NO_MARKS);
+        if (failure === undefined) return;
         await clock.sleep(LAST_PAUSE_MS, this.#closing.signal);
       }
     };
-    await finishesWithin(Promise.all([last(), this.#file.idle()]), LAST_PATCH_MS, clock);
-    const left = end.failure;
+    await finishesWithin(Promise.all([mustUnmark && unmark(), store.idle()]), LAST_PATCH_MS, clock);
     this.#closing.abort();
-    if (this.#desired === undefined || left === undefined) return;
-    const { node } = this.#writer;
-    const marks = node === undefined ? undefined : marksText(node, nodeName);
-    if (marks !== undefined) await reportFailure(`${marks} (${left})`);
+    if (mustUnmark) await this.#notices.closed(this.#writer.node, failure);
   }
 
-  /** Reports, but does not remove, what a run left behind that did not shut down cleanly. */
-  async #inspect(): Promise<void> {
-    const read = await this.#writer.get();
-    if (this.#closing.signal.aborted) return;
-    const { clock, nodeName, reportFailure } = this.#deps;
-    this.#hasInspected = read.kind === 'node';
-    this.#nextAtMs = this.#hasInspected ? 0 : clock.nowMs() + MAX_BACKOFF_MS;
-    await reportFailure(read.kind === 'failed' ? read.message : marksText(read.node, nodeName));
+  /** Whether the user has asked for conditions, or for their taints. */
+  get #publishesPressure(): boolean {
+    return this.#deps.conditions || this.#deps.settings().taints;
+  }
+
+  get #mayBeMarked(): boolean {
+    return this.#publishesPressure || this.#desired?.room !== undefined || hasOwnTaints(this.#writer.node);
+  }
+
+  /** Updates the marks that an enforcing agent wants, and stores what the next one needs to restore them. */
+  #enforce(): NodeMarks {
+    const { clock, store, conditions, settings } = this.#deps;
+    const { taints, roomTaintMs } = settings();
+    const room = roomTaint(this.#lastRequest, clock.wallMs(), roomTaintMs);
+    this.#lastRequest = room;
+    store.save({ lastMet: this.#history.lastMet, lastRequest: room });
+    this.#desired = desiredMarks(this.#conditions, room, { conditions, taints });
+    return this.#desired;
   }
 
   #isDue(): boolean {
-    if (this.#desired === undefined) return false;
-    const isChanged = this.#synced === undefined || !areSameConditions(this.#desired, this.#synced);
     const isTime = this.#deps.clock.nowMs() >= this.#nextAtMs;
-    return this.#failures > 0 ? isTime : isChanged || (isTime && this.#desired !== NO_CONDITIONS);
+    if (this.#desired === undefined || this.#failures > 0) return isTime;
+    const isChanged = this.#synced === undefined || !areSameMarks(this.#desired, this.#synced);
+    return isChanged || (isTime && this.#desired !== NO_MARKS);
   }
 
-  async #work(): Promise<void> {
-    const desired = this.#desired ?? NO_CONDITIONS;
-    const followsOutage = this.#failures > 0 && this.#writer.refusals === 0;
-    const failure = await this.#writer.sync(desired);
+  /** Requests go one after another, so that an older patch cannot undo a newer one. */
+  #enqueue(work: () => Promise<void>): void {
+    const working = (this.#working?.then(work) ?? work()).finally(() => {
+      if (this.#working === working) this.#working = undefined;
+    });
+    this.#working = working;
+  }
+
+  /** Reports what an earlier run has left, until somebody has removed it. */
+  async #inspect(): Promise<void> {
+    const failure = await this.#writer.read();
     if (this.#closing.signal.aborted) return;
-    if (followsOutage && this.#writer.refusals > 0) {
+    const { node } = this.#writer;
+    const isClear = await this.#notices.inspected(node, this.#publishesPressure ? failure : undefined);
+    const pauseMs = failure === undefined ? WHILE_TAINTED_MS : MAX_BACKOFF_MS;
+    this.#nextAtMs = isClear ? Infinity : this.#deps.clock.nowMs() + pauseMs;
+  }
+
+  async #sync(afterTaints?: () => void): Promise<void> {
+    const marks = this.#desired ?? NO_MARKS;
+    const failure = await this.#writer.sync(marks, afterTaints);
+    if (this.#closing.signal.aborted) return;
+    const nowMs = this.#deps.clock.nowMs();
+    const followsOutage = this.#isInOutage;
+    this.#isInOutage = failure !== undefined && failure.denied === undefined;
+    if (followsOutage && failure?.denied !== undefined) {
       // A server that is starting rejects every client: blame the role only if it happens again.
-      this.#nextAtMs = this.#deps.clock.nowMs() + INITIAL_BACKOFF_MS;
+      this.#nextAtMs = nowMs + INITIAL_BACKOFF_MS;
       return;
     }
-    if (failure === undefined) this.#writer.refusals = 0;
     this.#failures = failure === undefined ? 0 : this.#failures + 1;
-    if (failure === undefined) this.#synced = desired;
+    if (failure === undefined) this.#synced = marks;
     const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (this.#failures - 1));
-    this.#nextAtMs = this.#deps.clock.nowMs() + (failure === undefined ? HEARTBEAT_MS : backoffMs);
-    await this.#deps.reportFailure(failure);
+    const intervalMs = marks.room === undefined ? HEARTBEAT_MS : WHILE_TAINTED_MS;
+    this.#nextAtMs = nowMs + (failure === undefined ? intervalMs : backoffMs);
+    // The next taint must not wait for the audit log's disk.
+    void this.#notices.synced(marks, this.#writer.node, failure);
   }
 }

@@ -1,39 +1,37 @@
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import { answerFailure, asked, forbiddenText, isDone, missingKind } from '#agent/peers/api/failures.ts';
 import type { Clock } from '#agent/ports.ts';
-import { asRecord, type PlainRecord } from '#config/text/plain-value.ts';
-import type { DesiredConditions } from './node-conditions.ts';
+import { asList, asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
+import { type DesiredConditions, type NodeMarks, taintStates } from './node-conditions.ts';
 import { conditionPatch, taintPatch } from './node-patches.ts';
 
 /** How many times a patch is attempted when it conflicts with other updates of the Node. */
 const MAX_CONFLICTS = 5;
 
-type NodeAnswer =
-  | { readonly kind: 'node'; readonly node: PlainRecord }
-  | { readonly kind: 'failed'; readonly message: string };
-
-/** The result of one attempt. */
-type SyncResult =
-  | { readonly kind: 'synced' | 'conflict' }
-  | { readonly kind: 'failed'; readonly message: string };
+export interface SyncFailure {
+  readonly message: string;
+  /** Set for the statuses 401 and 403. */
+  readonly denied?: 'unauthorized' | 'forbidden';
+  /** Only the patch of the taints has failed. */
+  readonly isOfTaints?: true;
+}
 
 export interface NodeWriterDependencies {
   readonly client: ApiClient;
   readonly nodeName: string;
+  /** Whether it manages the conditions too. */
   readonly conditions: boolean;
-  readonly taints: boolean;
   readonly clock: Clock;
 }
 
 /** Reads one Node, and patches nodeqos' conditions and taints on it. */
 export class NodeWriter {
-  /** The Node as it was read last. */
+  /** The Node as it was last seen. */
   node: PlainRecord | undefined;
-  /** Responses with 401 or 403 since the last outage, or since its owner set it to 0. */
-  refusals = 0;
   readonly #deps: NodeWriterDependencies;
   readonly #path: string;
   readonly #signal: AbortSignal;
+  #hasFailed = false;
 
   constructor(deps: NodeWriterDependencies, signal: AbortSignal) {
     this.#deps = deps;
@@ -41,78 +39,84 @@ export class NodeWriter {
     this.#signal = signal;
   }
 
-  async get(): Promise<NodeAnswer> {
-    return this.#read(await this.#request('GET', ''), 'get', 'nodes');
+  /** Updates `node`. */
+  async read(): Promise<SyncFailure | undefined> {
+    const answer = await asked(this.#deps.client.request('GET', this.#path, {}, this.#signal));
+    return this.#take(answer, 'get', 'nodes');
   }
 
-  /** Brings the Node to the desired state. Returns an error message on failure. */
-  async sync(desired: DesiredConditions): Promise<string | undefined> {
+  /** Gives the Node these marks. The taints come first, since an eviction may be waiting for them. */
+  async sync(marks: NodeMarks, afterTaints?: () => void): Promise<SyncFailure | undefined> {
+    const failure = await this.#syncTaints(taintStates(marks));
+    this.#hasFailed = failure !== undefined;
+    afterTaints?.();
+    if (failure !== undefined && failure.isOfTaints !== true) return failure;
+    // A node's own credentials may set conditions, but no taints.
+    return (await this.#syncConditions(marks.conditions)) ?? failure;
+  }
+
+  /** A change takes one round trip, unless somebody has changed the taints since the Node was last seen. */
+  async #syncTaints(desired: DesiredConditions): Promise<SyncFailure | undefined> {
+    const duePatch = (): PlainValue | undefined => this.node && taintPatch(this.node, desired);
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
-      const result = await this.#syncOnce(desired);
-      if (result.kind !== 'conflict') return result.kind === 'failed' ? result.message : undefined;
+      const mustRead = conflicts > 0 || this.#hasFailed || duePatch() === undefined;
+      const unread = mustRead ? await this.read() : undefined;
+      const patch = duePatch();
+      if (unread !== undefined || patch === undefined) return unread;
+      const answer = await this.#patch(this.#path, 'json-patch', patch);
+      if (isConflict(answer)) continue;
+      const failure = this.#take(answer, 'patch', 'nodes');
+      return failure && { ...failure, isOfTaints: true };
     }
-    return `the taints of the Node ${this.#deps.nodeName} keep conflicting with other updates; the patch is retried later`;
+    return {
+      message: `the taints of the Node ${this.#deps.nodeName} keep conflicting with other updates; the patch is retried later`,
+      isOfTaints: true,
+    };
   }
 
-  async #syncOnce(desired: DesiredConditions): Promise<SyncResult> {
-    const read = await this.get();
-    if (read.kind === 'failed') return read;
-    const patch = this.#deps.conditions
-      ? conditionPatch(read.node, desired, this.#deps.clock.wallMs())
-      : undefined;
-    // The taint patch needs the resourceVersion that the status patch returns.
-    const now =
-      patch === undefined
-        ? read
-        : this.#read(await this.#request('PATCH', '/status', patch), 'patch', 'nodes/status');
-    return now.kind === 'failed' ? now : await this.#syncTaints(now.node, desired);
+  async #syncConditions(desired: DesiredConditions): Promise<SyncFailure | undefined> {
+    const { conditions, clock } = this.#deps;
+    const patch = conditions ? conditionPatch(this.node ?? {}, desired, clock.wallMs()) : undefined;
+    if (patch === undefined) return undefined;
+    const answer = await this.#patch(`${this.#path}/status`, 'strategic-merge-patch', patch);
+    return this.#take(answer, 'patch', 'nodes/status');
   }
 
-  async #syncTaints(node: PlainRecord, desired: DesiredConditions): Promise<SyncResult> {
-    const patch = this.#deps.taints ? taintPatch(node, desired) : undefined;
-    if (patch === undefined) return { kind: 'synced' };
-    const answer = await this.#request('PATCH', '', patch);
-    if (typeof answer !== 'string' && answer.status === 409) return { kind: 'conflict' };
-    const read = this.#read(answer, 'patch', 'nodes');
-    return read.kind === 'failed' ? read : { kind: 'synced' };
+  #patch(path: string, kind: string, body: PlainValue): Promise<ApiAnswer | string> {
+    const request = { body, contentType: `application/${kind}+json` };
+    return asked(this.#deps.client.request('PATCH', path, request, this.#signal));
   }
 
-  async #request(method: 'GET' | 'PATCH', end: string, body?: PlainRecord): Promise<ApiAnswer | string> {
-    const kind = end === '' ? 'merge-patch' : 'strategic-merge-patch';
-    const request = body === undefined ? {} : { body, contentType: `application/${kind}+json` };
-    const { client } = this.#deps;
-    return await asked(client.request(method, `${this.#path}${end}`, request, this.#signal));
-  }
-
-  #read(answer: ApiAnswer | string, verb: string, resource: string): NodeAnswer {
-    if (typeof answer === 'string') {
-      this.refusals = 0;
-      return { kind: 'failed', message: answer };
-    }
+  /** Keeps the Node of an answer, or says why it has none. */
+  #take(answer: ApiAnswer | string, verb: string, resource: string): SyncFailure | undefined {
+    if (typeof answer === 'string') return { message: answer };
     const node = asRecord(answer.body);
     if (isDone(answer) && node !== undefined) {
       this.node = node;
-      return { kind: 'node', node };
+      return undefined;
     }
-    const { client, nodeName } = this.#deps;
-    const asking = { client, verb, resource, needs: neededVerbs(this.#deps) };
+    const { client, nodeName, conditions } = this.#deps;
+    const asking = { client, verb, resource, needs: conditions ? NEEDED_FOR_CONDITIONS : NEEDED_FOR_TAINTS };
     if (answer.status === 401 || answer.status === 403) {
-      this.refusals += 1;
-      return { kind: 'failed', message: forbiddenText(answer, asking) };
+      const denied = answer.status === 401 ? 'unauthorized' : 'forbidden';
+      return { message: forbiddenText(answer, asking), denied };
     }
     const message =
       missingKind(answer) === 'nodes'
         ? `${client.name} has no Node ${nodeName}; --node-name says which one this is`
         : answerFailure(answer, asking).message;
-    return { kind: 'failed', message };
+    return { message };
   }
 }
 
-function neededVerbs({ conditions, taints }: NodeWriterDependencies): string {
-  const verbs = [
-    'get nodes',
-    ...(conditions ? ['patch nodes/status'] : []),
-    ...(taints ? ['patch nodes'] : []),
-  ];
-  return `marking the Node needs ${verbs.join(', ')}, which components/conditions or the Helm value conditions=true grants`;
+const NEEDED_FOR_CONDITIONS =
+  'marking the Node needs get nodes, patch nodes/status, patch nodes, which components/conditions or the Helm value conditions=true grants';
+const NEEDED_FOR_TAINTS =
+  'overlays/protect grants it, and so does the chart under profile=protect with ownNode=true';
+
+/** A JSON patch whose test fails gets the status 422. So does one that is invalid, but that answer names its causes. */
+function isConflict(answer: ApiAnswer | string): boolean {
+  if (typeof answer === 'string') return false;
+  const causes = asList(asRecord(asRecord(answer.body)?.['details'])?.['causes']);
+  return answer.status === 409 || (answer.status === 422 && causes === undefined);
 }

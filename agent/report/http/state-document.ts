@@ -35,6 +35,7 @@ export function stateDocument(
       configurationValid: agent.configurationValid,
       configurationError: agent.configurationError,
       psiTrigger: agent.psiTrigger,
+      roomTaint: agent.roomTaint,
       configurationLoadedAt: timeText(agent.configurationLoadedAtMs),
       blindTicks: agent.blindTicks,
       stateDir,

@@ -16,6 +16,7 @@ import {
 import type { EvictionOrder, Hastened, Kill } from '#agent/model/eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { roomTaintText } from '#agent/text/room-taint.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { visible } from '#agent/text/visible.ts';
 import { orderText } from './eviction-text.ts';
@@ -48,6 +49,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
   switch (event.kind) {
     case 'condition':
       return conditionLine(event);
+    case 'taint':
+      return roomTaintLine(event);
     case 'plan-applied':
       return appliedLine(event);
     case 'write':
@@ -347,6 +350,16 @@ function graceText({ trigger, gracePeriodSeconds, candidates }: EvictionOrder, g
   return grantedMs === 0
     ? ', with no grace period because memory was running out'
     : `, with its grace period cut to ${humanDuration(grantedMs)} because available memory kept falling`;
+}
+
+function roomTaintLine(event: EventOf<'taint'>): Line {
+  if (event.outcome === 'set') return { level: 'notice', text: roomTaintText(event) };
+  if (event.outcome === 'ended')
+    return { level: 'notice', text: 'the Node is no longer tainted to keep room free' };
+  return {
+    level: 'warning',
+    text: `nodeqos may not taint the Node, so a replacement can take the room that an eviction makes: ${withoutFullStop(event.error)}. Use credentials that may, or set api.taints: false`,
+  };
 }
 
 function failureLine({ part, sentence, over }: EventOf<'trouble'>): Line {

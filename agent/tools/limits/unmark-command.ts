@@ -10,7 +10,7 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
 import { answerFailure, isDone } from '#agent/peers/api/failures.ts';
 import type { Clock } from '#agent/ports.ts';
-import { NO_CONDITIONS } from '#agent/report/cluster/node-conditions.ts';
+import { NO_CONDITIONS, NO_MARKS } from '#agent/report/cluster/node-conditions.ts';
 import { conditionPatch, taintPatch } from '#agent/report/cluster/node-patches.ts';
 import { NodeWriter } from '#agent/report/cluster/node-writer.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -85,8 +85,8 @@ export async function unmarkNodes(
 ): Promise<readonly UnmarkedNode[]> {
   const unmark = async (node: PlainRecord): Promise<UnmarkedNode> => {
     const name = asString(asRecord(node['metadata'])?.['name']) ?? '';
-    const writer = new NodeWriter({ client, nodeName: name, conditions: true, taints: true, clock }, signal);
-    const error = await writer.sync(NO_CONDITIONS);
+    const writer = new NodeWriter({ client, nodeName: name, conditions: true, clock }, signal);
+    const error = (await writer.sync(NO_MARKS))?.message;
     return error === undefined ? { name } : { name, error };
   };
   const isMarked = (node: PlainRecord): boolean =>

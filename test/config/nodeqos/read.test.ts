@@ -39,7 +39,7 @@ describe('readNodeQosConfiguration', () => {
         pods: { source: 'auto', maxAgeMs: 300_000 },
         stats: { source: 'cgroup' },
         kubelet: { deadlineMs: 5000 },
-        api: { events: true, conditions: false, taints: false, deadlineMs: 10_000 },
+        api: { events: true, conditions: false, deadlineMs: 10_000 },
         runtime: { deadlineMs: 10_000 },
         memoryQos: {
           enabled: true,

@@ -1,8 +1,27 @@
+import { isDeepStrictEqual } from 'node:util';
+
 type Json = Readonly<Record<string, unknown>>;
 
 /** RFC 7386: maps are merged, null deletes, everything else is replaced. */
 export function mergePatched(value: unknown, patch: unknown): unknown {
   return isMap(patch) ? merged(value, patch, mergePatched) : patch;
+}
+
+/** RFC 6902, as far as it goes here: `test` and `add` of fields. An empty list is omitted. Undefined if a test fails. */
+export function jsonPatched(object: unknown, patch: unknown): unknown {
+  let patched = object;
+  for (const { op, path, value } of patch as { op: string; path: string; value: unknown }[]) {
+    const keys = path.split('/').slice(1);
+    const found = keys.reduce((part, key) => (isMap(part) ? part[key] : undefined), patched) ?? null;
+    if (op === 'test' && !isDeepStrictEqual(found, value)) return undefined;
+    const stored = isDeepStrictEqual(value, []) ? null : value;
+    if (op === 'add')
+      patched = mergePatched(
+        patched,
+        keys.reduceRight((part, key) => ({ [key]: part }), stored),
+      );
+  }
+  return patched;
 }
 
 /** A strategic merge patch, as far as it goes here: `conditions` are merged by their type, other lists are replaced. */

@@ -1,10 +1,10 @@
 import type { ApiServer } from './api-server.ts';
 import { type ApiCall, sendJson, sendStatus } from './calls.ts';
 import { notFound } from './get-list-watch.ts';
-import { mergePatched, strategicallyPatched } from './merge-patch.ts';
+import { jsonPatched, strategicallyPatched } from './merge-patch.ts';
 import type { ApiObject } from './objects.ts';
 
-/** PATCH of a Node and of its status: each changes only its own part, and a resourceVersion in a patch has to be the one of now. */
+/** PATCH of a Node and of its status: each changes only its own part. */
 export class NodePatches {
   /** Called before a patch is taken: somebody else may be faster. */
   onPatch: () => void = () => undefined;
@@ -26,15 +26,12 @@ export class NodePatches {
   }
 
   #patch({ response, body, headers }: ApiCall, node: ApiObject, subresource: string | undefined): void {
-    const { name, resourceVersion } = node.metadata;
-    const wanted = (body as Partial<ApiObject>).metadata?.resourceVersion;
-    if (wanted !== undefined && wanted !== resourceVersion) {
-      const message = `Operation cannot be fulfilled on nodes "${name}": the object has been modified; please apply your changes to the latest version and try again`;
-      sendStatus(response, { code: 409, reason: 'Conflict', message, details: { name, kind: 'nodes' } });
+    const isStrategic = headers['content-type'] === 'application/strategic-merge-patch+json';
+    const patched = (isStrategic ? strategicallyPatched : jsonPatched)(node, body) as ApiObject | undefined;
+    if (patched === undefined) {
+      sendStatus(response, { code: 422, reason: 'Invalid', message: 'a test of the patch failed' });
       return;
     }
-    const isStrategic = headers['content-type'] === 'application/strategic-merge-patch+json';
-    const patched = (isStrategic ? strategicallyPatched(node, body) : mergePatched(node, body)) as ApiObject;
     const part = subresource === 'status' ? 'status' : 'spec';
     sendJson(response, 200, this.#server.store.put('nodes', { ...node, [part]: patched[part] }));
   }

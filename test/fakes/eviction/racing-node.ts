@@ -6,6 +6,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import type { CgroupIdentity, Clock, NodeReader } from '#agent/ports.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { NodeObject } from '../api-server/node-object.ts';
 import { answered, noAnswer, podNotFound } from '../api-server/scripted-api.ts';
 import { BUDGET, TOLD } from '../api-server/scripted-eviction.ts';
 import { FakeClock } from '../clocks/fake-clock.ts';
@@ -66,6 +67,7 @@ export class RacingNode {
   readonly dryRunPods = new Set<string>();
   /** The pods whose evictions a webhook holds for so many milliseconds, and then answers so or lets pass. */
   readonly webhooks = new Map<string, readonly [number, ApiAnswer?]>();
+  readonly object = new NodeObject();
   agent: RacingAgent;
   pendingText = '{"schemaVersion":1,"bootId":null,"pending":[]}';
   policy = policyOf([hard('memory.available', '300Mi')], { withinRequests: 'never' });

@@ -11,6 +11,7 @@ import { reportWarnings } from '#agent/io.ts';
 import type { AgentView } from '#agent/model/agent-state.ts';
 import type { HostFacts } from '#agent/model/node.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
+import { roomTaintText } from '#agent/text/room-taint.ts';
 import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
@@ -220,6 +221,7 @@ function agentLines(agent: AgentView | null | undefined, nowMs: number): readonl
     ...(configurationValid === false
       ? [visible(`Agent: the configuration on disk is not in effect: ${configurationError ?? ''}`)]
       : []),
+    ...(agent.roomTaint === undefined ? [] : [visible(`Agent: ${roomTaintText(agent.roomTaint)}`)]),
     ...(agent.troubles ?? []).map((failure) => visible(`Agent: problem with ${failure}`)),
     ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
   ];

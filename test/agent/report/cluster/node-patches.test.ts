@@ -1,10 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { TickRecord } from '#agent/model/tick.ts';
-import {
-  areSameConditions,
-  desiredConditions as desiredWith,
-  NO_CONDITIONS,
-} from '#agent/report/cluster/node-conditions.ts';
+import { desiredConditions as desiredWith, NO_CONDITIONS } from '#agent/report/cluster/node-conditions.ts';
 import { conditionPatch, taintPatch } from '#agent/report/cluster/node-patches.ts';
 import type { NodeCondition } from '#config/signal.ts';
 import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '#test/fakes/program/tick-records.ts';
@@ -81,8 +77,6 @@ describe('what the Node should say', () => {
     const one = record(0, { memory: true }, ['MemoryPressure']);
     const off = desiredConditions({ ...one, agent: { ...one.agent, evictions: 'off' } }, NO_HISTORY);
     expect([...off.desired]).toEqual([]);
-    expect(areSameConditions(off.desired, NO_CONDITIONS)).toBe(true);
-    expect(areSameConditions(new Map([['PIDPressure', 'False']]), NO_CONDITIONS)).toBe(false);
   });
 });
 
@@ -99,9 +93,11 @@ describe('what is changed of a Node', () => {
   it('leaves a taint with the same key and another effect alone', () => {
     const over = new Map([['MemoryPressure', 'False']] as const);
     expect(taintPatch({ spec: { taints: [noExecute] } }, over)).toBeUndefined();
-    expect(
-      taintPatch({ metadata: { resourceVersion: '7' }, spec: { taints: [taint, noExecute] } }, over),
-    ).toEqual({ metadata: { resourceVersion: '7' }, spec: { taints: [noExecute] } });
+    expect(taintPatch({ spec: { taints: [taint, noExecute] } }, over)).toContainEqual({
+      op: 'add',
+      path: '/spec/taints',
+      value: [noExecute],
+    });
   });
 
   it.each([

@@ -3,8 +3,12 @@ import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { TickRecord } from '#agent/model/tick.ts';
 import type { ApiClient } from '#agent/peers/api/api-client.ts';
-import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
-import { type NodeStatusDependencies, nodeStatus } from '#agent/report/cluster/node-status.ts';
+import { ConditionsFile } from '#agent/report/cluster/conditions-file.ts';
+import {
+  type MarkSettings,
+  NodeStatus,
+  type NodeStatusDependencies,
+} from '#agent/report/cluster/node-status.ts';
 import { unmarkNodes } from '#agent/tools/limits/unmark-command.ts';
 import type { NodeCondition } from '#config/signal.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-client.ts';
@@ -25,7 +29,9 @@ let forget: () => void;
 let node: NodePatches;
 let clock: FakeClock;
 let troubles: (string | undefined)[];
-let sink: ClosableSink;
+let sink: NodeStatus;
+let events: object[];
+let settings: MarkSettings;
 let stateDirectory: string;
 
 beforeEach(async () => {
@@ -36,6 +42,8 @@ beforeEach(async () => {
   ({ client, forget } = await clientOf(server, new FakeClock()));
   clock = new FakeClock();
   troubles = [];
+  events = [];
+  settings = { usesApiServer: true, taints: true, transitionPeriodMs: 300_000, roomTaintMs: 300_000 };
   stateDirectory = mkdtempSync(`${tmpdir()}/nodeqos-marks-`);
   server.store.put('nodes', {
     metadata: { name: 'node-1', labels: { a: 'b' } },
@@ -51,19 +59,19 @@ afterEach(async () => {
   rmSync(stateDirectory, { recursive: true, maxRetries: 5 });
 });
 
-function sinkOf(more: Partial<NodeStatusDependencies>): ClosableSink {
+function sinkOf(more: Partial<NodeStatusDependencies>): NodeStatus {
   // What a sink reports late must not reach the next test's list.
   const own = troubles;
   const reportFailure = (sentence: string | undefined) => void own.push(sentence);
-  const kept = { stateDirectory, transitionPeriodMs: () => 300_000 };
-  return nodeStatus({
+  return new NodeStatus({
     client,
     nodeName: 'node-1',
     conditions: true,
-    taints: true,
+    settings: () => settings,
     clock,
     reportFailure,
-    ...kept,
+    report: (event) => void events.push(event),
+    store: new ConditionsFile(stateDirectory),
     ...more,
   });
 }
@@ -87,7 +95,7 @@ function recordOf(
 /** What it leads to is through when this resolves. */
 async function tick(...of: Parameters<typeof recordOf>): Promise<void> {
   const before = troubles.length;
-  sink.tick?.(recordOf(...of));
+  sink.tick(recordOf(...of));
   await expect.poll(() => troubles.length).toBe(before + 1);
 }
 
@@ -130,14 +138,17 @@ describe('the Node', () => {
     const taints = [...OTHERS, { key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' }];
     expect(patches()).toEqual([
       {
+        path: '/api/v1/nodes/node-1',
+        type: 'application/json-patch+json',
+        body: [
+          { op: 'test', path: '/spec/taints', value: OTHERS },
+          { op: 'add', path: '/spec/taints', value: taints },
+        ],
+      },
+      {
         path: '/api/v1/nodes/node-1/status',
         type: 'application/strategic-merge-patch+json',
         body: { status: { conditions } },
-      },
-      {
-        path: '/api/v1/nodes/node-1',
-        type: 'application/merge-patch+json',
-        body: { metadata: { resourceVersion: '3' }, spec: { taints } },
       },
     ]);
     expect(found()).toEqual({ conditions: [READY, ...conditions], taints });
@@ -153,9 +164,9 @@ describe('the Node', () => {
     await tick(['MemoryPressure']);
     const before = server.requests.length;
     await clock.advance(299_999);
-    sink.tick?.(recordOf(['MemoryPressure']));
+    sink.tick(recordOf(['MemoryPressure']));
     await sink.close();
-    expect(server.requests.slice(before).map(({ method }) => method)).toEqual(['GET', 'PATCH', 'PATCH']);
+    expect(server.requests.slice(before).map(({ method }) => method)).toEqual(['PATCH', 'PATCH']);
   });
 
   it('is cleaned up when the agent switches to dry-run', async () => {
@@ -211,7 +222,7 @@ describe('the Node', () => {
     await tick(['MemoryPressure', 'DiskPressure']);
     await sink.close();
     expect(found()).toEqual({ conditions: [READY], taints: OTHERS });
-    expect(patches().at(-2)).toMatchObject({
+    expect(patches().at(-1)).toMatchObject({
       body: {
         status: {
           conditions: [
@@ -222,7 +233,7 @@ describe('the Node', () => {
       },
     });
     const before = server.requests.length;
-    sink.tick?.(tickRecord());
+    sink.tick(tickRecord());
     expect(server.requests).toHaveLength(before);
   });
 
@@ -231,13 +242,13 @@ describe('the Node', () => {
     await tick(['MemoryPressure']);
     expect(found().taints).toEqual([{ key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' }]);
     await sink.close();
-    expect(patches().at(-1)).toMatchObject({ body: { spec: { taints: null } } });
     expect(found().taints).toBeUndefined();
   });
 
   it('is read once and not written in dry-run', async () => {
-    const record = tickRecord();
-    sink.tick?.({ ...record, agent: { ...record.agent, mode: 'dry-run' } });
+    await tick([], { mode: 'dry-run' });
+    await clock.advance(600_000);
+    sink.tick(recordOf([], { mode: 'dry-run' }));
     await sink.close();
     expect(server.requests.map(({ method }) => method)).toEqual(['GET']);
   });
@@ -254,7 +265,8 @@ describe('the Node', () => {
     expect(patches()).toHaveLength(1);
     expect(found().conditions).toEqual([READY]);
     await sink.close();
-    sink = sinkOf({ taints: false });
+    settings = { ...settings, taints: false };
+    sink = sinkOf({});
     await tick(['MemoryPressure']);
     expect(found().taints).toEqual(OTHERS);
     expect(found().conditions).toHaveLength(3);
@@ -287,7 +299,8 @@ describe('the Node', () => {
   it('is retried later after repeated conflicts', async () => {
     node.onPatch = () => {
       const now = server.store.get('nodes', 'node-1');
-      if (now !== undefined) server.store.put('nodes', now);
+      const taints = (found().taints as object[]).toReversed();
+      if (now !== undefined) server.store.put('nodes', { ...now, spec: { taints } });
     };
     await tick(['MemoryPressure']);
     expect(troubles).toEqual([
@@ -306,7 +319,7 @@ describe('the taint after a shortage', () => {
   const shortage = async (mode = 'enforce') => {
     const record = recordOf(['MemoryPressure'], { mode });
     const thresholds = [{ threshold: MEMORY_HARD, met: true }];
-    sink.tick?.({ ...record, decision: { ...record.decision, thresholds } });
+    sink.tick({ ...record, decision: { ...record.decision, thresholds } });
     await expect.poll(() => troubles.length).toBe(1);
   };
 
@@ -361,6 +374,89 @@ describe('the taint after a shortage', () => {
   });
 });
 
+describe('the taint that keeps room free', () => {
+  const ROOM = { pod: 'shop/batch', cause: 'shop/db' };
+  const TAINT = { key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' };
+  const makeRoom = async () => {
+    const before = troubles.length;
+    await sink.keepRoomFree(ROOM);
+    await expect.poll(() => troubles.length).toBe(before + 1);
+  };
+
+  beforeEach(async () => {
+    settings = { ...settings, taints: false };
+    sink = sinkOf({ conditions: false });
+    await tick(['MemoryPressure']);
+  });
+
+  it('takes one request, although the kubelet has updated the Node', async () => {
+    server.store.put('nodes', { metadata: { name: 'node-1' }, spec: { taints: OTHERS }, status: {} });
+    await makeRoom();
+    expect(server.requests.map(({ method }) => method)).toEqual(['GET', 'PATCH']);
+    expect(found().taints).toEqual([...OTHERS, TAINT]);
+    expect(sink.roomTaint).toEqual({ ...ROOM, until: at('22:18:20.000') });
+  });
+
+  it('is set again if somebody has removed it', async () => {
+    await makeRoom();
+    server.store.put('nodes', { metadata: { name: 'node-1' }, status: {} });
+    await clock.advance(30_000);
+    await tick([]);
+    expect(found().taints).toEqual([TAINT]);
+  });
+
+  it('does not ease with the taint of the condition', async () => {
+    settings = { ...settings, taints: true };
+    copyFileSync('test/fixtures/state/conditions-1.json', `${stateDirectory}/conditions.json`);
+    sink = sinkOf({});
+    await makeRoom();
+    await tick([]);
+    expect(found().taints).toEqual([...OTHERS, TAINT]);
+  });
+
+  it('is restored from a stored file of version 1', async () => {
+    copyFileSync('test/fixtures/state/conditions-1-room.json', `${stateDirectory}/conditions.json`);
+    sink = sinkOf({ conditions: false });
+    await tick([]);
+    expect(events).toEqual([{ kind: 'taint', outcome: 'set', ...ROOM, until: at('22:17:00.000') }]);
+  });
+
+  it('is not prolonged by a clock that was set back', async () => {
+    const room = { ...ROOM, requestedAt: '2030-01-01T00:00:00Z' };
+    writeFileSync(`${stateDirectory}/conditions.json`, JSON.stringify({ schemaVersion: 1, room }));
+    sink = sinkOf({ conditions: false });
+    await tick([]);
+    await clock.advance(300_000);
+    await tick([]);
+    expect(events).toMatchObject([{ outcome: 'set' }, { outcome: 'ended' }]);
+  });
+
+  it('is no failure if it is forbidden, and does not hold back the conditions', async () => {
+    server.forbidden.add('patch nodes');
+    sink = sinkOf({});
+    await tick([]);
+    await makeRoom();
+    await clock.advance(5000);
+    await tick(['MemoryPressure']);
+    expect(found().conditions).toContainEqual(expect.objectContaining(MEMORY));
+    expect(events).toMatchObject([{ outcome: 'forbidden' }]);
+    expect(new Set([...troubles, sink.roomTaint])).toEqual(new Set([undefined]));
+  });
+
+  it('is reported with the command that removes it, if the agent no longer may', async () => {
+    await makeRoom();
+    server.forbidden.add('patch nodes');
+    await clock.advance(300_000);
+    await tick([]);
+    expect(troubles.at(-1)).toContain('kubectl taint node node-1 nodeqos.dev/memory-pressure-');
+  });
+
+  it('costs no file, and no request at a stop, until room is made', async () => {
+    await sink.close();
+    expect([readdirSync(stateDirectory), server.requests.length]).toEqual([[], 1]);
+  });
+});
+
 describe('unmarking', () => {
   const unmark = () => unmarkNodes(client, clock, new AbortController().signal);
 
@@ -412,7 +508,7 @@ describe('a Node that cannot be kept', () => {
     for (const code of [503, 403]) server.misbehave({ kind: 'status', code, reason: '', message: '' });
     const nextTick = async (): Promise<number> => {
       await clock.advance(1000);
-      sink.tick?.(recordOf([]));
+      sink.tick(recordOf([]));
       return troubles.length;
     };
     await expect.poll(nextTick, { timeout: 30_000 }).toBe(2);
@@ -433,12 +529,12 @@ describe('a Node that cannot be kept', () => {
     await tick([]);
     const record = tickRecord();
     await clock.advance(4999);
-    sink.tick?.(record);
+    sink.tick(record);
     expect(server.requests).toHaveLength(1);
     await clock.advance(1);
     await tick(['MemoryPressure']);
     await clock.advance(9999);
-    sink.tick?.(record);
+    sink.tick(record);
     expect(server.requests).toHaveLength(2);
     await clock.advance(1);
     await tick(['MemoryPressure']);
@@ -465,16 +561,25 @@ describe('what a killed run left on the Node', () => {
   };
   const SENTENCE =
     'the Node node-1 still has the taints nodeqos.dev/memory-pressure and the conditions nodeqos.dev/MemoryPressure of nodeqos; ' +
-    'a run in enforce that shuts down cleanly removes them, or kubectl taint node node-1 nodeqos.dev/memory-pressure- and ' +
+    'unless an enforcing agent takes them over, remove them with kubectl taint node node-1 nodeqos.dev/memory-pressure- and ' +
     'kubectl edit node node-1 --subresource=status';
 
   it('is reported once in dry-run, and left alone', async () => {
     leave();
     await tick([], { mode: 'dry-run' });
-    sink.tick?.(recordOf([], { mode: 'dry-run' }));
+    sink.tick(recordOf([], { mode: 'dry-run' }));
     await sink.close();
     expect(troubles).toEqual([SENTENCE]);
     expect(server.requests.map(({ method }) => method)).toEqual(['GET']);
+  });
+
+  it('is no longer reported once somebody has removed it', async () => {
+    leave();
+    await tick([], { mode: 'dry-run' });
+    server.store.put('nodes', { metadata: { name: 'node-1' } });
+    await clock.advance(30_000);
+    await tick([], { mode: 'dry-run' });
+    expect(troubles).toEqual([SENTENCE, undefined]);
   });
 
   it('is taken over in enforce, and taken off at the end', async () => {
