@@ -155,7 +155,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
 
     // Pool by pool: only the new account may evict, and the policies bind it too.
     const pools = 'reset=false,mode=dry-run,enforceOn.label=zone,enforceOn.values={a}';
-    await run('upgrade', 'nodeqos', CHART, '--reuse-values', '--set', pools);
+    await run('upgrade', 'nodeqos', CHART, '--reuse-values', '--set', pools, '--no-hooks');
     await createPod('tools', 'enforcer', { nodeName: 'mine', serviceAccountName: 'nodeqos-enforce' });
     const enforcer = await tokenOfPod('enforcer', '/api/v1/namespaces/tools/serviceaccounts/nodeqos-enforce');
     await policiesLoaded(enforcer);

@@ -181,6 +181,48 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   });
 
   it.each([
+    ['', true],
+    ['config.api.taints=false', true],
+    ['mode=dry-run', false],
+    ['mode=dry-run,enforceOn.label=pool,enforceOn.values={a}', true],
+    ['evict.enabled=false', false],
+    ['profile=kubelet,evict.enabled=true', false],
+    ['ownNode=false', false],
+    ['ownNode=false,config.api.taints=true', true],
+  ])('grants the right to taint under protect with "%s": %s', async (values, isGranted) => {
+    const objects = comparable(await template(`profile=protect,mode=enforce,${values}`));
+    const rules = [{ apiGroups: [''], resources: ['nodes'], verbs: ['patch'] }];
+    expect(objects['ClusterRole nodeqos-node-tainter']?.['rules']).toEqual(isGranted ? rules : undefined);
+  });
+
+  it.each([
+    ['', /Taint +on/],
+    ['config.api.taints=false', /Taint +off/],
+    ['ownNode=false', /Taint +off.*change any Node.*only with config.api.taints=true/s],
+    ['ownNode=false,config.api.taints=true', /Taint +on.*change any Node/s],
+  ])('has notes on the taint with "%s"', async (values, notes) => {
+    const set = ['--set', `profile=protect,${values}`];
+    expect(await helm(folder, 'install', 'nodeqos', CHART, '--dry-run=client', ...set)).toMatch(notes);
+  });
+
+  it.each(['tolerations=null', 'tolerations[0].operator=Exists,tolerations[0].effect=NoExecute'])(
+    'lets the agents tolerate their own taints with %s',
+    async (values) => {
+      const daemonSet = JSON.stringify(comparable(await template(values))['DaemonSet nodeqos']);
+      for (const kind of ['memory', 'disk', 'pid'])
+        expect(daemonSet).toContain(`{"key":"nodeqos.dev/${kind}-pressure","operator":"Exists"}`);
+    },
+  );
+
+  it.each([
+    ['config.eviction.budgetRefused=delete', true],
+    ['evict.overrideBudgets=true,config.eviction.budgetRefused=retry', false],
+  ])('grants the right to delete pods with %s: %s', async (values, isGranted) => {
+    const objects = comparable(await template(`profile=protect,mode=enforce,${values}`));
+    expect('ClusterRole nodeqos-pods-deleter' in objects).toBe(isGranted);
+  });
+
+  it.each([
     'mode=enforce',
     'profile=protect',
     'profile=protect,mode=enforce,evict.enabled=false',

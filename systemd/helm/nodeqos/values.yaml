@@ -37,9 +37,11 @@ evict:
   # Delete a pod whose PodDisruptionBudget refuses its eviction.
   overrideBudgets: false
 
-# Publish nodeqos.dev/ conditions and taints, which keep an evicted pod's successor off the node.
+# Publish a nodeqos.dev/ condition and taint for each kind of pressure. Profile protect does not need this: it taints a node while
+# it keeps room free, unless config.api.taints is false.
 conditions: false
 # Restrict each agent's writes to its own Node and pods, if it may write at all. Needs Kubernetes 1.30.
+# With false, the agents may taint only if conditions or config.api.taints is true.
 ownNode: true
 # Close the agent's port to all namespaces but those labelled nodeqos.dev/scrape=true.
 networkPolicy: false
@@ -80,6 +82,7 @@ heapMib: 128
 
 nodeSelector:
   kubernetes.io/os: linux
+# The agents tolerate nodeqos' own taints in any case.
 tolerations:
   - operator: Exists
 # Fargate nodes cannot run a DaemonSet, and are always excluded.

@@ -57,6 +57,29 @@ matchLabels:
   {{- set $affinity "nodeAffinity" $ofNodes | toYaml }}
 {{- end }}
 
+{{/* In an upgrade with pools: not empty if some nodes may have enforced so far, and no longer do. */}}
+{{- define "nodeqos.losesPools" }}
+  {{- with lookup "apps/v1" "DaemonSet" .Release.Namespace "nodeqos-enforce" }}
+    {{- $terms := .spec.template.spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms }}
+    {{- $before := last (first $terms).matchExpressions }}
+    {{- $on := $.Values.enforceOn }}
+    {{- range $before.values }}
+      {{- if or (ne $before.key $on.label) (not (has . (toStrings $on.values))) }}true{{ end }}
+    {{- end }}
+  {{- else }}true{{ end }}
+{{- end }}
+
+{{/* The agents' tolerations. A taint of nodeqos must never keep out the agent that would remove it. */}}
+{{- define "nodeqos.tolerations" }}
+  {{- $tolerations := .Values.tolerations | default list }}
+  {{- if not (has (dict "operator" "Exists") $tolerations) }}
+    {{- range list "memory" "disk" "pid" }}
+      {{- $tolerations = append $tolerations (dict "key" (printf "nodeqos.dev/%s-pressure" .) "operator" "Exists") }}
+    {{- end }}
+  {{- end }}
+  {{- uniq $tolerations | toYaml }}
+{{- end }}
+
 {{/* Takes the context and the name of a map of strings. Gives the chart's own map merged over the global one, as JSON. */}}
 {{- define "nodeqos.withGlobal" }}
   {{- $values := (first .).Values }}

@@ -7,6 +7,21 @@
   {{- if and $evicts (ne (toString $eviction.evictor) "dry") (ne (toString $eviction.enabled) "false") }}true{{ end }}
 {{- end }}
 
+{{/* Not empty if a pod is deleted when its budget refuses. config wins over evict.overrideBudgets. */}}
+{{- define "nodeqos.overridesBudgets" }}
+  {{- $stated := (.Values.config.eviction | default dict).budgetRefused }}
+  {{- if eq ($stated | default (ternary "delete" "" .Values.evict.overrideBudgets)) "delete" }}true{{ end }}
+{{- end }}
+
+{{/*
+Not empty if enforcing agents may taint their Nodes. Without the own-node policies that right covers every Node, so it has to be
+asked for. config.api.taints=false keeps it, since the agents need it to remove their taints.
+*/}}
+{{- define "nodeqos.mayTaint" }}
+  {{- $makesRoom := and (eq (toString .Values.profile) "protect") (include "nodeqos.evicts" .) }}
+  {{- if or (and $makesRoom .Values.ownNode) .Values.conditions (.Values.config.api | default dict).taints }}true{{ end }}
+{{- end }}
+
 {{/* The hard threshold that evict states; empty where the profile derives it. */}}
 {{- define "nodeqos.memoryAvailable" }}
   {{- if ne (toString .Values.profile) "protect" }}

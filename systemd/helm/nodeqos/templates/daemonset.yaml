@@ -70,10 +70,8 @@ spec:
       nodeSelector:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
       tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "nodeqos.tolerations" . | nindent 8 }}
       affinity:
         {{- include "nodeqos.affinity" . | nindent 8 }}
       hostPID: true

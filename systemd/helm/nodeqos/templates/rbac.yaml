@@ -54,8 +54,10 @@ automountServiceAccountToken: false
   {{- include "nodeqos.role" (list . "nodeqos-evictor" $enforcers (concat $evictions (list "events" "create, patch"))) }}
   {{- if .Values.conditions }}
     {{- include "nodeqos.role" (list . "nodeqos-node-marker" $enforcers (list "nodes" "get, patch" "nodes/status" "patch")) }}
+  {{- else if include "nodeqos.mayTaint" . }}
+    {{- include "nodeqos.role" (list . "nodeqos-node-tainter" $enforcers (list "nodes" "patch")) }}
   {{- end }}
-  {{- if and .Values.evict.overrideBudgets $evicts }}
+  {{- if and (include "nodeqos.overridesBudgets" .) $evicts }}
     {{- include "nodeqos.role" (list . "nodeqos-pods-deleter" $enforcers (list "pods" "delete" "pods/status" "patch")) }}
   {{- end }}
 {{- end }}

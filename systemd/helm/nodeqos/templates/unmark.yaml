@@ -1,13 +1,20 @@
 {{- /*
 Helm takes the agents' role away before they have stopped, and a dead agent removes nothing anyway. So once they can no longer
-mark their Nodes, a Job removes what is left.
+mark their Nodes, a Job removes what is left. It covers all Nodes, and agents that go on enforcing restore their own marks.
 */}}
-{{- $hook := "" }}
-{{- if and .Values.conditions (include "nodeqos.enforcer" .) }}
-  {{- $hook = "post-delete" }}
-{{- else if and .Release.IsUpgrade (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "nodeqos-node-marker") }}
-  {{- $hook = "post-upgrade" }}
+{{- $mayMark := and (include "nodeqos.mayTaint" .) (include "nodeqos.enforcer" .) }}
+{{- $formerRole := "" }}
+{{- range list "nodeqos-node-marker" "nodeqos-node-tainter" }}
+  {{- if and $.Release.IsUpgrade (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" .) }}{{ $formerRole = . }}{{ end }}
 {{- end }}
+{{- $hooks := list }}
+{{- if $mayMark }}{{ $hooks = append $hooks "post-delete" }}{{ end }}
+{{- if $formerRole }}
+  {{- $losesConditions := and (eq $formerRole "nodeqos-node-marker") (not .Values.conditions) }}
+  {{- $losesPools := and (include "nodeqos.hasPools" .) (include "nodeqos.losesPools" .) }}
+  {{- if or (not $mayMark) $losesConditions $losesPools }}{{ $hooks = append $hooks "post-upgrade" }}{{ end }}
+{{- end }}
+{{- $hook := join "," $hooks }}
 {{- define "nodeqos.hookAnnotations" }}
   annotations:
     helm.sh/hook: {{ . }}

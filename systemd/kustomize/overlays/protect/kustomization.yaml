@@ -4,6 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - ../enforce
+  - node-tainter.yaml
 components:
   - ../../components/protect
   - ../../components/own-node
