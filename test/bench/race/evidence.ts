@@ -11,6 +11,7 @@ export interface RacePod {
     readonly deletionTimestamp?: string;
     readonly deletionGracePeriodSeconds?: number;
   };
+  readonly spec?: { readonly nodeName?: string };
   readonly status: {
     readonly phase: string;
     readonly reason?: string;
@@ -80,6 +81,8 @@ export interface Result extends Entry, Measurement {
   readonly jobReason: string | null;
   /** The kubelet's `memory.available` at the end of a story about page cache. */
   readonly unusedMib: number | null;
+  /** How many replacements the scheduler has put on the node, in a story that holds its peak. */
+  readonly replacements?: number;
   readonly hostLoad: number;
 }
 

@@ -39,6 +39,7 @@ export function verdict(result: Result): Verdict {
   const lost = pods.filter(({ isActor, endedBy }) => !isActor && endedBy !== null);
   if (aim === 'loop') return verdictOfLoop(result, lost);
   if (pods.some(({ endedBy }) => endedBy === 'itself')) return 'invalid';
+  if (story.holdMs !== undefined) return verdictOfHeldPeak(result, lost);
   // The agent is killed only once it has frozen a pod.
   const isUnfrozen = pods.every(({ freezes }) => freezes.length === 0);
   if (killsAgent && isNodeqos(result.contestant) && isUnfrozen) return 'invalid';
@@ -71,6 +72,15 @@ function verdictOfLoop({ pods, oomKills }: Result, lost: readonly PodFate[]): Ve
   const hasLeaked = ({ notes, endedBy }: PodFate): boolean =>
     notes.includes('started') && endedBy !== null && endedBy !== 'itself';
   return pods.some(hasLeaked) ? 'won' : 'invalid';
+}
+
+/** The important pod has to live, only the Deployment's pods may go, and at most one of them may come back. */
+function verdictOfHeldPeak(result: Result, lost: readonly PodFate[]): Verdict {
+  const { pods, oomKills, replacements = 0 } = result;
+  const actors = pods.filter(({ isActor }) => isActor);
+  const isHarmed =
+    actors.some(({ endedBy }) => endedBy !== null) || lost.some(({ name }) => !name.startsWith('low-'));
+  return isHarmed || oomKills.length > 0 || replacements > 1 ? 'lost' : verdictIfAllLive(result, actors);
 }
 
 function verdictIfAllLive(
@@ -123,13 +133,13 @@ export function remainingEntries(
 }
 
 /**
- * Splits what remains into the runs of each machine. A leak that returns tests what the agent and the kubelet remember, such as
+ * Splits what remains into the runs of each machine. A pod that returns tests what the agent and the kubelet remember, such as
  * spared pods and taints, so each of its runs gets a new machine. The other stories share one.
  */
 export function byMachine(selection: Selection, results: readonly Result[]): readonly Selection[] {
   const returns = (name: StoryName): boolean => {
-    const { aim, rounds }: Story = STORIES[name];
-    return aim === 'loop' || rounds !== undefined;
+    const { aim, rounds, holdMs }: Story = STORIES[name];
+    return aim === 'loop' || rounds !== undefined || holdMs !== undefined;
   };
   const shared = { ...selection, stories: selection.stories.filter((story) => !returns(story)) };
   const single = remainingEntries({ ...selection, stories: selection.stories.filter(returns) }, results).map(
@@ -206,6 +216,8 @@ function alsoCell(runs: readonly Result[]): string {
   const [first] = runs;
   const { aim, also }: Partial<Story> = first === undefined ? {} : storyOf(first);
   if (aim === 'loop') return loopCell(runs);
+  if (first?.replacements !== undefined)
+    return `replacements on the node: ${runs.map(({ replacements }) => replacements).join(', ')}`;
   if (first !== undefined && STALLING.includes(first.story))
     return `stalled for ${spread(
       runs.map(({ stallMs }) => stallMs / 1000),

@@ -88,6 +88,7 @@ export class RaceNode {
     if (story.aim === 'loop') return await this.#loop(story, neighbours, { ...entry, startMs });
     let cast = await this.#stage(story, neighbours);
     await sleep(story.pauseMs);
+    if (story.holdMs !== undefined) return await this.#hold(story, cast, { ...entry, startMs });
     let outcome = await this.#play(story, cast, { ...entry, startMs });
     for (let round = 2; round <= (story.rounds ?? 1); round += 1) {
       await sleep(BETWEEN_ROUNDS_MS);
@@ -119,6 +120,33 @@ export class RaceNode {
     const jobReason = isJob && ended.length > 0 ? await this.#jobReason() : null;
     const aftermathEvidence = await this.#windUp(story, settled, aftermath, run);
     return { ...measure({ ...cast, ...aftermathEvidence, trace }), jobReason, unusedMib };
+  }
+
+  /** Counts the replacements during a peak. The machine ends with the run, so nothing is removed. */
+  async #hold(story: Story, cast: Cast, { contestant, startMs }: Run): Promise<Outcome> {
+    const node = this.#node;
+    if (await node.isTainted()) throw new EndedInSetup('the node was tainted during the setup');
+    const bound = new Map<string, RacePod>();
+    const tracing = this.#trace(story, cast);
+    let trace: string | undefined;
+    while (trace === undefined) {
+      trace = await Promise.race([tracing, sleep(LOOP_POLL_MS / 4, undefined)]);
+      for (const pod of await node.pods())
+        if (pod.spec?.nodeName !== undefined) bound.set(pod.metadata.uid, pod);
+    }
+    for (const { metadata } of [...cast.actors, ...cast.others]) bound.delete(metadata.uid);
+    const [after, noted] = [await node.pods(), await node.step('evidence')];
+    const others = [...cast.others, ...bound.values()];
+    const evidence = {
+      ...cast,
+      others,
+      contestant,
+      after,
+      noted,
+      trace,
+      evictions: node.evictionsSince(startMs),
+    };
+    return { ...measure(evidence), jobReason: null, unusedMib: null, replacements: bound.size };
   }
 
   /** The story's pods come and go by themselves, so the trace follows none of their containers. */
@@ -171,7 +199,7 @@ export class RaceNode {
       if (killsAgent) await node.step('kill_agent_at_freeze');
       await node.step('trace_until', first.metadata.name, 'done', 1, ...args);
       await this.#untilOneHasEnded([...actors, ...others]);
-      await sleep(PEAK_MS);
+      await sleep(story.holdMs ?? PEAK_MS);
       return await node.step('finish');
     }
     if (apiPauseMs === undefined) return await node.step('trace', ...args);

@@ -22,6 +22,8 @@ export interface Story {
   readonly aim: 'end' | 'survive' | 'spare' | 'loop';
   /** The neighbours that may go for them to survive, of which at least one has to. The story ends at their goal. */
   readonly makeRoom?: readonly string[];
+  /** How long the peak is held once it has cost a pod, while a controller replaces those that make room. */
+  readonly holdMs?: number;
   /** How long its pods rest before they start. The agent measures a gain over at most the second half of a pod's life. */
   readonly restMs?: number;
   /** The agent gets SIGKILL as soon as a pod is frozen. */
@@ -175,6 +177,19 @@ function limitedPeak(size: Peak): Story {
   return { ...story, pods: story.pods.map((pod) => ({ ...pod, limitMib: 600, hasOtherContainers: true })) };
 }
 
+/** A peak that takes all that is left, beside a Deployment of low priority whose pods go through the scheduler. */
+function peakBesideDeployment(replicas: number, heldMib: number, mibPerSecond: number): Story {
+  const low = {
+    ...SCAVENGER,
+    name: 'low',
+    owner: 'Deployment',
+    isScheduled: true,
+    replicas,
+    heldMib,
+  } as const;
+  return { ...peakBeside([low], { ...FAST, mibPerSecond }), holdMs: 90_000 };
+}
+
 /** Every container of a Deployment leaks, beside neighbours of the default priority. */
 function comeback(setting: Pick<Workload, 'delaySeconds' | 'priority'>): Story {
   const load = { kind: 'leak', requestMib: 128, heldMib: 100, mibPerSecond: 30 } as const;
@@ -250,6 +265,9 @@ export const STORIES = {
   'fast-peak-limited': peak(40, 700),
   'slow-small-pods': peakBeside(SIX_SMALL, SLOW),
   'fast-small-pods': peakBeside(SIX_SMALL, FAST),
+  'slow-replaced': peakBesideDeployment(6, 100, 10),
+  'fast-replaced': peakBesideDeployment(6, 100, 40),
+  'large-replaced': peakBesideDeployment(1, 600, 40),
   'slow-sidecar': limitedPeak(SLOW),
   'fast-sidecar': limitedPeak(FAST),
   'slow-levels': peakBeside(THREE_LEVELS, SLOW),

@@ -115,6 +115,11 @@ export class StoryNode {
     return await this.api.list<RacePod>(PODS);
   }
 
+  async isTainted(): Promise<boolean> {
+    const node = await this.api.send<{ spec: object }>('GET', `/api/v1/nodes/${WHOLE_CLUSTER_NODE}`);
+    return 'taints' in node.spec;
+  }
+
   /** The agent's requests to evict or delete a pod. The kubelet and the controllers delete pods too. */
   evictionsSince(startMs: number): readonly AuditedRequest[] {
     return this.#plane.audit
@@ -192,17 +197,38 @@ export class StoryNode {
     return await this.#node.until(what, find, POLL_MS);
   }
 
-  /** As docs/guide/install.md has it. */
+  /** As the README has it: first in dry-run, and then enforcing. */
   async #installChart(image: string, { contestant, linux }: StoryNodeOptions): Promise<void> {
     await this.#node.machine.succeed(`ctr -n k8s.io images import /app/${basename(image)}`);
-    const values = ['--create-namespace', '--set', 'profile=protect', '--set', 'mode=enforce'];
+    const values = ['--create-namespace', '--set', 'profile=protect'];
     if (contestant === 'override-budgets') values.push('--set', 'evict.overrideBudgets=true');
     // A machine that broke has left its release and its agent behind.
     await this.api.send('DELETE', `${AGENTS}?gracePeriodSeconds=0`);
-    await helm(this.#plane.folder, 'upgrade', '--install', 'nodeqos', CHART, '-n', 'nodeqos', ...values);
+    await helm(
+      this.#plane.folder,
+      'upgrade',
+      '--install',
+      'nodeqos',
+      CHART,
+      '-n',
+      'nodeqos',
+      ...values,
+      '--no-hooks',
+    );
+    await helm(
+      this.#plane.folder,
+      'upgrade',
+      'nodeqos',
+      CHART,
+      '-n',
+      'nodeqos',
+      '--reuse-values',
+      '--set',
+      'mode=enforce',
+    );
     // That kernel has no veth devices, so a pod cannot have a network of its own.
     if (linux === 'psi')
       await this.api.send('PATCH', AGENT_SET, { spec: { template: { spec: { hostNetwork: true } } } });
-    await this.untilAgentIsReady();
+    await this.#plane.kubectl('-n', 'nodeqos', 'rollout', 'status', 'daemonset/nodeqos', '--timeout=10m');
   }
 }

@@ -15,7 +15,7 @@ function inBatches(scenes: readonly Scene[]) {
 it.each([
   ['sample', 'grid', 4, 200],
   ['sample', 'varied', 9, 150],
-  ['full size', 'grid', 728, 21_952],
+  ['full size', 'grid', 2072, 23_296],
   ['full size', 'varied', 228, 4000],
 ] as const)(
   'in the %s of %s scenes, memory has to last in %i of %i, whichever pods are asked',
@@ -41,6 +41,7 @@ const FAST_LEAK: Scene = {
   hasVolume: false,
   exit: 'at once',
   answers: ['at once', 'at once'],
+  taint: 'succeeds',
   hasKubeletThreshold: true,
   mishap: 'nothing',
   mishapAfterMs: 0,

@@ -1,5 +1,6 @@
 // Every combination of what can happen while pods of high priority grow beside lower ones.
 import { derivedThresholds } from '#config/eviction/derived.ts';
+import { TAINT_ANSWERS } from '#test/fakes/api-server/node-object.ts';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard, soft } from '#test/fakes/eviction/eviction.ts';
@@ -71,6 +72,8 @@ export interface Scene {
   readonly exit: keyof typeof EXITS;
   /** What the API server answers for the first pod of low priority, and for every other pod. */
   readonly answers: readonly [first: Answer, others: Answer];
+  /** What becomes of the taint that keeps room free. */
+  readonly taint: (typeof TAINT_ANSWERS)[number];
   readonly hasKubeletThreshold: boolean;
   readonly mishap: 'nothing' | 'stop file' | 'reload' | 'kill' | 'restart' | 'dry-run' | 'cause ends';
   /** The mishap comes this long after the first request. */
@@ -96,24 +99,25 @@ function inTurn<T>(choices: readonly T[], turn: number): T {
   return choices[Math.floor(turn) % choices.length] as T;
 }
 
-/** The parts that come into play in nearly every scene. The time of the mishap and the safe pod take turns. */
-const OPENINGS = combinations<Omit<Scene, 'exit' | 'answers' | 'mishapAfterMs' | 'safe'> & { first: Answer }>(
-  {
-    causes: CAUSES.flatMap((one, at) => [[one], ...CAUSES.slice(at).map((other) => [one, other])]),
-    lower: ['none', 'large', 'small'],
-    hasVolume: [false, true],
-    first: GRID_ANSWERS,
-    hasKubeletThreshold: [true, false],
-    mishap: ['nothing', 'stop file', 'reload', 'kill'],
-    setup: ['protect'],
-    budgetRefused: ['pass-over'],
-  },
-)
+/** The parts that come into play in nearly every scene. The time of the mishap, the safe pod and the taint take turns. */
+const OPENINGS = combinations<
+  Omit<Scene, 'exit' | 'answers' | 'mishapAfterMs' | 'safe' | 'taint'> & { first: Answer }
+>({
+  causes: CAUSES.flatMap((one, at) => [[one], ...CAUSES.slice(at).map((other) => [one, other])]),
+  lower: ['none', 'large', 'small'],
+  hasVolume: [false, true],
+  first: GRID_ANSWERS,
+  hasKubeletThreshold: [true, false],
+  mishap: ['nothing', 'stop file', 'reload', 'kill'],
+  setup: ['protect'],
+  budgetRefused: ['pass-over'],
+})
   .filter(({ lower, hasVolume, first }) => lower !== 'none' || (!hasVolume && first === 'at once'))
   .map((one, at) => ({
     ...one,
     mishapAfterMs: inTurn([0, 300, 1500], at),
     safe: inTurn(Object.keys(SAFE) as Scene['safe'][], at / 3),
+    taint: inTurn(TAINT_ANSWERS, at / 9),
   }));
 
 const GRID: readonly Scene[] = OPENINGS.flatMap(({ first, ...opening }) =>
@@ -142,6 +146,13 @@ function sceneOf(seed: number, isVaried: boolean): Scene {
   };
 }
 
+/** Where memory has to last, the wait for the taint could use it up. */
+function withEachTaint(scene: Scene): readonly Scene[] {
+  return scene.lower !== 'none' && hasToLast(scene)
+    ? TAINT_ANSWERS.map((taint) => ({ ...scene, taint }))
+    : [scene];
+}
+
 /** The scenes that are played: a sample, or the full size. */
 export function scenesOf(isFull: boolean): {
   readonly grid: readonly Scene[];
@@ -149,7 +160,10 @@ export function scenesOf(isFull: boolean): {
 } {
   const drawn = (count: number, isVaried: boolean) =>
     Array.from({ length: count }, (_, at) => sceneOf(at + 1, isVaried));
-  return { grid: isFull ? GRID : drawn(200, false), varied: drawn(isFull ? 4000 : 150, true) };
+  return {
+    grid: isFull ? GRID.flatMap(withEachTaint) : drawn(200, false),
+    varied: drawn(isFull ? 4000 : 150, true),
+  };
 }
 
 /**
@@ -214,6 +228,7 @@ export function nodeOf(scene: Scene): RacingNode {
   const mayKill = mayKillIn(scene);
   const intervals = { intervalMs: 1000, minIntervalMs: 100, pollMemory: true };
   Object.assign(node, { budgetRefused, mayKill, intervals, kubeletMs: 2000, stepMs: 20 });
+  node.object.answer = scene.taint;
   node.policy = {
     ...node.policy,
     evictsCause: true,

@@ -11,6 +11,7 @@ const SHORTEST_GRACE_MS = 2000;
 /** From a deletion to its SIGTERM, and from a container's exit to its pod's removal or its restart. */
 const SIGNAL_AFTER_MS = 300;
 const NOTICE_AFTER_MS = 1000;
+const TRANSITION_PERIOD_MS = 300_000;
 
 interface KubeletParts {
   readonly time: SimTime;
@@ -27,6 +28,7 @@ export class TwinKubelet {
   readonly #parts: KubeletParts;
   /** The pods that are being ended, with what follows their removal. */
   readonly #ending = new Map<PodWorkload, () => void>();
+  #lastMetAtMs = -Infinity;
 
   constructor(parts: KubeletParts) {
     this.#parts = parts;
@@ -37,6 +39,11 @@ export class TwinKubelet {
     const { kernel } = this.#parts;
     const forPodsMi = Math.min(kernel.node.capacityMi - kernel.system.heldMi, kernel.podsLimitMi);
     return forPodsMi - kernel.workingSetMi - kernel.node.thresholdMi;
+  }
+
+  /** Whether the node has the kubelet's taint. A real one can come too late for a replacement. */
+  get hasPressure(): boolean {
+    return this.#parts.time.nowMs - this.#lastMetAtMs < TRANSITION_PERIOD_MS;
   }
 
   isEnding(pod: PodWorkload): boolean {
@@ -92,6 +99,7 @@ export class TwinKubelet {
   readonly housekeep = (): void => {
     const { time, kernel, evicts } = this.#parts;
     const isMet = kernel.node.thresholdMi > 0 && this.aboveThresholdMi < 0;
+    if (isMet) this.#lastMetAtMs = time.nowMs;
     const [victim] = isMet ? kernel.pods.filter(({ isCritical }) => !isCritical).sort(byKubeletOrder) : [];
     if (victim === undefined) {
       time.in(HOUSEKEEPING_MS, this.housekeep);

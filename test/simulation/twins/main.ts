@@ -1,4 +1,5 @@
-// npm run twins -- [--family NAME] [--without-threshold] [--override-budgets] [--stories N] [--from SEED] [--accounts N]
+// npm run twins -- [--family NAME] [--without-threshold] [--override-budgets] [--one-node] [--without-taint]
+//   [--stories N] [--from SEED] [--accounts N]
 // --seed SEED tells one story.
 import { parseArgs } from 'node:util';
 import { accountOf, compareTwins } from './compare.ts';
@@ -16,6 +17,8 @@ export async function main(args: string[]): Promise<number> {
       family: { type: 'string', default: 'minutes' },
       'without-threshold': { type: 'boolean', default: false },
       'override-budgets': { type: 'boolean', default: false },
+      'one-node': { type: 'boolean', default: false },
+      'without-taint': { type: 'boolean', default: false },
       stories: { type: 'string', default: '2000' },
       from: { type: 'string', default: '1' },
       accounts: { type: 'string', default: '3' },
@@ -29,7 +32,8 @@ export async function main(args: string[]): Promise<number> {
     return 64;
   }
   const storyOf: Family = (seed) => {
-    const life = values['without-threshold'] ? withoutThreshold(family(seed)) : family(seed);
+    const story = { ...family(seed), isOnlyNode: values['one-node'], mayNotTaint: values['without-taint'] };
+    const life = values['without-threshold'] ? withoutThreshold(story) : story;
     return values['override-budgets'] ? overridingBudgets(life) : life;
   };
   if (values.seed !== undefined) {

@@ -75,6 +75,7 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
     reporter,
     pending: { save: () => Promise.resolve(undefined) },
     freezer: freezerOf(twin, watcher, lifeline, clock),
+    keepRoomFree: twin.object.attach(clock, reporter).keepRoomFree,
     trace: () => undefined,
     wake: wakeup.wakeNow,
     signal,

@@ -1,9 +1,15 @@
+import { isReplacement } from './controllers.ts';
 import type { Twin } from './twin.ts';
 import { sumOf } from './workload.ts';
 
 /** A pod counts once, however often its container is killed. */
-function lost({ deaths }: Twin) {
+function allLost({ deaths }: Twin) {
   return deaths.filter((death) => deaths.find(({ name }) => name === death.name) === death);
+}
+
+/** The story's own pods. */
+function lost(twin: Twin) {
+  return allLost(twin).filter(({ name }) => !isReplacement(name));
 }
 
 function lostWith(isPriority: (priority: number) => boolean) {
@@ -30,6 +36,7 @@ export const COUNTS = {
       (leak) =>
         lost(twin).filter(({ name, atMs }) => name !== leak.name && atMs >= leak.atSeconds * 1000).length,
     ),
+  'Replacements lost': (twin: Twin) => allLost(twin).length - lost(twin).length,
   'Node-wide OOM kills': ({ deaths }: Twin) =>
     deaths.filter(({ by }) => by === 'node' || by === 'kubepods').length,
 };

@@ -1,5 +1,7 @@
+import { NodeObject } from '#test/fakes/api-server/node-object.ts';
 import { SimNode } from '#test/fakes/simulation/sim-node.ts';
 import { SimTime } from '#test/fakes/simulation/sim-time.ts';
+import { replace } from './controllers.ts';
 import { DISK_MI_PER_SECOND, type Shortage, STEP_MS, TwinKernel } from './kernel.ts';
 import { HOUSEKEEPING_MS, TwinKubelet } from './kubelet.ts';
 import { type Life, type LifeStep, REREAD_SECONDS } from './short-stories.ts';
@@ -24,6 +26,7 @@ export class Twin {
   readonly life: Life;
   readonly time = new SimTime();
   readonly node = new SimNode();
+  readonly object = new NodeObject();
   readonly kernel: TwinKernel;
   readonly kubelet: TwinKubelet;
   readonly deaths: Death[] = [];
@@ -45,6 +48,10 @@ export class Twin {
       },
     });
     time.nowMs = 0;
+    if (life.mayNotTaint) this.object.answer = 'forbidden';
+    this.object.onChange = () => {
+      this.say(this.object.isTainted ? 'the agent taints the node' : 'the agent removes its taint');
+    };
     time.passes = () => {
       if (life.long === undefined) kernel.advanceTo(time.nowMs);
       else kernel.stepTo(time.nowMs);
@@ -94,10 +101,21 @@ export class Twin {
     return this.kernel.pods.find(({ spec }) => spec.name === name);
   }
 
-  dies({ spec: { name, priority }, heldMi }: PodWorkload, by: Death['by']): void {
+  dies({ spec, heldMi }: PodWorkload, by: Death['by']): void {
+    const { name, priority } = spec;
     this.deaths.push({ name, atMs: this.time.nowMs, priority, by });
     const how = by === 'kubelet' || by === 'agent' ? `is ended by the ${by}` : `is OOM-killed (${by})`;
     this.say(`${name} ${how} with ${Math.round(heldMi)}Mi`);
+    if (by !== 'kubelet' && by !== 'agent') return;
+    replace(spec, {
+      life: this.life,
+      isTainted: () => this.object.isTainted || this.kubelet.hasPressure,
+      after: this.#at.bind(this),
+      start: (pod) => {
+        this.say(`${pod.name} starts`);
+        this.kubelet.start(pod, false);
+      },
+    });
   }
 
   say(sentence: string): void {

@@ -90,3 +90,33 @@ it.each([
     expect(protect.account.some((line) => line.endsWith('leaker is frozen'))).toBe(isFrozen);
   },
 );
+
+it('keeps an important pod that replacements would cost without the taint', async () => {
+  const pod = {
+    requestMi: 0,
+    limitMi: undefined,
+    priority: -10,
+    usedMi: 100,
+    startMiPerSecond: 100,
+    exitSeconds: 1,
+  };
+  const life: Life = {
+    seed: 0,
+    node: { capacityMi: 2048, reservedMi: 200, thresholdMi: 100, systemMi: 200 },
+    leftMi: 348,
+    pods: [
+      { ...pod, name: 'db', owner: 'db', priority: 1000, usedMi: 900, requestMi: 900 },
+      ...[0, 1, 2, 3, 4, 5].map((at) => ({ ...pod, name: `low-${at}`, owner: 'low' })),
+    ],
+    budgets: [],
+    steps: [{ atSeconds: 1, kind: 'burst', name: 'db', mi: 350, miPerSecond: 10, holdSeconds: 90 }],
+    isOnlyNode: true,
+  };
+  const outcome = async (mayNotTaint: boolean) => {
+    const { protect } = await compareTwins({ ...life, mayNotTaint });
+    const hasReturned = protect.account.some((line) => line.endsWith('-again-1 starts'));
+    return { hasReturned, lost: COUNTS['Healthy pods of high priority'](protect) };
+  };
+  expect(await outcome(false)).toEqual({ hasReturned: false, lost: 0 });
+  expect(await outcome(true)).toEqual({ hasReturned: true, lost: 1 });
+});
