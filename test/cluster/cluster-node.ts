@@ -5,7 +5,7 @@ import type { AuditRecord, State } from '../e2e/support/agent-on-node.ts';
 import { type Answer, answerOf } from '../e2e/support/http-answer.ts';
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import type { Api } from './api.ts';
-import type { Cluster } from './cluster.ts';
+import type { Cluster, Installation } from './cluster.ts';
 import { NodeTree } from './node-tree.ts';
 import type { AuditedRequest } from './server-audit.ts';
 import { until } from './until.ts';
@@ -21,6 +21,8 @@ export interface Workload {
   readonly usageMib: number;
   /** From its deletion to its end. */
   readonly endsInMs: number;
+  /** Further fields of its pods. */
+  readonly spec?: object;
 }
 
 export const CREDENTIALS = ['service account', 'kubelet'] as const;
@@ -78,8 +80,11 @@ export class ClusterNode {
   }
 
   /** The installed ConfigMap and the agent's credentials, with a test's own settings on top. */
-  configure(settings: object = {}): void {
-    const { plane, installation } = this.#cluster;
+  configure(
+    settings: object = {},
+    installation: Pick<Installation, 'dropIns' | 'token'> = this.#cluster.installation,
+  ): void {
+    const { plane } = this.#cluster;
     const main = {
       apiVersion: 'nodeqos.dev/v1alpha1',
       kind: 'NodeQosConfiguration',
@@ -123,6 +128,10 @@ export class ClusterNode {
       return this.requests('watch pods').some(({ status }) => status === 200);
     });
     await until('the agent knows the pods', async () => (await this.state())?.pods.count === this.podCount);
+  }
+
+  async stopAgent(signal: NodeJS.Signals): Promise<void> {
+    await this.#agent?.kill(signal);
   }
 
   get pid(): number | undefined {
@@ -169,9 +178,16 @@ export class ClusterNode {
   }
 }
 
-function deployment({ app, replicas, resources, usageMib, endsInMs }: Workload, nodeName: string): object {
+function deployment(
+  { app, replicas, resources, usageMib, endsInMs, spec: more }: Workload,
+  nodeName: string,
+): object {
   const labels = { app, usageMib: String(usageMib), endsInMs: String(endsInMs) };
-  const spec = { nodeName, containers: [{ name: 'main', image: `registry.example/${app}`, resources }] };
+  const spec = {
+    nodeName,
+    containers: [{ name: 'main', image: `registry.example/${app}`, resources }],
+    ...more,
+  };
   return {
     metadata: { name: app },
     spec: { replicas, selector: { matchLabels: { app } }, template: { metadata: { labels }, spec } },

@@ -198,6 +198,7 @@ export class ControlPlane {
   /** Kills the API server, and starts it again after `during`. The controllers too: they would back off for up to a minute. */
   async whileDown(during: () => Promise<void>): Promise<void> {
     await this.#kill('kube-controller-manager');
+    await this.#kill('kube-scheduler');
     await this.#kill('kube-apiserver');
     try {
       await during();
