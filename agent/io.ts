@@ -10,6 +10,10 @@ export interface Io {
   err(text: string): void;
   /** Logs a warning on stderr, once per distinct message. */
   warn(message: string): void;
+  /** Forgets the warnings that were not given since the previous call, so that they are logged again if they return. */
+  expireWarnings?(): void;
+  /** From now on a warning begins with its time, like the other lines of an agent. */
+  dateWarnings?(): void;
   /** Prints the warnings that wait for the end of the command; absent where none wait. */
   flushWarnings?(): void;
   /** Whether stdout is a terminal; colour and progress need one. */

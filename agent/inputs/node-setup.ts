@@ -100,7 +100,8 @@ export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: 
         : "memory.high is planned with the memoryThrottlingFactor of 0.9 that /configz shows even if none is set; this kubelet throttles nothing, and the agent on the node does so only if the kubelet's file sets the factor";
     return [warning('throttling-not-known', message)];
   }
-  if (nodeqos.profile !== 'protect' || factor === null) return [];
+  // `settingWarnings` covers a gate that is stated as false, under either profile.
+  if (nodeqos.profile !== 'protect' || factor === null || kubelet.memoryQosGateStatedFalse) return [];
   const why = writesMemoryQos(kubelet)
     ? `as the kubelet does; to stop that, ${unthrottleRemedy(kubelet)}`
     : 'because the KubeletConfiguration sets memoryThrottlingFactor, which the kubelet itself ignores with its MemoryQoS gate off; delete it unless you want that';

@@ -39,11 +39,16 @@ export function withPossibleAmounts<Setup extends NodeSetup>(setup: Setup, capac
   return { ...setup, ...settings, amounts: { stated, impossible } };
 }
 
+/** For a setting that no file states. */
+const UNNAMED = { kubelet: 'KubeletConfiguration', nodeqos: 'nodeqos.yaml' } as const;
+
 /** The fault at the file, drop-in or flag that states its setting. */
 export function locatedFault(fault: SettingFault, { kubelet, nodeqos }: Configuration['texts']): Finding {
-  return fault.configuration === 'kubelet'
-    ? kubeletFinding(fault, kubelet.main, kubelet.dropIns, kubelet)
-    : nodeqosFinding(fault, nodeqos.main, nodeqos.dropIns);
+  const finding =
+    fault.configuration === 'kubelet'
+      ? kubeletFinding(fault, kubelet.main, kubelet.dropIns, kubelet)
+      : nodeqosFinding(fault, nodeqos.main, nodeqos.dropIns);
+  return finding.file === '' ? { ...finding, file: UNNAMED[fault.configuration] } : finding;
 }
 
 export function impossibleAmountWarnings({ amounts, texts }: NodeSetup): readonly Warning[] {

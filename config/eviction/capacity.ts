@@ -215,10 +215,18 @@ export function unreachableSoftThresholds(
   );
 }
 
-function valueTerm({ type, signal, value }: Threshold, configuration: keyof BothSettings): Term {
+function valueTerm(threshold: Threshold, configuration: keyof BothSettings): Term {
+  return { ...thresholdPlace(threshold, configuration), amount: threshold.value };
+}
+
+/** The setting that states a threshold. */
+export function thresholdPlace(
+  { type, signal }: Threshold,
+  configuration: keyof BothSettings,
+): Omit<SettingFault, 'message'> {
   const at = (map: Threshold['type']): KeyPath => [...PATHS[configuration][map], signal];
   // A soft threshold with a grace period of 0s has become a hard one.
-  return { configuration, path: at(type), cause: at('soft'), amount: value };
+  return { configuration, path: at(type), cause: at('soft') };
 }
 
 function reservationTerms(kubelet: KubeletSettings): readonly Term[] {

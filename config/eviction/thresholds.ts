@@ -1,5 +1,6 @@
-import { type Fault, type Faults, faultIf } from '../finding.ts';
+import { type Fault, type Faults } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
+import { milliWarning, sizeWarnings } from '../numbers/missing-unit.ts';
 import { parsePercent } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '../result.ts';
@@ -59,20 +60,19 @@ export function readThresholds(maps: ThresholdMaps, paths: ThresholdPaths): Thre
   warnAboutUnusedEntries(context);
   for (const map of ['hard', 'soft', 'minimumReclaim'] as const) {
     warnings.push(
-      ...entriesOf(maps[map]).flatMap(([signal, text]) => [
-        ...milliWarning([...paths[map], signal], text),
-        ...(isSignal(signal) && isCount(signal) ? byteUnitWarning([...paths[map], signal], text) : []),
-      ]),
+      ...entriesOf(maps[map]).flatMap(([signal, text]) =>
+        unitWarnings([...paths[map], signal], signal, text),
+      ),
     );
   }
   return { thresholds: [...hard, ...soft], errors, warnings };
 }
 
-/** Warns of `500m` where bytes or a count are meant. */
-export function milliWarning(path: KeyPath, text: string): readonly Fault[] {
-  const amount = /^[0-9.]+m$/.test(text) ? Number(text.slice(0, -1)) : 0;
-  const message = `${text} is ${amount / 1000}, since m means thousandths; for megabytes write ${amount}Mi or ${amount}M`;
-  return faultIf(amount > 0, path, message);
+function unitWarnings(path: KeyPath, signal: string, text: string): readonly Fault[] {
+  if (!isSignal(signal)) return [];
+  return isCount(signal)
+    ? [...milliWarning(path, text), ...byteUnitWarning(path, text)]
+    : sizeWarnings(path, text, true);
 }
 
 /** Warns of `100Mi` where inodes or process IDs are counted. */

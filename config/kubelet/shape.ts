@@ -1,6 +1,8 @@
 import type { Fault } from '../finding.ts';
 import { parseDuration } from '../numbers/duration.ts';
+import { likelySize } from '../numbers/missing-unit.ts';
 import { parseQuantity } from '../numbers/quantity.ts';
+import { isCount, isSignal } from '../signal.ts';
 import { likelyWord } from '../text/likely-word.ts';
 import { isList, isRecord, type PlainValue, shownValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
@@ -39,13 +41,23 @@ function checkValue(value: PlainValue, type: FieldType, path: KeyPath, sink: Sin
   } else if (type.kind === 'map' || type.kind === 'struct') {
     checkEntries(value, type, path, sink);
   } else {
-    // Grace periods are declared as strings, but quotes alone would not make a number valid.
-    const isBareGrace = path[0] === 'evictionSoftGracePeriod' && isNumber(value);
-    const message = isBareGrace ? expected('a duration', value) : scalarFault(value, type);
+    const message = missingUnitFault(value, path) ?? scalarFault(value, type);
     if (message !== undefined) {
       sink.errors.push({ path, message });
     }
   }
+}
+
+/** Grace periods and sizes are declared as strings, but a bare number needs a unit rather than quotes. */
+function missingUnitFault(value: PlainValue, [field, key]: KeyPath): string | undefined {
+  if (!isNumber(value) || typeof key !== 'string') return undefined;
+  if (field === 'evictionSoftGracePeriod') return expected('a duration', value);
+  const isThreshold = isSignal(key) && !isCount(key);
+  const isReservation =
+    (field === 'kubeReserved' || field === 'systemReserved') &&
+    (key === 'memory' || key === 'ephemeral-storage');
+  const meant = isThreshold || isReservation ? likelySize(String(value), isThreshold) : undefined;
+  return meant && `expected a string, got ${shownValue(value)}; write it with its unit, such as ${meant}`;
 }
 
 function checkItems(value: PlainValue, item: FieldType, path: KeyPath, sink: Sink): void {

@@ -16,6 +16,7 @@ import { actsByProfile, halfProfileFaults, PROTECT, withProfile } from './profil
 import { KIND, NODEQOS_SCHEMA } from './schema.ts';
 import { ANY_REMEDY, faultsOf } from './schema-errors.ts';
 import { type NodeQosSettings, settingsOf } from './settings.ts';
+import { impossibleLabels, labelsWithoutValue, sizesWithoutUnit } from './typos.ts';
 
 export interface NodeQosReading {
   readonly errors: readonly Finding[];
@@ -52,7 +53,7 @@ export function readNodeQosConfiguration(
   const result = derive(stated);
   const files = inputs.map(({ file }) => file);
   errors.push(...result.errors.map((fault) => findingIn(sources, fault)));
-  warnings.push(...result.warnings.map((fault) => findingIn(sources, fault)));
+  warnings.push(...result.warnings.map((fault) => findingIn(sources, fault)), ...labelsWithoutValue(sources));
   const sorted = { errors: sortFindings(errors, files), warnings: sortFindings(warnings, files) };
   const { settings } = result;
   if (settings === undefined || errors.length > 0) return sorted;
@@ -164,6 +165,8 @@ function derive(configuration: PlainRecord): Derived {
       ? []
       : [...reading.warnings, ...shadowedSoftThresholds(reading.thresholds, NODEQOS_THRESHOLD_PATHS)]),
     ...ineffectiveSettings(document),
+    ...impossibleLabels(document),
+    ...sizesWithoutUnit(configuration),
     ...(isActDefault ? [] : actWarnings(document)),
     ...halfProfileFaults(document, configuration),
   ];

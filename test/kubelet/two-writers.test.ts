@@ -178,8 +178,8 @@ async function expectNoFight(node: KubeletNode): Promise<string> {
       .filter((line) => /warn|err|crit/.test(line))
       .join('\n')}`,
   );
-  // A line with a time of its own comes from the running agent, and not from reading the configuration.
-  expect.soft(log.match(/Z warning: .*kubelet.*/g)).toHaveLength(1);
+  // A line that begins with a component comes from the running agent, and not from reading the configuration.
+  expect.soft(log.match(/Z warning: [a-z-]+: .*kubelet.*/g)).toHaveLength(1);
   return records.find(({ part }) => part === 'plan')?.sentence ?? '';
 }
 

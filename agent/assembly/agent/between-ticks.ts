@@ -7,7 +7,7 @@ import { driverOf, machineOf, withKubeletsCapacity } from '#agent/inputs/machine
 import { isMissing } from '#agent/inputs/named-files.ts';
 import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts';
 import { isInferenceOutdated } from '#agent/inputs/published-kubelet.ts';
-import { interruptibly } from '#agent/io.ts';
+import { interruptibly, reportWarnings } from '#agent/io.ts';
 import type { MachineChange } from '#agent/model/agent-event.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { liveCgroups, type Machine, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
@@ -24,6 +24,7 @@ import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
 import { type AgentEnvironment, type AgentInputs, currentEvictionMode } from './inputs.ts';
 import { evictionRules, mitigationRules, readerFor } from './setup.ts';
+import { warningsInForce } from './warnings.ts';
 
 /** A balloon changes MemTotal all the time. The signals follow it at every tick; all else may wait this long. */
 const PAUSE_MS = 30_000;
@@ -50,6 +51,8 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
     if (isReloaded) await daemon.reportConfiguration();
     if (evictions.pending.length === 0) daemon.closeFormerClients();
     await readChangedFiles(daemon);
+    if (isReloaded && reload.status.configurationValid)
+      reportWarnings(daemon.env.io, warningsInForce(daemon));
     checkEvictionMode();
     const { evictor } = agent.config.eviction;
     if (evictor !== prepared) void evictor.prepare?.(stopping.signal);

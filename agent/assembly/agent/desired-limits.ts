@@ -4,6 +4,7 @@ import { limitSummaries, shortfallsToTell } from '#agent/decide/memory-qos/agent
 import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
 import { ineffectiveValueSummaries } from '#agent/decide/memory-qos/ineffective-values.ts';
 import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
+import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import {
@@ -36,14 +37,20 @@ import { followsUsage } from '#config/policy.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
-/** The values that the agent wants, for one pod list after another. */
+/** The values that the agent wants, for one pod list after another. `warn` is told of pods that those put at risk. */
 export function desiredLimits(
   configured: Configured,
   tree: FileTree,
   runningKubelet: () => WritingKubelet | undefined = () => undefined,
+  warn: (message: string) => void = () => undefined,
 ): MemoryQosRules['desired'] {
   const limits = new DesiredLimits(configured, tree);
-  return (pods, atMs, left = {}) => limits.of(pods, runningKubelet(), left, atMs);
+  return (pods, atMs, left = {}) => {
+    const desired = limits.of(pods, runningKubelet(), left, atMs);
+    const inputs = { ...configured, pods, snapshot: undefined, warnings: [] };
+    for (const { message } of oomRiskWarnings(desired.values, inputs)) warn(message);
+    return desired;
+  };
 }
 
 class DesiredLimits {

@@ -30,6 +30,7 @@ import { warmUp } from './warm-up.ts';
 /** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
 export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   io.neverWait?.();
+  io.dateWarnings?.();
   // With --once too: there is nothing to reload, but a hangup would end it without a thaw.
   const hangups = io.signals === undefined ? undefined : catchHangups();
   const daemon = await createDaemon(params, io);

@@ -27,7 +27,7 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
 /** The reconciler's rules for these inputs. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
-  { root, params, kubelet: detector }: AgentEnvironment,
+  { root, params, io, kubelet: detector }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
@@ -36,8 +36,11 @@ export function memoryQosRules(
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
-    desired: desiredLimits({ ...node, thresholds }, root.cgroups, () =>
-      detector.isRemembered ? writing : undefined,
+    desired: desiredLimits(
+      { ...node, thresholds },
+      root.cgroups,
+      () => (detector.isRemembered ? writing : undefined),
+      io.warn.bind(io),
     ),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {

@@ -1,11 +1,7 @@
 import { fstatSync, writeFileSync } from 'node:fs';
 import type { Io } from '#agent/io.ts';
-import { isJournalStream } from '#agent/report/log/journal-stream.ts';
-import { visible } from '#agent/text/visible.ts';
 import { StopSignals } from './stop-signals.ts';
-
-/** Warnings name pods, and an agent sees new pods for months. */
-const MAX_REMEMBERED_WARNINGS = 4096;
+import { warningLog } from './warning-log.ts';
 
 /** An Io that must be closed, which flushes its output before the process exits. */
 export interface ProcessIo extends Io {
@@ -26,7 +22,6 @@ interface FlushResult {
  */
 export function processIo(owner: NodeJS.Process): ProcessIo {
   const signals = new StopSignals(owner);
-  const logged = new Set<string>();
 
   const readerGone = new AbortController();
   const failed = new Map<NodeJS.WriteStream, string>();
@@ -66,13 +61,9 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     neverWait: () => {
       for (const stream of [owner.stdout, owner.stderr]) nonBlocking.set(stream, neverWait(stream));
     },
-    warn: (message) => {
-      if (logged.has(message)) return;
-      if (logged.size >= MAX_REMEMBERED_WARNINGS) logged.clear();
-      logged.add(message);
-      const level = isJournalStream(owner.env, 2) ? '<4>' : 'warning: ';
-      write(owner.stderr, `${level}${visible(message).replaceAll('\n', ' ')}\n`);
-    },
+    ...warningLog(owner.env, (line) => {
+      write(owner.stderr, line);
+    }),
     openKeyboard: async (listener) => (await import('./keyboard.ts')).openKeyboard(owner, listener),
     isTerminal: owner.stdout.isTTY,
     isErrTerminal: owner.stderr.isTTY,

@@ -20,7 +20,7 @@ import {
   usageWarnings,
   withFollowed,
 } from './planner.ts';
-import { missingServicesWarnings, protectedServices } from './service-plan.ts';
+import { protectedServices } from './service-plan.ts';
 
 /** The requested values of these pods and their node after the first step, and its warnings. */
 export function afterFirstStep(
@@ -35,7 +35,7 @@ export function afterFirstStep(
   const plan = nextUsagePlan({ ...NO_USAGE_PLAN, areServicesLifted }, reading, formulas);
   return {
     values: withFollowed(requested, plan, formulas).map((value) => plannedOnce(value, inputs)),
-    warnings: [...missingServicesWarnings(inputs, inputs.tree), ...usageWarnings(plan)],
+    warnings: usageWarnings(plan),
   };
 }
 

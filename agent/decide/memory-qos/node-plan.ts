@@ -24,7 +24,6 @@ import { ancestorWarnings } from './ancestor-warnings.ts';
 import { afterFirstStep } from './first-step.ts';
 import { ineffectiveValueWarnings } from './ineffective-values.ts';
 import { withCgroupLimits } from './limits-in-force.ts';
-import { oomRiskWarnings } from './oom-risk.ts';
 import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings } from './plan-warnings.ts';
@@ -95,14 +94,21 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     warnings: [
       ...read,
       ...warnings,
-      ...planWarnings(inputs, effective),
+      ...planWarnings(inputs, effective, desired),
       ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
-      ...oomRiskWarnings(desired, inputs),
       ...postponedWarnings(postponed.size),
     ],
     ...defined({ effective }),
     throttling: throttlingOutlook(entries, inputs),
   };
+}
+
+/** The `planWarnings` of the plan for these inputs, without comparing its values with the files. */
+export function warningsOfPlan(inputs: PlanInputs): readonly Warning[] {
+  const { snapshot, machine } = inputs;
+  if (snapshot === undefined) return planWarnings(inputs, undefined);
+  const { desired } = desiredValues(inputs);
+  return planWarnings(inputs, effectiveAfter(desired, snapshot, machine), desired);
 }
 
 function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {

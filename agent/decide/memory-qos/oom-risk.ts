@@ -28,7 +28,7 @@ interface PodAtRisk {
 export function oomRiskWarnings(desired: readonly DesiredValue[], inputs: PlanInputs): readonly Warning[] {
   const atRisk = podsAtRisk(desired, inputs);
   if (atRisk.length === 0) return [];
-  const names = truncatedList(atRisk.map(({ pod }) => podName(pod)));
+  const names = truncatedList(atRisk.map(({ pod }) => podName(pod)).sort());
   const remedies = [...new Set(atRisk.map(({ pod }) => remedyFor(pod, inputs.policy)))].join(', and ');
   const message = `memory.min equals the memory limit of ${names}: such a pod can be OOM-killed by its own page cache; ${remedies}`;
   return [warning('min-equals-limit', message), ...atRisk.flatMap((one) => nearlyFull(one, inputs))];

@@ -1,6 +1,7 @@
 import { humanBytes } from '#agent/text/human.ts';
 import { baseName } from '#agent/text/paths.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
@@ -10,18 +11,22 @@ import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, leavesProperties, writesMemoryQos } from './likely-writer.ts';
-import { SAFE_REMEDY } from './oom-risk.ts';
+import { lruWarnings } from './lru-leak.ts';
+import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
+import { missingServicesWarnings } from './service-plan.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
 
-/** Warnings about the plan as a whole, in a fixed order. */
+/** Warnings about the plan as a whole, in a fixed order. `plan`, `apply` and the agent take them from here. */
 export function planWarnings(
   inputs: PlanInputs,
   effective: readonly EffectiveProtection[] | undefined,
+  desired: readonly DesiredValue[] = [],
 ): readonly Warning[] {
   return [
+    ...missingServicesWarnings(inputs, inputs.tree),
     ...kernelWarning(inputs.machine.kernelRelease),
     ...gateWarning(inputs),
     ...assumedReleaseWarning(inputs),
@@ -33,7 +38,9 @@ export function planWarnings(
     ...tierLimitWarnings(inputs.layout, inputs.tree),
     ...(protectsRequests(inputs.policy) ? exposedWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
+    ...lruWarnings(inputs.machine, inputs.policy),
     ...leakWarning(inputs, effective),
+    ...oomRiskWarnings(desired, inputs),
   ];
 }
 

@@ -1,4 +1,3 @@
-import { thresholdsBehindKubelet } from '#agent/decide/node/behind-kubelet.ts';
 import {
   type HiddenMemory,
   type MemoryHeadroom,
@@ -6,7 +5,7 @@ import {
 } from '#agent/decide/node/memory-headroom.ts';
 import { Failure } from '#agent/exit.ts';
 import { configurationPaths, warnWithoutKubelet, withPodsFromApi } from '#agent/inputs/configuration.ts';
-import { type KubeletInputs, kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';
+import { kubeletInputs, readKubeletInputs } from '#agent/inputs/kubelet-configuration.ts';
 import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
 import { missingFiles } from '#agent/inputs/named-files.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
@@ -31,17 +30,15 @@ import type { NodeQosSettings, TaintSettings } from '#config/nodeqos/settings.ts
 import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import {
   evictionThresholds,
-  ignoresUsableSwap,
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
-import { capacityFindings } from './capacity.ts';
 import { checkInputs } from './inputs.ts';
+import { nodeFindings } from './node-findings.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
-import { softThresholdWarning } from './soft-threshold.rules.ts';
 import { statePathWarnings } from './state-paths.ts';
 
 export interface ConfigReport {
@@ -132,22 +129,16 @@ function checkFiles(
     nodeObject,
   };
   const facts = readNodeFacts(sources);
-  const ofCapacity = capacityFindings({ ...sources, texts }, kubelet.settings, params.files);
-  // Only a live node can show that it has no kubelet.
-  const mayHaveKubelet = facts.hasKubelet || node?.kind !== 'host';
-  const soft = mayHaveKubelet
-    ? kubelet.settings && softThresholdWarning(kubelet.settings, nodeqos, facts)
-    : undefined;
+  const ofNode = nodeFindings({ ...sources, texts }, kubelet.settings, params.files, facts);
   const report = configReport(
     {
       ...kubelet,
-      errors: [...kubelet.errors, ...ofCapacity.errors],
-      warnings: [...kubelet.warnings, ...ofCapacity.warnings, ...missing, ...softFindings(inputs, soft)],
+      errors: [...kubelet.errors, ...ofNode.errors],
+      warnings: [...kubelet.warnings, ...ofNode.warnings, ...missing],
     },
     withFindings(nodeqosReading, unfound, node === undefined && params.files.nodeqos !== undefined, [
       ...(unfound.some(({ path }) => path === 'taints.node') ? [] : taintWarnings(nodeqos.taints, root, own)),
       ...(own.skipped ?? []),
-      ...unsuitedFindings(kubelet.settings, nodeqos, facts, own),
       ...statePathWarnings(nodeqos, root, own),
     ]),
     node && readHiddenMemory(node),
@@ -176,37 +167,6 @@ function withFindings(
     message: `${one.message}, if the file is for this machine`,
   }));
   return { ...reading, warnings: [...warnings, ...ifHere] };
-}
-
-/** The settings of nodeqos.yaml that do not suit this kubelet. */
-function unsuitedFindings(
-  kubelet: KubeletSettings | undefined,
-  nodeqos: NodeQosSettings,
-  facts: NodeFacts,
-  own: ConfigurationTexts,
-): readonly Finding[] {
-  if (kubelet === undefined) return [];
-  const file = own.main?.file ?? own.dropIns[0]?.file ?? 'nodeqos.yaml';
-  const message =
-    'pods may swap, but swap is not counted, so a pod can be evicted before the kernel has swapped anything; set eviction.swap: count';
-  return [
-    ...thresholdsBehindKubelet(kubelet, nodeqos, facts),
-    ...(ignoresUsableSwap(kubelet, nodeqos) ? [{ path: 'eviction.swap', message }] : []),
-  ].map((one) => ({ ...one, file }));
-}
-
-/** Names the source that sets evictionSoft last: the flags, a drop-in, or the main file. */
-function softFindings(
-  { flags, main, dropIns }: KubeletInputs,
-  message: string | undefined,
-): readonly Finding[] {
-  if (message === undefined) return [];
-  const path = 'evictionSoft';
-  const source =
-    flags?.fields[path] === undefined
-      ? (dropIns.findLast(({ text }) => /\bevictionSoft\b/.test(text)) ?? main)
-      : flags;
-  return [{ file: source?.file ?? 'KubeletConfiguration', path, message }];
 }
 
 function versionReport(version: KubeletVersion, settings: KubeletSettings | undefined): VersionReport {

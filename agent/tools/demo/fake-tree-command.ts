@@ -110,7 +110,8 @@ export const fakeTreeCommand = defineCommand({
     }
     // The IDs in this file match the cgroup names.
     io.out(`${join(dir, PODS_FILE)}\n`);
-    const root = `--root ${visible(shellWord(dir))}`;
+    const ofNode = params.nodeName === undefined ? '' : ` --node-name ${shellWord(params.nodeName)}`;
+    const root = visible(`--root ${shellWord(dir)}${ofNode}`);
     io.err(
       `The fake node is ready${inventedText(node)}. Try: nodeqos plan ${root}, or nodeqos rank ${root}\n`,
     );

@@ -30,7 +30,8 @@ export function planNotes(plan: MemoryQosPlan, node: LoadedNode): readonly strin
 }
 
 /** Which part of Memory QoS is off, and the options that show what it would do. */
-function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNode): readonly string[] {
+function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly string[] {
+  const { kubelet, nodeqos } = node;
   const { profile } = nodeqos;
   const off = [
     ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
@@ -54,7 +55,8 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
         ]
       : [];
   if (first === undefined) return gate;
-  const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration.`;
+  const except = exceptionText(node.policy, second !== undefined);
+  const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration${except}.`;
   // The profile leaves a part off only for a reason, which a warning or a stated key gives.
   if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
   const options = `  ${off.map(({ option }) => option).join(' ')}`;
@@ -69,6 +71,15 @@ function featureNotes({ policy }: MemoryQosPlan, { kubelet, nodeqos }: LoadedNod
         ];
   const fields = `That overrides ${off.map(({ field }) => field).join(' and ')} of the KubeletConfiguration.`;
   return [...gate, `${isOff} To see what it would do, add:`, ...ways, fields];
+}
+
+/** The settings that give pods values although a part of Memory QoS is off, or all of it. */
+function exceptionText({ overrides, swap }: LoadedNode['policy'], isAllOff: boolean): string {
+  const settings = [
+    ...(overrides === undefined ? [] : ['overrides']),
+    ...(isAllOff && swap !== undefined ? ['memoryQos.swap'] : []),
+  ];
+  return settings.length === 0 ? '' : `, except for ${settings.join(' and ')}`;
 }
 
 /** Such a kubelet's /configz still shows its default throttling factor, which looks like a setting in force. */

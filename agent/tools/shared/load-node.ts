@@ -3,6 +3,7 @@ import { type ListCoverage, listCoverage } from '#agent/decide/pods/list-coverag
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import { configurationWarnings } from '#agent/inputs/configuration-warnings.ts';
 import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '#agent/inputs/node-setup.ts';
 import type { LoadContext, NodeParams, OnNodeParams } from '#agent/inputs/params.ts';
 import { podsInText } from '#agent/inputs/pod-files.ts';
@@ -19,6 +20,7 @@ import {
 } from '#agent/inputs/published-kubelet.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { withSummaryCapacities } from '#agent/inputs/summary.ts';
+import { readNodeFacts } from '#agent/inputs/thresholds.ts';
 import { requireTree, treeWarnings } from '#agent/inputs/tree-warnings.ts';
 import { reportWarnings } from '#agent/io.ts';
 import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
@@ -129,7 +131,10 @@ async function readNode(
   const isOptional = needs.statistics === 'optional' && params.stats === undefined;
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   const needsUids = (needs.cgroupPaths ?? read.root ?? summary) !== undefined;
-  const possible = withPossibleAmounts(setup, withSummaryCapacities(readCapacities(setup), summary));
+  const capacities = withSummaryCapacities(readCapacities(setup), summary);
+  const possible = withPossibleAmounts(setup, capacities);
+  // The search for a kubelet goes through every process, and only the warnings about `protect` need it.
+  const facts = readNodeFacts(setup, setup.nodeqos.profile === 'protect' ? undefined : false);
   return {
     ...possible,
     podSnapshot,
@@ -139,6 +144,7 @@ async function readNode(
     warnings: [
       ...(setup.kubeletWarning === undefined ? [] : [setup.kubeletWarning]),
       ...impossibleAmountWarnings(possible),
+      ...configurationWarnings(possible, { capacities, facts, whatIf: params.policy }),
       ...profileWarnings(setup, params.policy),
       ...agentOptionWarnings(read, params.files),
       ...setup.machineWarnings,

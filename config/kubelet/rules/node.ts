@@ -1,5 +1,5 @@
-import { milliWarning } from '#config/eviction/thresholds.ts';
 import { type Fault, type Faults, faultIf } from '#config/finding.ts';
+import { sizeWarnings } from '#config/numbers/missing-unit.ts';
 import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import { asList, asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { textAt } from '../values.ts';
@@ -28,7 +28,7 @@ export function checkRules(configuration: PlainRecord): Faults {
     warnings: [
       ...unitWarnings(configuration),
       ...rootWarnings(configuration),
-      ...milliWarnings(configuration),
+      ...reservationWarnings(configuration),
       ...graceWarnings(configuration),
     ],
   };
@@ -71,10 +71,10 @@ function rootWarnings(configuration: PlainRecord): readonly Fault[] {
   );
 }
 
-function milliWarnings(configuration: PlainRecord): readonly Fault[] {
+function reservationWarnings(configuration: PlainRecord): readonly Fault[] {
   return ['kubeReserved', 'systemReserved'].flatMap((field) =>
     ['memory', 'ephemeral-storage'].flatMap((resource) =>
-      milliWarning([field, resource], textAt(configuration, `${field}.${resource}`)),
+      sizeWarnings([field, resource], textAt(configuration, `${field}.${resource}`)),
     ),
   );
 }

@@ -208,7 +208,7 @@ describe.concurrent('run under a service manager', () => {
       for (const line of lines) expect(line).toMatch(/^<[0-7]>/);
       expect(lines.at(-1)).toBe('<6>nodeqos is stopping: done; this run leaves no cgroup value changed');
       // The other stream goes to a file that is no journal.
-      expect(readFileSync(env.ERR, 'utf8')).toMatch(/^warning: /);
+      expect(readFileSync(env.ERR, 'utf8')).toMatch(/^\S+Z warning: /);
     }),
   );
 });

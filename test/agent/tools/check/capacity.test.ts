@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { onNodeParams } from '#agent/cli/parse-params.ts';
-import { capacityFindings } from '#agent/tools/check/capacity.ts';
+import { nodeFindings } from '#agent/tools/check/node-findings.ts';
 import { loadNode } from '#agent/tools/shared/load-node.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { BuiltNode, codesOf, GI, runningPod } from '#test/fakes/node/built-node.ts';
@@ -88,8 +88,8 @@ describe('check FILE', () => {
     const host = { ...node, root: { ...node.root, kind: 'host' } } as const;
     const stated = node.amounts?.stated.kubelet;
     const one = [{ path: 'evictionHard.memory.available' }];
-    expect(capacityFindings(host, stated, {})).toMatchObject({ errors: one, warnings: [] });
-    expect(capacityFindings(host, stated, { kubelet: 'other.yaml' })).toMatchObject({
+    expect(nodeFindings(host, stated, {}, { hasKubelet: true })).toMatchObject({ errors: one, warnings: [] });
+    expect(nodeFindings(host, stated, { kubelet: 'other.yaml' }, { hasKubelet: true })).toMatchObject({
       errors: [],
       warnings: one,
     });

@@ -1,20 +1,23 @@
+import { settingWarnings } from '#agent/decide/node/setting-warnings.ts';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
 import { locatedFault, readCapacities } from '#agent/inputs/possible-amounts.ts';
-import { invertedThresholds, unreachableSoftThresholds, withinCapacity } from '#config/eviction/capacity.ts';
+import { withinCapacity } from '#config/eviction/capacity.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { Finding } from '#config/finding.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 
 type CheckedNode = Pick<NodeSetup, 'nodeqos' | 'texts' | 'root' | 'layout' | 'machine' | 'nodeObject'>;
 
 /**
- * What only the node's capacity shows. A file that the command line names may be meant for another node than this machine, so
+ * What only the node shows. A file that the command line names may be meant for another node than this machine, so
  * there an amount that is too large is only a warning.
  */
-export function capacityFindings(
+export function nodeFindings(
   node: CheckedNode,
   kubelet: KubeletSettings | undefined,
   files: ConfigurationFiles,
+  facts: NodeFacts,
 ): { readonly errors: readonly Finding[]; readonly warnings: readonly Finding[] } {
   if (kubelet === undefined) return { errors: [], warnings: [] };
   const mayBeOtherNode = node.root?.kind === 'host' && namesFiles(files);
@@ -22,16 +25,22 @@ export function capacityFindings(
   const capacities = readCapacities(mayBeOtherNode && hasNode ? { ...node, root: undefined } : node);
   const possible = withinCapacity({ kubelet, nodeqos: node.nodeqos }, capacities);
   const impossible = possible.impossible.map((fault) => locatedFault(fault, node.texts));
-  const soft = unreachableSoftThresholds(possible, capacities).map((fault) =>
-    locatedFault(fault, node.texts),
-  );
-  const inverted = invertedThresholds(possible, capacities).map((fault) => locatedFault(fault, node.texts));
-  if (!mayBeOtherNode || hasNode) return { errors: impossible, warnings: [...soft, ...inverted] };
-  const warnings = [...impossible, ...soft].map((finding) => ({
-    ...finding,
-    message: `${finding.message}. If the file is not for this machine, give --node FILE`,
-  }));
-  return { errors: [], warnings: [...warnings, ...inverted] };
+  // Only a live node can show that it has no kubelet.
+  const context = { capacities, facts, mayHaveKubelet: node.root?.kind !== 'host' };
+  const isInDoubt = mayBeOtherNode && !hasNode;
+  const warnings = settingWarnings(possible, context).map((one) => {
+    const finding = locatedFault(one, node.texts);
+    return isInDoubt && DEPEND_ON_CAPACITY.includes(one.code) ? withDoubt(finding) : finding;
+  });
+  return isInDoubt
+    ? { errors: [], warnings: [...impossible.map(withDoubt), ...warnings] }
+    : { errors: impossible, warnings };
+}
+
+const DEPEND_ON_CAPACITY = ['threshold-never-met', 'threshold-always-met'];
+
+function withDoubt(finding: Finding): Finding {
+  return { ...finding, message: `${finding.message}. If the file is not for this machine, give --node FILE` };
 }
 
 /** The files that the DaemonSet mounts are the node's own. */

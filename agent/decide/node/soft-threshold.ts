@@ -1,4 +1,3 @@
-import { statedText } from '#agent/decide/node/behind-kubelet.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
@@ -6,6 +5,7 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { derivesThresholds } from '#config/policy.ts';
 import type { Amount } from '#config/signal.ts';
+import { statedText } from './behind-kubelet.ts';
 
 const NO_THRESHOLD: Amount = { quantity: 0n };
 

@@ -1,0 +1,124 @@
+// The warnings about settings that are valid by themselves, but do not suit each other or the node. Every command and the agent
+// take them from here. Mistakes within one file are found when it is read, in config/.
+import {
+  type BothSettings,
+  type Capacities,
+  invertedThresholds,
+  type SettingFault,
+  thresholdPlace,
+  unreachableSoftThresholds,
+} from '#config/eviction/capacity.ts';
+import type { NodeFacts } from '#config/eviction/derived.ts';
+import { type Fault, faultIf } from '#config/finding.ts';
+import { evictionThresholds, ignoresUsableSwap, type WhatIf } from '#config/policy.ts';
+import type { Signal } from '#config/signal.ts';
+import { alwaysMetWarnings } from '../eviction/thresholds/thresholds.ts';
+import { thresholdsBehindKubelet } from './behind-kubelet.ts';
+import { softThresholdWarning } from './soft-threshold.ts';
+
+export interface SettingWarning extends SettingFault {
+  readonly code: string;
+}
+
+/** What the settings are compared with. */
+export interface SettingContext {
+  readonly capacities: Capacities;
+  readonly facts: NodeFacts;
+  /** No kubelet was found, but the files may be for a node that has one. */
+  readonly mayHaveKubelet?: boolean;
+  readonly whatIf?: WhatIf;
+}
+
+const SWAP_NOT_COUNTED =
+  'pods may swap, but swap is not counted, so a pod can be evicted before the kernel has swapped anything; set eviction.swap: count';
+
+/** `settings` are without the impossible amounts, which are errors. */
+export function settingWarnings(settings: BothSettings, context: SettingContext): readonly SettingWarning[] {
+  const { kubelet, nodeqos } = settings;
+  const { capacities, facts, mayHaveKubelet = false, whatIf = {} } = context;
+  const behind = thresholdsBehindKubelet(kubelet, nodeqos, facts).map(({ path, message }) => ({
+    path: path.split('.'),
+    message,
+  }));
+  const soft = facts.hasKubelet || mayHaveKubelet ? softThresholdWarning(kubelet, nodeqos, facts) : undefined;
+  return [
+    ...coded('threshold-behind-kubelet', 'nodeqos', behind),
+    ...coded(
+      'swap-not-counted',
+      'nodeqos',
+      faultIf(ignoresUsableSwap(kubelet, nodeqos), 'eviction.swap', SWAP_NOT_COUNTED),
+    ),
+    ...unreachableSoftThresholds(settings, capacities).map((one) => ({
+      ...one,
+      code: 'threshold-never-met',
+    })),
+    ...invertedThresholds(settings, capacities).map((one) => ({ ...one, code: 'threshold-inverted' })),
+    ...alwaysMet(settings, context),
+    ...coded(
+      'soft-threshold-first',
+      'kubelet',
+      soft === undefined ? [] : [{ path: ['evictionSoft'], message: soft }],
+    ),
+    ...writtenDespiteGate(settings, whatIf),
+  ];
+}
+
+function coded(
+  code: string,
+  configuration: keyof BothSettings,
+  faults: readonly Fault[],
+): readonly SettingWarning[] {
+  return faults.map((fault) => ({ ...fault, code, configuration }));
+}
+
+function alwaysMet(
+  { kubelet, nodeqos }: BothSettings,
+  { capacities, facts }: SettingContext,
+): readonly SettingWarning[] {
+  const { enabled, availability, thresholds } = nodeqos.eviction;
+  if (!enabled) return [];
+  const limitBytes = availability === 'honest' ? capacities.limitBytes : undefined;
+  const capacityOf = (signal: Signal): bigint | undefined =>
+    (signal === 'memory.available' ? limitBytes : undefined) ?? capacities.bySignal.get(signal);
+  return evictionThresholds(kubelet, nodeqos, facts).flatMap((threshold) => {
+    const place = thresholdPlace(threshold, thresholds === undefined ? 'kubelet' : 'nodeqos');
+    return alwaysMetWarnings([threshold], capacityOf).map(({ code, message }) => ({
+      ...place,
+      code,
+      message,
+    }));
+  });
+}
+
+/** Values that nodeqos.yaml or an option asks for get no warning: turning the gate off is how a kubelet hands over. */
+function writtenDespiteGate(
+  { kubelet, nodeqos: { memoryQos } }: BothSettings,
+  whatIf: WhatIf,
+): readonly SettingWarning[] {
+  if (!kubelet.memoryQosGateStatedFalse || !memoryQos.enabled) return [];
+  const throttles =
+    kubelet.memoryThrottlingFactor !== null &&
+    kubelet.memoryThrottlingFactorMayBeDefault !== true &&
+    (whatIf.throttlingFactor ?? memoryQos.throttlingFactor) === undefined;
+  const protects =
+    kubelet.memoryReservationPolicy !== 'None' &&
+    (whatIf.reservationPolicy ?? memoryQos.reservationPolicy) === undefined;
+  const despite =
+    'although the MemoryQoS gate is false, which stops only the kubelet; to turn that off, delete this field, or set memoryQos.enabled: false in nodeqos.yaml';
+  return [
+    ...coded(
+      'throttling-from-kubelet',
+      'kubelet',
+      faultIf(
+        throttles,
+        'memoryThrottlingFactor',
+        `nodeqos throttles containers with this factor ${despite}`,
+      ),
+    ),
+    ...coded(
+      'protection-from-kubelet',
+      'kubelet',
+      faultIf(protects, 'memoryReservationPolicy', `nodeqos protects requests by this policy ${despite}`),
+    ),
+  ];
+}

@@ -1,0 +1,63 @@
+// Values of nodeqos.yaml that are valid, but cannot be what was meant.
+import type { Fault, Finding } from '../finding.ts';
+import { sizeWarnings } from '../numbers/missing-unit.ts';
+import { findingIn, type Source } from '../source.ts';
+import { labelValueFault, qualifiedNameFault } from '../taints/taint.ts';
+import { asList, asRecord, type PlainRecord, valueIn } from '../text/plain-value.ts';
+import type { NodeQosDocument } from './schema.ts';
+
+const PROTECTED_LABELS = ['eviction', 'protected', 'labels'];
+/** reclaim.maxBytes has a warning of its own. */
+const SIZES = [
+  ['audit', 'maxBytes'],
+  ['trace', 'maxBytes'],
+  ['overrides', 'annotations', 'minMemoryHigh'],
+  ['overrides', 'annotations', 'maxSwap'],
+];
+const SIZES_OF_RULE = [
+  ['set', 'memory-high'],
+  ['set', 'swap-max'],
+];
+
+/** Takes the configuration as it is written, since a parsed size no longer shows its unit. */
+export function sizesWithoutUnit(stated: PlainRecord): readonly Fault[] {
+  const rules = asList(valueIn(stated, ['overrides', 'rules'])) ?? [];
+  const ofRules = rules.flatMap((_, index) =>
+    SIZES_OF_RULE.map((path) => ['overrides', 'rules', index, ...path]),
+  );
+  return [...SIZES, ...ofRules].flatMap((path) => {
+    const value = valueIn(stated, path);
+    return typeof value === 'string' || typeof value === 'number' ? sizeWarnings(path, String(value)) : [];
+  });
+}
+
+/** Labels that Kubernetes allows on no pod. */
+export function impossibleLabels({ eviction, overrides }: NodeQosDocument): readonly Fault[] {
+  return [
+    ...labelFaults(eviction.protected.labels, PROTECTED_LABELS),
+    ...overrides.rules.flatMap(({ labels }, index) =>
+      labelFaults(labels, ['overrides', 'rules', index, 'labels']),
+    ),
+  ];
+}
+
+function labelFaults(labels: Readonly<Record<string, string>>, path: Fault['path']): readonly Fault[] {
+  return Object.entries(labels).flatMap(([key, value]) => {
+    const fault = qualifiedNameFault(key) ?? labelValueFault(value);
+    if (fault === undefined) return [];
+    const message = `matches no pod, since ${fault}; write one exact label as key: value, and for several values add one entry to overrides.rules for each`;
+    return [{ path: [...path, key], message }];
+  });
+}
+
+/** A key without a value deletes that key, which makes sense only if an earlier file has set it. */
+export function labelsWithoutValue(sources: readonly Source[]): readonly Finding[] {
+  const message = 'has no value, so it protects no pod; write the value of the label, or "" if that is empty';
+  return sources.flatMap((source, index) =>
+    Object.entries(asRecord(valueIn(source.record, PROTECTED_LABELS)) ?? {}).flatMap(([key, value]) => {
+      const path = [...PROTECTED_LABELS, key];
+      const wasSet = sources.slice(0, index).some(({ record }) => typeof valueIn(record, path) === 'string');
+      return value === null && !wasSet ? [findingIn([source], { path, message })] : [];
+    }),
+  );
+}
