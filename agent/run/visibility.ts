@@ -51,7 +51,12 @@ export class Visibility {
     };
     this.#count(missing, isRemote);
     await this.#reporter.reportFailure('statistics', problems.length === 0 ? undefined : problems.join('; '));
-    await this.#reporter.reportFailure('pods', whyUnavailable ?? notice);
+    // One broken file also holds back the edits of all others.
+    const keepsList = whyUnavailable !== undefined && pods.pods !== undefined && !isRemote.pods;
+    await this.#reporter.reportFailure(
+      'pods',
+      keepsList ? `${whyUnavailable}; the previous pod list remains in effect` : (whyUnavailable ?? notice),
+    );
     await this.#reporter.reportFailure('blindness', blindnessText(missing));
   }
 

@@ -5,7 +5,7 @@ import type { PlanEntry } from '../plan/diff.ts';
 import { isProtectionFile } from '../tree/memory-files.ts';
 
 /** The zeroings of one file are reported at most this often. */
-const REPORT_INTERVAL_MS = 60 * 60_000;
+export const REPORT_INTERVAL_MS = 60 * 60_000;
 
 /** The last report of a file's zeroings. */
 export interface ZeroingTally {

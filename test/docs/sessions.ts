@@ -58,7 +58,7 @@ export function expectSession(
         .filter((line) => shown.includes(line)),
       command,
     ).toEqual(shown);
-    return stderr.split('\n').filter((line) => line.startsWith('warning: '));
+    return stderr.match(/(?<=^|^\S+Z )warning: .*/gm) ?? [];
   });
   return [...new Set(warnings)];
 }

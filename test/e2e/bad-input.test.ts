@@ -31,7 +31,7 @@ afterAll(() => {
 function expectRefusal({ status, stdout, stderr }: BinaryRun, expected: number): string {
   expect([status, stdout], stderr).toEqual([expected, '']);
   expect(stderr).not.toMatch(/^\s+at /m);
-  const sentences = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
+  const sentences = stderr.split('\n').filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
   expect(sentences).toEqual([expect.stringMatching(/^nodeqos: /)]);
   expect(node.traces()).toEqual(traces);
   return sentences[0] ?? '';

@@ -57,7 +57,7 @@ describe('the agent', () => {
     const io = new RecordingIo();
     io.stop.abort('SIGTERM');
     await runProgram(['run', '--root', node.root, '--listen', 'none'], io);
-    const watched = /; it watches (.*)/.exec(io.stdout)?.[1]?.split(', ');
+    const watched = /info: watching (.*)/.exec(io.stdout)?.[1]?.split(', ');
     for (const file of ['etc/nodeqos/nodeqos.yaml', KUBELET, 'pods.json'])
       expect(watched).toContain(node.path(file));
   });

@@ -19,12 +19,12 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { throttleRecords } from '#cgroup/write/temporary.ts';
 import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
 import { derivesThresholds } from '#config/policy.ts';
+import { warningsInForce } from '../agent-warnings.ts';
 import { thawLeftFrozen } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
 import { type AgentEnvironment, type AgentInputs, currentEvictionMode } from './inputs.ts';
 import { evictionRules, mitigationRules, readerFor } from './setup.ts';
-import { warningsInForce } from './warnings.ts';
 
 /** A balloon changes MemTotal all the time. The signals follow it at every tick; all else may wait this long. */
 const PAUSE_MS = 30_000;

@@ -11,7 +11,6 @@ import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, leavesProperties, writesMemoryQos } from './likely-writer.ts';
-import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
@@ -38,7 +37,6 @@ export function planWarnings(
     ...tierLimitWarnings(inputs.layout, inputs.tree),
     ...(protectsRequests(inputs.policy) ? exposedWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
-    ...lruWarnings(inputs.machine, inputs.policy),
     ...leakWarning(inputs, effective),
     ...oomRiskWarnings(desired, inputs),
   ];

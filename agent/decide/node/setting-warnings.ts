@@ -95,7 +95,8 @@ function writtenDespiteGate(
   { kubelet, nodeqos: { memoryQos } }: BothSettings,
   whatIf: WhatIf,
 ): readonly SettingWarning[] {
-  if (!kubelet.memoryQosGateStatedFalse || !memoryQos.enabled) return [];
+  const writes = memoryQos.enabled || whatIf.withoutAgent === true;
+  if (!kubelet.memoryQosGateStatedFalse || !writes) return [];
   const throttles =
     kubelet.memoryThrottlingFactor !== null &&
     kubelet.memoryThrottlingFactorMayBeDefault !== true &&
@@ -104,7 +105,7 @@ function writtenDespiteGate(
     kubelet.memoryReservationPolicy !== 'None' &&
     (whatIf.reservationPolicy ?? memoryQos.reservationPolicy) === undefined;
   const despite =
-    'although the MemoryQoS gate is false, which stops only the kubelet; to turn that off, delete this field, or set memoryQos.enabled: false in nodeqos.yaml';
+    'although the MemoryQoS gate is false, which stops only the kubelet; to turn that off, delete this field';
   return [
     ...coded(
       'throttling-from-kubelet',

@@ -132,9 +132,9 @@ function missingNames(pod: Pod, layout: CgroupLayout, cgroup: string | undefined
     ...(cgroup === undefined
       ? [`pod ${podName(pod)} needs metadata.uid: UID, and its cgroup must be ${directory}`]
       : []),
-    ...runningContainers(pod).flatMap(({ name, containerId }) =>
+    ...runningContainers(pod).flatMap(({ name, type, containerId }) =>
       containerId === undefined
-        ? `pod ${podName(pod)} needs {name: ${name}, containerID: "containerd://ID"} in status.containerStatuses, and that container's cgroup must be ${directory}/${leaf}`
+        ? `pod ${podName(pod)} needs {name: ${name}, containerID: "containerd://ID"} in status.${type === 'regular' ? 'containerStatuses' : 'initContainerStatuses'}, and that container's cgroup must be ${directory}/${leaf}`
         : [],
     ),
   ];
@@ -142,7 +142,8 @@ function missingNames(pod: Pod, layout: CgroupLayout, cgroup: string | undefined
 
 function runningContainers({ containers }: Pod): readonly Container[] {
   return containers.filter(
-    ({ type, terminated, containerId }) => !terminated && (type === 'regular' || containerId !== undefined),
+    ({ type, terminated, containerId }) =>
+      !terminated && (type === 'regular' || type === 'sidecar' || containerId !== undefined),
   );
 }
 

@@ -28,19 +28,27 @@ type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
 export interface EventLine {
   readonly level: LineLevel;
   readonly line: string;
+  /** Further lines of the same level. */
+  readonly details?: readonly string[];
   /** Something that could not be done, as opposed to something that was decided. */
   readonly isFailure: boolean;
 }
 
 /** The log line of an event. Names in it are untrusted, so control characters are escaped. */
 export function eventLine({ event, mode }: TimedEvent): EventLine {
-  const { level, text, isFailure = false } = lineOf(event, mode);
-  return { level: isRoutine(event) ? 'debug' : level, line: visible(text), isFailure };
+  const { level, text, details, isFailure = false } = lineOf(event, mode);
+  return {
+    level: isRoutine(event) ? 'debug' : level,
+    line: visible(text),
+    details: details?.map(visible),
+    isFailure,
+  };
 }
 
 interface Line {
   readonly level: LineLevel;
   readonly text: string;
+  readonly details?: readonly string[];
   readonly isFailure?: boolean;
 }
 
@@ -74,7 +82,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'no-eviction':
       return withheldLine(event);
     case 'start':
-      return { level: 'info', text: startText(event, mode) };
+      return startLine(event, mode);
     case 'standing':
       return evictionModeLine(event);
     case 'reload':
@@ -97,12 +105,19 @@ function forecastLine(event: EventOf<'forecast'>): Line {
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-function startText({ version, pid, host, watched = [] }: EventOf<'start'>, mode: AgentMode): string {
-  const facts = Object.entries(host)
+function startLine({ version, pid, host, watched = [] }: EventOf<'start'>, mode: AgentMode): Line {
+  const { profile, ...machine } = host;
+  const facts = Object.entries(machine)
     .filter(([, fact]) => ['string', 'number', 'bigint', 'boolean'].includes(typeof fact))
-    .map(([name, fact]) => `, ${factText(name, fact)}`);
-  const watching = watched.length === 0 ? '' : `; it watches ${watched.join(', ')}`;
-  return `nodeqos ${version} starts (${mode}, PID ${pid}${facts.join('')})${watching}`;
+    .map(([name, fact]) => factText(name, fact));
+  return {
+    level: 'info',
+    text: `nodeqos ${version} starts (${mode}, PID ${pid}${typeof profile === 'string' ? `, profile ${profile}` : ''})`,
+    details: [
+      ...(facts.length === 0 ? [] : [`node: ${facts.join(', ')}`]),
+      ...(watched.length === 0 ? [] : [`watching ${watched.join(', ')}`]),
+    ],
+  };
 }
 
 const VALUES_AT_STOP = {

@@ -1,9 +1,11 @@
 // The index of winston also loads its file and HTTP transports, and with them TLS and zlib.
+
 import type { Logform, Logger } from 'winston';
 import createLogger from 'winston/lib/winston/create-logger.js';
 import StreamTransport from 'winston/lib/winston/transports/stream.js';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
 import type { EventSink } from '#agent/ports.ts';
+import { REPORT_INTERVAL_MS } from '#cgroup/write/zeroings.ts';
 import { eventLine } from './event-line.ts';
 
 export interface LogTarget {
@@ -73,16 +75,30 @@ export interface LogSinkTargets {
 export function createLogSink(targets: LogSinkTargets): EventSink & { close(): void } {
   const decisions = createLog(targets.decisions);
   const failures = createLog(targets.failures);
+  const isFirstPodReset = firstPodResets();
   return {
     name: 'log',
     event: (timed: TimedEvent) => {
-      const { level, line, isFailure } = eventLine(timed);
-      (isFailure ? failures : decisions).log({ level, message: line, wallMs: timed.wallMs });
+      const { level: usual, line, details = [], isFailure } = eventLine(timed);
+      const level = isFirstPodReset(timed) ? 'info' : usual;
+      for (const message of [line, ...details])
+        (isFailure ? failures : decisions).log({ level, message, wallMs: timed.wallMs });
     },
     close: () => {
       decisions.end();
       failures.end();
     },
+  };
+}
+
+/** Nearly every pod's protection is reset as it starts, which is routine. One line an hour shows that it happens, and is repaired. */
+function firstPodResets(): (timed: TimedEvent) => boolean {
+  let loggedAtMs: number | undefined;
+  return ({ event, wallMs }) => {
+    if (event.kind !== 'drift' || event.reset === undefined || event.pod === null) return false;
+    if (loggedAtMs !== undefined && Math.abs(wallMs - loggedAtMs) < REPORT_INTERVAL_MS) return false;
+    loggedAtMs = wallMs;
+    return true;
   };
 }
 

@@ -36,6 +36,8 @@ describe("check, with a kubelet's soft threshold", () => {
   ])('says that %s above %s %j comes first for %s', async (soft, hard, argv, leaks) => {
     expect((await check(soft, hard, ...PROTECT, ...argv)).warnings).toContainEqual({
       file: expect.stringContaining('kubelet.json') as string,
+      line: 1,
+      column: expect.any(Number) as number,
       path: 'evictionSoft',
       message: expect.stringContaining(`comes first for ${leaks},`) as string,
     });

@@ -35,9 +35,13 @@ function writeLeast(): void {
   node.writeCgroup(`${POD}/cgroup.kill`, '');
 }
 
-async function outputOf(argv: readonly string[], status: object = WITH_ID): Promise<string> {
+async function outputOf(
+  argv: readonly string[],
+  status: object = WITH_ID,
+  more: object = {},
+): Promise<string> {
   const resources = { requests: { memory: '200Mi' }, limits: { memory: '1000Mi' } };
-  const spec = { containers: [{ name: 'app', resources }] };
+  const spec = { containers: [{ name: 'app', resources }], ...more };
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'shop', uid: 'a1' }, spec, status };
   const pods = node.scratch.write('pod.json', JSON.stringify(pod));
   const { stdout, stderr, warnings } = await run(
@@ -66,6 +70,26 @@ describe('a tree made by hand', () => {
 
   it('is told of a container without an ID', async () => {
     expect(await outputOf(['apply'], {})).toContain('pod default/shop needs {name: app, containerID: ');
+  });
+
+  it('is told of a sidecar without an ID', async () => {
+    const initContainers = [{ name: 'proxy', restartPolicy: 'Always' }];
+    expect(await outputOf(['apply'], WITH_ID, { initContainers })).toMatch(
+      /needs \{name: proxy, .* in status.initContainerStatuses/,
+    );
+  });
+
+  it('is not told both that it has no kubelet and that its kubelet writes', async () => {
+    writeLeast();
+    const output = await outputOf([
+      ...TICK,
+      '--profile',
+      'protect',
+      '--kubelet-config',
+      'examples/kubelet.yaml',
+    ]);
+    expect(output).toContain('this node has no kubelet');
+    expect(output).not.toContain('may write the same files');
   });
 
   it('is not asked for files in directories that are ignored', async () => {

@@ -177,7 +177,7 @@ describe("profile protect and the kubelet's throttling factor", () => {
   });
 
   it.each([
-    [factor(0.8, false), /throttles containers with a factor of 0.8, because .* the kubelet itself ignores/],
+    [factor(0.8, false), /throttles containers with this factor although the MemoryQoS gate is false/],
     [factor(0.8, true), /with a factor of 0.8, as the kubelet does/],
     [THROTTLES_BY_DEFAULT, /with a factor of 0.9, as the kubelet does/],
   ])('says why it throttles under %j', async (kubelet, why) => {

@@ -296,7 +296,7 @@ describe('readThresholds', () => {
       'entries without a threshold',
       {
         softGracePeriod: { 'memory.available': '1m' },
-        minimumReclaim: { 'nodefs.available': '1Gi', 'allocatableMemory.available': '1' },
+        minimumReclaim: { 'nodefs.available': '1Gi', 'allocatableMemory.available': '1Mi' },
         hard: { 'memory.available': '1Gi' },
       },
       ['memory.available hard 1073741824 0 -'],
@@ -310,9 +310,9 @@ describe('readThresholds', () => {
       {
         soft: { 'memory.available': '1Gi' },
         softGracePeriod: { 'memory.available': '1m' },
-        minimumReclaim: { 'memory.available': '1' },
+        minimumReclaim: { 'memory.available': '1Mi' },
       },
-      ['memory.available soft 1073741824 60000 1'],
+      ['memory.available soft 1073741824 60000 1048576'],
       [],
     ],
   ])('warns: %s', (_name, maps, thresholds, warnings) => {

@@ -63,7 +63,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
       'f:5:78: memoryQos.headroom: expected a string, got a number 10; write a percentage, such as 10%',
       'f:6:12: eviction.maxPodGracePeriodSeconds: expected a whole number, got a number 1.5; correct it or remove the key',
       'f:6:56: eviction.thresholds.hard: expected a map, got a list; correct it or remove the key',
-      'f:6:74: eviction.thresholds.soft.memory.available: expected a string, got a number 5; correct it or remove the key',
+      'f:6:74: eviction.thresholds.soft.memory.available: expected a string, got a number 5; write it with its unit, such as 500Mi, 10% or 30s, or put a count in quotes',
       'f:6:109: eviction.protected.namespaces: expected a list, got a string "a"; correct it or remove the key',
       'f:6:124: eviction.protected.labels: expected a map, got a list; correct it or remove the key',
       'f:6:137: eviction.protected.priorityAtLeast: expected a number, got a string "x"; correct it or remove the key',
@@ -92,7 +92,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
   'numbers at the ends of their ranges': [
     'memoryQos: {throttlingFactor: 1, maxWritesPerTick: 1}\naudit: {keep: 0, maxBytes: 1}\ntrace: {maxBytes: 1.5Ki}',
     [],
-    [],
+    ['f:4:18: audit.maxBytes: 1 is in bytes; did you mean 1Gi?'],
   ],
   'no such sizes': [
     'audit: {maxBytes: 0}\ntrace: {maxBytes: 64MB}',

@@ -36,7 +36,7 @@ function run(options: BinaryOptions = {}, ...args: readonly string[]): BinaryRun
 
 /** What it could not do but look at memory, which this node does not tell; without the time of a line. */
 function troubles({ stderr }: BinaryRun): readonly string[] {
-  const lines = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
+  const lines = stderr.split('\n').filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
   return lines
     .map((line) => line.replace(/^\S+ /, ''))
     .filter((line) => !/^crit: (statistics|blindness): /.test(line));

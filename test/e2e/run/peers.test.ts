@@ -128,7 +128,7 @@ describe.concurrent('run with the pods of a kubelet', () => {
         expect([command[0], run.status, run.stdout]).toEqual([command[0], 77, '']);
         const sentences = run.stderr
           .split('\n')
-          .filter((line) => line !== '' && !line.startsWith('warning: '));
+          .filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
         expect(sentences).toHaveLength(1);
         expect(sentences[0]).toContain('etc/nodeqos/token');
         expect(run.stderr).not.toContain(TOKEN);

@@ -291,7 +291,7 @@ describe.concurrent('run that is told to read its configuration again', () => {
       on.configure(NO_SOFT, 'mode: enforce');
       const agent = await on.started([]);
       on.node.write('pods.json', '{"kind": "List", "items": [');
-      await agent.says(/crit: pods: /);
+      await agent.says(/crit: pods: .*; the previous pod list remains in effect/);
       await reloaded(on, agent, true, () => {
         agent.child.kill('SIGHUP');
       });
@@ -300,3 +300,18 @@ describe.concurrent('run that is told to read its configuration again', () => {
     }),
   );
 });
+
+it(
+  'a reload logs a warning once, and again if it returns',
+  onCalmNode(async (on) => {
+    const agent = await on.started([]);
+    const reloadWith = async (threshold: string, backOff: number): Promise<void> => {
+      on.configure(`eviction: {backOff: ${backOff}s, thresholds: {hard: {memory.available: ${threshold}}}}`);
+      await agent.says(new RegExp(`backOff\\w*: [^;]*-> ${backOff}`));
+    };
+    for (const [index, threshold] of ['90%', '90%', '10%', '90%', '80%'].entries())
+      await reloadWith(threshold, 11 + index);
+    await agent.says('write 20%');
+    expect(agent.stderr.match(/Z warning: .* write 10%/g)).toHaveLength(2);
+  }),
+);

@@ -79,9 +79,9 @@ describe('the start of run warns', () => {
     on.configure(
       'eviction: {thresholds: {soft: {memory.available: 2Gi}, softGracePeriod: {memory.available: 1m}}}',
     );
-    expect(await warnings()).toContain(always);
+    expect(await warnings()).toContainEqual(expect.stringContaining(always));
     on.node.writeCgroup('memory.stat', 'junk\n');
-    expect(await warnings()).toContain(always);
+    expect(await warnings()).toContainEqual(expect.stringContaining(always));
     on.configure(
       'eviction: {enabled: false, thresholds: {soft: {memory.available: 2Gi}, softGracePeriod: {memory.available: 1m}}}',
     );

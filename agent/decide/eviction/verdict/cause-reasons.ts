@@ -52,8 +52,16 @@ export function whyItMakesRoom(victim: Candidate, cause: Cause, reason: RoomReas
   return `it makes room for ${podName(cause.pod)}, which ${why}`;
 }
 
-export function whyItIsLastResort(cause: PodGain): string {
-  return `${podName(cause.pod)} is using up the memory but is not being evicted, and there is no kubelet to handle the shortage`;
+export function whyItIsLastResort({ pod }: PodGain, queue: readonly QueueEntry[]): string {
+  const kind = queue.find(({ candidate }) => candidate.pod === pod)?.skipReason?.kind;
+  return `${podName(pod)} is using up the memory ${whyItStays(kind)}, and there is no kubelet to handle the shortage`;
+}
+
+function whyItStays(kind: SkipReason['kind'] | undefined): string {
+  if (kind === 'still-there' || kind === 'backoff') return 'and has survived its eviction';
+  return kind !== undefined && LEAVING_REASONS.includes(kind)
+    ? 'and has not terminated yet'
+    : 'but is not being evicted';
 }
 
 function gainText({ sinceItBegan: { gainedBytes, overMs } }: PodGain): string {
@@ -107,6 +115,8 @@ function whyNoCause(
   const { rooms, history } = state;
   const { candidate, skipReason } = queue.find((one) => isCause(one.candidate)) ?? {};
   if (candidate !== undefined && skipReason !== undefined) {
+    if (leftTo === 'last-resort' && (skipReason.kind === 'refused' || skipReason.kind === 'still-there'))
+      return { ...skipReason, hasLastResort: true };
     if (SELF_EXPLANATORY_REASONS.includes(skipReason.kind)) return skipReason;
     return { kind: 'cause-stays', pod: podName(candidate.pod), behind: skipReason };
   }

@@ -65,7 +65,13 @@ type PodSkipReason =
   | { readonly kind: 'unknown-priority' }
   | { readonly kind: 'protected'; readonly by: Protection }
   /** The last attempt to evict the pod failed. `retrying` means that a disruption budget refused and nodeqos is asking again. */
-  | { readonly kind: 'refused' | 'retrying' | 'still-there'; readonly pod: string; readonly why: string }
+  | {
+      readonly kind: 'refused' | 'retrying' | 'still-there';
+      readonly pod: string;
+      readonly why: string;
+      /** Another pod can go instead once memory is about to run out. */
+      readonly hasLastResort?: boolean;
+    }
   | { readonly kind: 'evicted' | 'backoff' | 'terminating' | 'unmeasured' | 'within-request' }
   | {
       readonly kind: 'owner-limit';
@@ -313,9 +319,13 @@ function whyOf(skipReason: SkipReason): string {
   return 'why' in skipReason ? withoutFullStop(skipReason.why) : wordingOf(skipReason).why;
 }
 
-function failure({ pod, why }: SkipReasonOf<'refused' | 'still-there'>): Wording {
+function failure({ pod, why, hasLastResort }: SkipReasonOf<'refused' | 'still-there'>): Wording {
+  const others =
+    hasLastResort === true
+      ? 'another pod can go in its place only when memory is about to run out'
+      : 'none of the remaining pods may be evicted in its place, even if that leads to an OOM kill';
   return {
-    why: `${pod} is first in line, and none of the remaining pods may be evicted in its place, even if that leads to an OOM kill: ${withoutFullStop(why)}`,
+    why: `${pod} is first in line, and ${others}: ${withoutFullStop(why)}`,
     ofPod: 'it is in backoff after a failed eviction (eviction.backOff)',
     label: 'in backoff',
   };

@@ -9,6 +9,8 @@ export interface GapEvidence {
   readonly isFromSummary: boolean;
   /** The node is a container. */
   readonly isNested?: boolean;
+  /** No kernel keeps the node's files consistent. */
+  readonly isPlainFiles?: boolean;
 }
 
 const KERNEL_MEMORY = ['SUnreclaim', 'KernelStack', 'PageTables', 'Percpu'];
@@ -45,7 +47,11 @@ export function memoryGapNote(
       ? `MemAvailable misses ${humanBytes(missedBytes)} ${missed}`
       : evidence &&
         causeOf(gapBytes, capacity, evidence, honestBytes !== undefined && honestBytes <= available);
-  return `The two are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? 'the cause is not known'}.`;
+  const otherwise =
+    evidence?.isPlainFiles === true
+      ? `no kernel keeps these files in step; to change the first, ${gapBytes > 0n ? 'raise' : 'lower'} anon in the root's memory.stat`
+      : 'the cause is not known';
+  return `The two are ${humanBytes(magnitude(gapBytes))} apart: ${cause ?? otherwise}.`;
 }
 
 function causeOf(

@@ -5,6 +5,7 @@ import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { parseStatsSource } from '#agent/inputs/stats-source.ts';
 import type { HostFacts } from '#agent/model/node.ts';
+import { isPlainDirectory } from '#agent/observe/node/cgroup2.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
 import { readMeminfo } from '#agent/observe/node/machine.ts';
 import { readMemoryPressure } from '#agent/observe/node/node-counters.ts';
@@ -67,6 +68,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
     gapEvidence: node.root && {
       meminfo: readMeminfo(node.root.files),
       isNested: node.machine.nesting?.hasOwnMeminfo === false,
+      isPlainFiles: isPlainDirectory(node.root),
       isFromSummary: node.summary !== undefined,
     },
   };
@@ -101,11 +103,13 @@ interface KnownStatus {
 type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
 
 async function verdictOfAgent(
-  { address }: KnownStatus,
+  { address, status }: KnownStatus,
   params: NodeParams,
   { signal, env }: LoadContext,
 ): Promise<StatusVerdict | undefined> {
-  if (address === undefined || replacesInputs(params, env)) return undefined;
+  // The agent's reasons for not evicting are shown in any case, and a verdict from other inputs could contradict them.
+  const isWithholding = (status.agent?.withheld ?? []).length > 0;
+  if (address === undefined || (replacesInputs(params, env) && !isWithholding)) return undefined;
   const overview = await fetchOverview(address, signal);
   if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
   return { verdict: overview.verdict, assumes: overview.assumes };

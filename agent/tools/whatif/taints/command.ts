@@ -109,7 +109,7 @@ async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
     io,
     args.output,
     document,
-    () => taintsTable(report, io) + (devices === undefined ? '' : devicesTable(devices, io)),
+    () => taintsTable(report, devices, io) + (devices === undefined ? '' : devicesTable(devices, io)),
   );
   return EXIT.ok;
 }
@@ -143,8 +143,9 @@ const NUMERIC_COLUMNS = [HEAD.indexOf('AVOIDED')];
 const AVOIDED = 'AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.';
 
 /** The taints, their drift from the conditions, then each pod. */
-function taintsTable(report: TaintReport, screen: Screen): string {
-  const { node, taints, drift, pods, notes } = report;
+function taintsTable(report: TaintReport, devices: DeviceReport | undefined, screen: Screen): string {
+  const { node, taints, drift, notes } = report;
+  const pods = report.pods.map((pod) => withDeviceEviction(pod, devices));
   const legend = pods.some(({ preferNoScheduleCount }) => preferNoScheduleCount > 0) ? [AVOIDED] : [];
   return [
     taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
@@ -158,12 +159,28 @@ function taintsTable(report: TaintReport, screen: Screen): string {
   ].join('');
 }
 
+interface ShownPod extends ReportedPod {
+  /** Set if a device's taint evicts the pod, this long after that taint was added. */
+  readonly byDeviceAfterSeconds?: bigint;
+}
+
+function withDeviceEviction(pod: ReportedPod, devices: DeviceReport | undefined): ShownPod {
+  const entry = devices?.devicePods.find(
+    ({ namespace, name }) => namespace === pod.namespace && name === pod.name,
+  );
+  return pod.onNode && entry?.noExecute === 'evict'
+    ? { ...pod, byDeviceAfterSeconds: entry.evictAfterSeconds ?? 0n }
+    : pod;
+}
+
 /** How many of the node's pods are evicted, and how many pods could not be scheduled here. */
-function summary(pods: readonly ReportedPod[]): readonly string[] {
+function summary(pods: readonly ShownPod[]): readonly string[] {
   if (pods.length === 0) return [];
   const running = pods.filter(({ onNode }) => onNode);
-  const evicted = running.filter(({ noExecute }) => noExecute !== 'stay');
-  const later = evicted.filter(({ noExecute }) => noExecute !== 'evict-now').length;
+  const evicted = running.filter((pod) => pod.noExecute !== 'stay' || pod.byDeviceAfterSeconds !== undefined);
+  const later = evicted.filter(
+    (pod) => pod.noExecute !== 'evict-now' && pod.byDeviceAfterSeconds !== 0n,
+  ).length;
   const barred = pods.filter(({ schedulable }) => !schedulable).length;
   const delay = later === 0 ? '' : ` (${later} after tolerationSeconds)`;
   const evictions =
@@ -179,7 +196,7 @@ function driftText(what: string, taints: readonly Taint[], screen: Screen): read
 }
 
 /** A row for each taint; the first has the verdicts. */
-function rows(pod: ReportedPod): readonly (readonly string[])[] {
+function rows(pod: ShownPod): readonly (readonly string[])[] {
   const verdicts = [
     `${pod.namespace}/${pod.name}`,
     pod.schedulable ? 'yes' : 'no',
@@ -193,7 +210,11 @@ function rows(pod: ReportedPod): readonly (readonly string[])[] {
   return [[...verdicts, ...first], ...more.map((reason) => [...verdicts.map(() => ''), ...reason])];
 }
 
-function stays({ onNode, noExecute, evictAfterSeconds }: ReportedPod): string {
+function stays({ onNode, noExecute, evictAfterSeconds, byDeviceAfterSeconds }: ShownPod): string {
+  const isDeviceFirst =
+    byDeviceAfterSeconds !== undefined &&
+    (noExecute === 'stay' || byDeviceAfterSeconds < (evictAfterSeconds ?? 0n));
+  if (isDeviceFirst) return "no: a device's taint";
   if (noExecute === 'stay') return onNode ? 'yes' : 'not on the node';
   const time = `for ${evictAfterSeconds ?? 0n} s`;
   if (!onNode) return `${time} once scheduled`;

@@ -149,3 +149,12 @@ it("leaves kswapd some of the pods' page cache while that is all that the node c
   };
   expect([664n, 640n, 643n, 600n, 2000n].map(rootLowMi)).toEqual([1024, 1000, 1000, 960, 1024]);
 });
+
+it('warns of a pod that comes later and gets its whole limit as memory.min', () => {
+  const pods = [guaranteed('db')];
+  const warnings: string[] = [];
+  const desired = desiredLimits(planInputs([]), treeOf(pods), undefined, (message) => warnings.push(message));
+  desired([], 0);
+  desired(pods, 1000);
+  expect(warnings).toEqual([expect.stringContaining('memory.min equals the memory limit of default/db')]);
+});

@@ -51,18 +51,6 @@ const DRY = { evictions: 'dry', because: 'a kubelet runs here' } as const;
 describe('the line of an event', () => {
   it.each<[string, AgentEvent, string, string]>([
     [
-      'a start with what a fact of the host can be shown as',
-      {
-        kind: 'start',
-        pid: 7,
-        version: '1.2.3',
-        host: { kernel: '6.12', memory: 5n, fake: true, thresholds: [1], none: null, cpus: 4 },
-        evictionMode: { evictions: 'dry', because: 'a kubelet runs here' },
-      },
-      'info',
-      'nodeqos 1.2.3 starts (enforce, PID 7, kernel 6.12, memory 5, fake true, cpus 4)',
-    ],
-    [
       'evictions that are dry-run only',
       { kind: 'standing', evictions: 'dry', because: 'a kubelet runs here' },
       'warning',

@@ -39,6 +39,27 @@ describe('the log', () => {
     };
   }
 
+  it("shows the first repair of a pod's protection, and not those that follow it", async () => {
+    const reset = (pod: string): AgentEvent => ({ ...DRIFT, pod, reset: { likelyWriter: 'systemd' } });
+    const { decisions } = await logged({ underJournal: true }, [reset('shop/db'), reset('shop/web')]);
+    expect(decisions).toMatch(/^<6>memory.min of shop\/db was reset from 4Ki to 0.*\n$/);
+  });
+
+  it('gives the details of the start their own lines', async () => {
+    const host = {
+      profile: 'protect',
+      kernel: '6.12',
+      memoryBytes: 1024n,
+      fake: true,
+      thresholds: [1],
+      none: null,
+    };
+    const start = { kind: 'start', pid: 7, version: '1.2.3', host, watched: ['/a', '/b'] };
+    expect((await logged({ underJournal: true }, [start])).decisions).toBe(
+      '<6>nodeqos 1.2.3 starts (dry-run, PID 7, profile protect)\n<6>node: kernel 6.12, memory 1Ki, fake true\n<6>watching /a, /b\n',
+    );
+  });
+
   it('has a prefix and no time under the journal', async () => {
     expect(await logged({ underJournal: true, dated: true, coloured: true }, [STOP, TROUBLE])).toEqual({
       decisions: '<6>nodeqos is stopping: SIGTERM\n',

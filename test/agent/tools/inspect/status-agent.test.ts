@@ -295,10 +295,20 @@ describe('the verdict of status', () => {
   it.each([
     ["is the agent's, which assumes nothing", overview, false, 'default/seen-by-agent', 0],
     ['is its own where an option replaces an input of the agent', overview, true, 'shop/cache', 3],
+    [
+      "is the agent's even then, while that holds an eviction back",
+      overview,
+      true,
+      'default/seen-by-agent',
+      0,
+      true,
+    ],
     ['is its own where the agent gives none', undefined, false, 'shop/cache', 3],
-  ])('%s', async (_, answer, hasPods, pod, assumptions) => {
+  ])('%s', async (_, answer, hasPods, pod, assumptions, isWithholding = false) => {
     lock();
-    const listen = await serve(ownRecord(), stateDir, answer);
+    const record = ownRecord();
+    const withheld = isWithholding ? record.decision.withheld : [];
+    const listen = await serve({ ...record, decision: { ...record.decision, withheld } }, stateDir, answer);
     const io = new RecordingIo();
     const pods = hasPods ? ['--pods', node.path('pods.json')] : [];
     await runProgram(['status', '--root', node.root, '--listen', listen, ...pods, '-o', 'json'], io);

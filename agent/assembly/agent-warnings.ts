@@ -1,5 +1,7 @@
 // What the agent warns of at its start and after a reload, beyond what reading the files has printed.
+
 import { statSync } from 'node:fs';
+import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { warningsOfPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { leavesSums } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
@@ -15,8 +17,8 @@ import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { isMemoryQosOff, type MemoryQosPolicy, protectsRequests, statedThresholds } from '#config/policy.ts';
-import type { Daemon } from './daemon.ts';
-import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './inputs.ts';
+import type { Daemon } from './agent/daemon.ts';
+import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/inputs.ts';
 
 /** Where the reconciler leaves the sums to the kubelet, its own warning says the same as these, with all the steps. */
 const HAND_OVER_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
@@ -78,6 +80,8 @@ function memoryQosWarnings(
   const toldElsewhere = [...FOLLOWED_CODES, ...(leavesSums(node, resolvedMode.node) ? HAND_OVER_CODES : [])];
   return [
     ...ofPlan.filter(({ code }) => !toldElsewhere.includes(code)),
+    // `plan` says this above its table.
+    ...lruWarnings(machine, policy),
     ...capacityWarning(machine.memoryCapacityBytes),
     ...profileWarnings(node, params.policy),
     ...factorWarnings(node, params.policy),

@@ -1,0 +1,34 @@
+import { describe, expect, it } from 'vitest';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { whyItIsLastResort, whyNoVictim } from '#agent/decide/eviction/verdict/cause-reasons.ts';
+import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import { podOf } from '#test/fakes/cluster/pods.ts';
+
+const cause = { pod: podOf({ name: 'cache' }), firstBy: 'growth' };
+const skippedAs = (kind: string) => [
+  { candidate: cause, skipReason: { kind, pod: 'default/cache', why: 'it is stuck' } },
+];
+
+describe('a cause that stays', () => {
+  it.each([
+    ['still-there', 'has survived its eviction'],
+    ['evicted', 'has not terminated yet'],
+    ['critical', 'is not being evicted'],
+  ])('is described truly when another pod goes: %s', (kind, text) => {
+    expect(whyItIsLastResort(cause, skippedAs(kind))).toContain(text);
+  });
+
+  it.each([
+    ['kubelet', 'none of the remaining pods may be evicted'],
+    ['last-resort', 'another pod can go in its place'],
+  ])('brings no false promise if the shortage is left to the %s', (leftTo, text) => {
+    const reason = whyNoVictim(
+      { reason: 'no-cause' },
+      skippedAs('still-there'),
+      { causes: [cause] },
+      leftTo,
+      INITIAL_EVICTION_STATE,
+    );
+    expect(withheldFor(reason).why).toContain(text);
+  });
+});
