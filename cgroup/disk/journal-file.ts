@@ -103,13 +103,7 @@ export function journalFile(
   let lineCount = read?.lineCount ?? 0;
   /** The record count when the file was last read or rewritten. */
   let compactCount = journal.records.size;
-  let lastChange: Promise<unknown> = Promise.resolve();
-
-  async function serialized<T>(change: () => Promise<T>): Promise<T> {
-    const done = lastChange.then(change);
-    lastChange = done.catch(() => undefined);
-    return await done;
-  }
+  const serialized = serializer();
 
   function settle(next: Journal, failure: StateFailure | undefined): StateFailure | undefined {
     onDisk = failure === undefined ? 'current' : 'outdated';
@@ -171,5 +165,15 @@ export function journalFile(
     forget: (keys) => serialized(() => forget(keys)),
     endTemporary: (key) => serialized(() => endTemporary(key)),
     writeBack: () => serialized(writeBack),
+  };
+}
+
+/** Returns a function that runs each change after the previous one has ended. */
+function serializer(): <T>(change: () => Promise<T>) => Promise<T> {
+  let lastChange: Promise<unknown> = Promise.resolve();
+  return async (change) => {
+    const done = lastChange.then(change);
+    lastChange = done.catch(() => undefined);
+    return await done;
   };
 }
