@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { taintTiming } from '#agent/decide/eviction/protect/room-taint.ts';
 import { db, shipped, smallPods, steady, untilAsked } from '../fakes/eviction/important-peak.ts';
 import type { RacingNode } from '../fakes/eviction/racing-node.ts';
 
@@ -85,7 +86,19 @@ describe('an eviction that makes room', () => {
     expect(node.done.filter((what) => what === 'taint')).toHaveLength(1);
     node.protectedPods.clear();
     await node.runUntil(() => node.object.isTainted);
-    expect(node.timeOf('accept a')).toBeLessThanOrEqual(node.clock.nowMs());
+    expect(node.evicted).toEqual(['a']);
+  });
+
+  it('does not taint for a request that is accepted after a switch to dry-run', async () => {
+    const node = besideLargePod(1000);
+    node.protectedPods.add('a');
+    await untilAsked(node);
+    node.answerMs = 1000;
+    await untilDecided(node, 2);
+    node.protectedPods.clear();
+    node.evictions = 'dry';
+    await node.runFor(2000);
+    expect([node.evicted, requestsOf(node)]).toEqual([['a'], ['taint', 'POST a', 'untaint', 'POST a']]);
   });
 
   it.each([
@@ -109,4 +122,15 @@ it("a cause's own eviction neither taints nor waits", async () => {
   expect(requestsOf(node)).toEqual(['POST db']);
   await node.runFor(3000);
   expect(node.object.isTainted).toBe(false);
+});
+
+it('a refusal counts for its shortage, also in row 3, which does not step back', async () => {
+  const node = besideLargePod();
+  node.protectedPods.add('a');
+  await node.runUntil(() => node.records.length > 0);
+  const { state } = node.agent.step;
+  const timingsWith = (rooms: typeof state.rooms) =>
+    node.orders.map((order) => taintTiming(order, { ...state, rooms }));
+  expect(timingsWith(state.rooms.map((room) => ({ ...room, refusals: [] })))).toEqual(['once-accepted']);
+  expect(timingsWith([])).toEqual(['before']);
 });

@@ -183,7 +183,7 @@ export class NodeStatus implements ClosableSink {
     this.#failures = failure === undefined ? 0 : this.#failures + 1;
     if (failure === undefined) this.#synced = marks;
     const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (this.#failures - 1));
-    const intervalMs = marks.room === undefined ? HEARTBEAT_MS : WHILE_TAINTED_MS;
+    const intervalMs = hasOwnTaints(this.#writer.node) ? WHILE_TAINTED_MS : HEARTBEAT_MS;
     this.#nextAtMs = nowMs + (failure === undefined ? intervalMs : backoffMs);
     // The next taint must not wait for the audit log's disk.
     void this.#notices.synced(marks, this.#writer.node, failure);

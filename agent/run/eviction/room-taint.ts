@@ -8,9 +8,9 @@ import type { StartedEviction } from './running.ts';
 export function startRoomTaint(
   { order, evictor }: Pick<StartedEviction, 'order' | 'evictor'>,
   before: EvictionState,
-  keepRoomFree: KeepRoomFree | undefined,
+  keepRoomFree: KeepRoomFree,
 ): Pick<StartedEviction, 'tainted' | 'onAccepted'> {
-  if (keepRoomFree === undefined || evictor.name !== 'api' || order.roomFor === undefined) return {};
+  if (evictor.name !== 'api' || order.roomFor === undefined) return {};
   const room = { pod: podName(order.pod), cause: podName(order.roomFor.pod) };
   switch (taintTiming(order, before)) {
     case 'before':

@@ -3,8 +3,9 @@
 
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { RoomRequest, RoomTaint } from '#agent/model/room.ts';
+import { failureOf } from '../state/record.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
-import { isRefused } from './room.ts';
+import { isRefused, roomVictim } from './room.ts';
 
 /** How long an eviction waits for its taint. With a second, memory can run out while a taint hangs. */
 export const TAINT_WAIT_MS = 250;
@@ -19,9 +20,16 @@ export type TaintTiming = 'before' | 'alongside' | 'once-accepted';
 export function taintTiming(order: EvictionOrder, state: EvictionState): TaintTiming | undefined {
   if (order.roomFor === undefined || order.pod.terminating) return undefined;
   // A budget that keeps refusing must not keep the node closed.
-  if (order.retry !== undefined || isRefused(podKey(order.pod), state)) return 'once-accepted';
+  if (isRepeated(podKey(order.pod), state)) return 'once-accepted';
   const isFirstOfShortage = state.rooms.every(({ victims }) => victims.length === 0);
   return isFirstOfShortage ? 'before' : 'alongside';
+}
+
+/** Whether the pod was refused in this shortage. An older refusal says little, and the taint would come too late. */
+function isRepeated(key: string, state: EvictionState): boolean {
+  return (
+    isRefused(key, state) || (roomVictim(key, state) !== undefined && failureOf(key, state) !== undefined)
+  );
 }
 
 /** The taint that the last request for room calls for; undefined once the period has passed. */

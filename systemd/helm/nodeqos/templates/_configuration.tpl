@@ -15,7 +15,7 @@
 
 {{/*
 Not empty if enforcing agents may taint their Nodes. Without the own-node policies that right covers every Node, so it has to be
-asked for. config.api.taints=false keeps it, since the agents need it to remove their taints.
+asked for. With them, config.api.taints=false keeps it, since the agents need it to remove their taints.
 */}}
 {{- define "nodeqos.mayTaint" }}
   {{- $makesRoom := and (eq (toString .Values.profile) "protect") (include "nodeqos.evicts" .) }}

@@ -160,13 +160,13 @@ describe('the Node', () => {
     expect(troubles).toEqual([undefined]);
   });
 
-  it('is not asked again for five minutes while nothing changes', async () => {
-    await tick(['MemoryPressure']);
+  it('is not asked again for five minutes while it has no taint and nothing changes', async () => {
+    await tick([]);
     const before = server.requests.length;
     await clock.advance(299_999);
-    sink.tick(recordOf(['MemoryPressure']));
+    sink.tick(recordOf([]));
     await sink.close();
-    expect(server.requests.slice(before).map(({ method }) => method)).toEqual(['PATCH', 'PATCH']);
+    expect(server.requests.slice(before).map(({ method }) => method)).toEqual(['GET', 'PATCH']);
   });
 
   it('is cleaned up when the agent switches to dry-run', async () => {
