@@ -92,6 +92,14 @@ function serverHost(path) {
     throw new Error(
       `${path} needs a credential plugin, which nodeqos does not run; use a token, a client certificate or the Helm chart`,
     );
+  if (!['token', 'tokenFile', 'client-certificate', 'client-certificate-data'].some((key) => user[key]))
+    throw new Error(
+      `${path} has no token, tokenFile or client certificate; check the spelling and indentation of its user`,
+    );
+  if (cluster['insecure-skip-tls-verify'])
+    throw new Error(
+      `${path} sets insecure-skip-tls-verify, which nodeqos refuses; name the certificate-authority instead`,
+    );
   for (const file of [
     cluster['certificate-authority'],
     user['client-certificate'],

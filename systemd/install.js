@@ -129,6 +129,9 @@ function remove() {
   }
   run('systemctl', 'daemon-reload');
   process.stdout.write('Removed. /etc/nodeqos, /var/lib/nodeqos and the user nodeqos are kept.\n');
+  process.stdout.write(
+    'If the agent was dead or cut off, its Node can still be tainted: kubectl taint node NODE nodeqos.dev/memory-pressure-\n',
+  );
 }
 
 /** Unlike cpSync, this does not keep the permissions of the clone. */

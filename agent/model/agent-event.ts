@@ -187,7 +187,11 @@ export type AgentEvent =
       readonly over: boolean;
     }
   /** `values` is what has become of the cgroup values that nodeqos wrote. */
-  | { readonly kind: 'stop'; readonly reason: string; readonly values?: 'kept' | 'restored' | 'none' };
+  | {
+      readonly kind: 'stop';
+      readonly reason: string;
+      readonly values?: 'kept' | 'unrecorded' | 'restored' | 'none';
+    };
 
 /** Whether an event is left to the metrics, and to a later report that counts it: a kubelet causes several each minute. */
 export function isRoutine(event: AgentEvent): boolean {

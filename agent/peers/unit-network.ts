@@ -34,8 +34,10 @@ export function blockedByUnit(url: string, root = ''): string | undefined {
   const restart = 'then reload systemd and restart the unit';
   if (allowed.every((network) => network === 'localhost')) {
     // systemd/install.js installs below /usr/local, and the Debian package below /usr.
-    const prefix = existsSync(`${root}/usr/local/lib/systemd/system/${unit}`) ? '/usr/local' : '/usr';
-    return `${unit} blocks all addresses except loopback: copy ${prefix}/share/nodeqos/drop-ins/network.conf to ${dropIns}, ${restart}`;
+    const isFromScript = existsSync(`${root}/usr/local/lib/systemd/system/${unit}`);
+    const script = isFromScript ? 'for the API server, run install.js --kubeconfig FILE; otherwise ' : '';
+    const prefix = isFromScript ? '/usr/local' : '/usr';
+    return `${unit} blocks all addresses except loopback: ${script}copy ${prefix}/share/nodeqos/drop-ins/network.conf to ${dropIns}, ${restart}`;
   }
   const blocks = isIP(host) === 0 ? 'may block its address or the name server' : 'blocks its address';
   return `${unit} ${blocks}: add it to IPAddressAllow in a drop-in in ${dropIns}, ${restart}`;

@@ -64,6 +64,7 @@ async function tainted(settings: object = {}, daemonSet?: string): Promise<RoomN
   const node = await started(settings, daemonSet);
   await node.peak();
   await node.untilTainted();
+  await until('the log has the taint', () => node.log.includes('the Node is tainted'));
   return node;
 }
 
@@ -106,7 +107,6 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     async () => {
       const node = await tainted();
       if (IS_FULL) expect(await node.nodeOfReplacement()).toMatch(/^spare-/);
-      await until('the log has the taint', () => node.log.includes('the Node is tainted'));
       await until('the patch is in the audit log', () => node.requests('patch nodes').length > 0);
       expect(node.requests('patch nodes')).toMatchObject([{ status: 200 }]);
     },
@@ -238,7 +238,5 @@ it('under overlays/protect, the taint goes when overlays/reset replaces the agen
   const node = await tainted();
   await cluster.plane.kubectl('apply', '-k', 'systemd/kustomize/overlays/reset', '--openapi-patch=false');
   await node.stopAgent('SIGTERM');
-  // A stop waits less than a second, which a starved server can miss.
-  if (IS_FULL || !node.log.includes('did not answer before shutdown'))
-    expect(await node.isTainted()).toBe(false);
+  expect(await node.isTainted()).toBe(false);
 });

@@ -91,6 +91,7 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
     ['rm /etc/kubelet.conf', {}, 'does not exist'],
     ['echo "a: [" >/etc/kubelet.conf', {}, 'has no current context'],
     ['', { exec: { command: 'aws' } }, 'needs a credential plugin'],
+    ['true', { 'token-file': 'token' }, 'has no token, tokenFile or client certificate'],
     ['install -D /dev/null /run/user/token', { tokenFile: '../run/user/token' }, 'the service cannot see'],
     [`install -D /dev/null ${FIREWALL}`, {}, 'is not from this script'],
     [

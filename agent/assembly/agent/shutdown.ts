@@ -12,6 +12,8 @@ const LAST_WRITES_MS = 5000;
 /** After a signal the agent exits within a second. These are the deadlines within it for writes and for the API server. */
 const WRITES_AFTER_SIGNAL_MS = 400;
 const CLUSTER_AFTER_SIGNAL_MS = 750;
+/** The time that replaces those deadlines while the Node is tainted. It covers the last writes and the last patch. */
+const WHILE_TAINTED_MS = 11_000;
 const RESET_PROGRESS_MS = 1000;
 
 /** Whether limits are restored on shutdown, which then has no deadline. */
@@ -27,7 +29,12 @@ export async function drain(daemon: Daemon): Promise<void> {
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
   // A throttle that stays behind can hang its container, so lifting it may take longer than a signal allows.
   let isDraining = true;
-  io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon) || (isDraining && daemon.mitigations.isLifting));
+  // So may removing a taint, which would otherwise keep the node closed for good.
+  const patientUntilMs = clock.nowMs() + (daemon.nodeStatus?.roomTaint === undefined ? 0 : WHILE_TAINTED_MS);
+  io.signals?.waiveDeadlineWhile(
+    () =>
+      resetsOnStop(daemon) || clock.nowMs() < patientUntilMs || (isDraining && daemon.mitigations.isLifting),
+  );
   const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]).then(async () => {
     // A reset at the stop works from memory, but a later one needs the file.
     if (!resetsOnStop(daemon)) await daemon.access.secureJournal();
@@ -39,7 +46,7 @@ export async function drain(daemon: Daemon): Promise<void> {
 
 /** Restores the original limits from the journal, and reports progress meanwhile. */
 export async function restoreLimits({
-  access: { limits },
+  access: { limitsForReset: limits },
   reporter,
   env,
 }: Daemon): Promise<Restored | undefined> {
@@ -79,13 +86,14 @@ export function stopEvent(daemon: Daemon, restored: Restored | undefined): StopE
 
 /** Without its journal, an agent that has written cannot promise that `reset` will find the originals. */
 function valuesLeft({ access, memoryQos }: Daemon): StopEvent['values'] {
-  if (access.limits === undefined) return memoryQos.totals.hasWritten ? undefined : 'none';
+  if (access.limits === undefined) return memoryQos.totals.hasWritten ? 'unrecorded' : 'none';
   return access.limits.journal.journal.records.size > 0 ? 'kept' : 'none';
 }
 
 /** A memory.high that was lifted because its original is not known does not count as restored. */
-function valuesAfterReset({ results, lifted }: Restored): StopEvent['values'] {
+function valuesAfterReset({ results, unchanged, lifted }: Restored): StopEvent['values'] {
   if (results.some(({ outcome }) => outcome === 'failed')) return 'kept';
+  if (results.length + unchanged === 0) return 'none';
   return lifted.length === 0 ? 'restored' : undefined;
 }
 

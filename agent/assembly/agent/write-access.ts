@@ -55,6 +55,7 @@ export class NodeWriteAccess {
   #triedAtMs: number | undefined;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #isNotPermitted = false;
+  #isLockedByOther = false;
   #lockFailure: string | undefined;
 
   constructor(deps: WriteAccessDependencies) {
@@ -74,6 +75,13 @@ export class NodeWriteAccess {
   /** undefined while the lock or the journal is unavailable. */
   get limits(): LockedLimits | undefined {
     return this.#limits;
+  }
+
+  /** A reset works from the journal in memory, so it needs no state directory. It only yields to another run that has the lock. */
+  get limitsForReset(): LockedLimits | undefined {
+    if (this.#journal === undefined || this.#nodeLimits === undefined || this.#isLockedByOther)
+      return undefined;
+    return { files: this.#nodeLimits.files, journal: this.#journal };
   }
 
   /** Why the state directory's lock could not be taken at the last attempt. */
@@ -162,6 +170,7 @@ export class NodeWriteAccess {
   async #retryLock(): Promise<void> {
     const lock = this.#acquireLock();
     if (lock.kind === 'taken') this.#lock = lock;
+    this.#isLockedByOther = lock.kind === 'busy';
     this.#isNotPermitted = lock.kind === 'failed' && isPermission(lock.code);
     this.#lockFailure =
       lock.kind === 'taken' ? undefined : `${lock.message}${this.#denialHint()}; ${this.#withoutLock()}`;

@@ -122,6 +122,7 @@ function startLine({ version, pid, host, watched = [] }: EventOf<'start'>, mode:
 
 const VALUES_AT_STOP = {
   kept: 'some cgroup values stay changed, and nodeqos reset restores the originals',
+  unrecorded: 'some cgroup values stay changed, and the journal with their originals could not be saved',
   restored: 'the original cgroup values are restored',
   none: 'this run leaves no cgroup value changed',
 } as const;

@@ -59,5 +59,7 @@ it('knows only its own two units', () => {
 });
 
 it('finds the unit of install.js, and names the drop-in where that has put it', () => {
-  expect(verdict('10.0.0.1', [], 'nodeqos.service', 'usr/local')).toContain('copy /usr/local/share/nodeqos/');
+  expect(verdict('10.0.0.1', [], 'nodeqos.service', 'usr/local')).toContain(
+    'install.js --kubeconfig FILE; otherwise copy /usr/local/share/nodeqos/',
+  );
 });

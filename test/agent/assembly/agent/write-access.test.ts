@@ -144,3 +144,14 @@ it.each([
   expect(node.read(JOURNAL)).toBe(stored);
   expect(hold.limits?.journal.journal.records.size).toBe(1);
 });
+
+it('can still reset if the state directory cannot be recreated', async () => {
+  const { hold, clock } = await holding();
+  await hold.ensure('enforce');
+  await hold.limits?.journal.record([recordOfNewCgroup('pod')]);
+  rmSync(node.path('var/lib/nodeqos'), { recursive: true });
+  node.write('var/lib/nodeqos', 'a file in its place');
+  await clock.advance(10_000);
+  await hold.ensure('enforce');
+  expect([hold.limits, hold.limitsForReset?.journal.journal.records.size]).toEqual([undefined, 1]);
+});
