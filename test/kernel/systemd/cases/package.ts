@@ -24,7 +24,10 @@ const SOME_LOOKS_MS = 3000;
 /** Installs one of the packages that lie beside the cases. The present one has the highest version. */
 export async function install(release: Release | 'present', notes: Notes): Promise<void> {
   const versions = readdirSync('/app').flatMap((name) => /^nodeqos_(.*)_amd64\.deb$/.exec(name)?.[1] ?? []);
-  const version = release === 'present' ? (versions.sort().at(-1) ?? '') : RELEASES[release].version;
+  const version =
+    release === 'present'
+      ? (versions.sort(new Intl.Collator('en', { numeric: true }).compare).at(-1) ?? '')
+      : RELEASES[release].version;
   const path = `/app/nodeqos_${version}_amd64.deb`;
   const startMs = performance.now();
   // Nobody pulls the plug of this machine.

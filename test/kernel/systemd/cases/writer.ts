@@ -178,7 +178,7 @@ const RULE = '/usr/share/polkit-1/rules.d/nodeqos.rules';
 const ROOT = '/etc/systemd/system/nodeqos.service.d/root.conf';
 /** The drop-in as it lies in the package: the machine has no documentation installed. */
 const EXAMPLE =
-  'dpkg-deb --fsys-tarfile "$(ls /app/nodeqos_*.deb | tail -n 1)" | tar -xO ./usr/share/nodeqos/drop-ins/root.conf';
+  'dpkg-deb --fsys-tarfile "$(ls -v /app/nodeqos_*.deb | tail -n 1)" | tar -xO ./usr/share/nodeqos/drop-ins/root.conf';
 
 /** Through whom the service wrote limits. */
 function writersOf(service: Service): readonly unknown[] {
