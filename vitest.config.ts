@@ -22,7 +22,7 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
     'test/agent/observe/{files/list-file,pods/manifest-directory-churn,wake/wake}.test.ts',
     'test/agent/peers/{*/disconnects,api/pod-informer}.test.ts',
     'test/agent/report/audit/audit-file.test.ts',
-    'test/agent/report/cluster/{cluster-events,node-status}.test.ts',
+    'test/agent/report/cluster/{cluster-events,node-status,room-taint}.test.ts',
     'test/agent/run/eviction/{awaited-memory,freezing,making-room,refused-neighbours,stepping-back,successor,turns,victims}.test.ts',
     'test/agent/run/{history-step,memory-qos/beside-kubelet}.test.ts',
     'test/agent/tools/whatif/read/large-snapshot.test.ts',

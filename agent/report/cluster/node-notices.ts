@@ -67,14 +67,16 @@ export class NodeNotices {
   async #failed(marks: NodeMarks, node: PlainRecord | undefined, failure: SyncFailure): Promise<void> {
     const { report, reportFailure } = this.#deps;
     const isAskedFor = marks.taints.size > 0 || (marks.conditions.size > 0 && failure.isOfTaints !== true);
-    if (isAskedFor) return await reportFailure(failure.message);
-    if (marks.room === undefined)
-      return await reportFailure(hasOwnTaints(node) ? this.#leftBehind(node, failure) : undefined);
-    if (failure.denied !== 'forbidden') return await reportFailure(failure.message);
-    const isFirst = !this.#hasWarned;
-    this.#hasWarned = true;
-    await reportFailure(undefined);
-    if (isFirst) await report({ kind: 'taint', outcome: 'forbidden', error: failure.message });
+    if (isAskedFor || (marks.room !== undefined && failure.denied !== 'forbidden')) {
+      await reportFailure(failure.message);
+    } else if (marks.room === undefined) {
+      await reportFailure(hasOwnTaints(node) ? this.#leftBehind(node, failure) : undefined);
+    } else {
+      const isFirst = !this.#hasWarned;
+      this.#hasWarned = true;
+      await reportFailure(undefined);
+      if (isFirst) await report({ kind: 'taint', outcome: 'forbidden', error: failure.message });
+    }
   }
 
   #leftBehind(node: PlainRecord | undefined, { message }: SyncFailure): string | undefined {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { TickRecord } from '#agent/model/tick.ts';
-import { desiredConditions as desiredWith, NO_CONDITIONS } from '#agent/report/cluster/node-conditions.ts';
+import { desiredConditions as desiredWith } from '#agent/report/cluster/node-conditions.ts';
 import { conditionPatch, taintPatch } from '#agent/report/cluster/node-patches.ts';
 import type { NodeCondition } from '#config/signal.ts';
 import { MEMORY_HARD, NODEFS_SOFT, tickRecord } from '#test/fakes/program/tick-records.ts';

@@ -30,7 +30,6 @@ let node: NodePatches;
 let clock: FakeClock;
 let troubles: (string | undefined)[];
 let sink: NodeStatus;
-let events: object[];
 let settings: MarkSettings;
 let stateDirectory: string;
 
@@ -42,7 +41,6 @@ beforeEach(async () => {
   ({ client, forget } = await clientOf(server, new FakeClock()));
   clock = new FakeClock();
   troubles = [];
-  events = [];
   settings = { usesApiServer: true, taints: true, transitionPeriodMs: 300_000, roomTaintMs: 300_000 };
   stateDirectory = mkdtempSync(`${tmpdir()}/nodeqos-marks-`);
   server.store.put('nodes', {
@@ -70,7 +68,7 @@ function sinkOf(more: Partial<NodeStatusDependencies>): NodeStatus {
     settings: () => settings,
     clock,
     reportFailure,
-    report: (event) => void events.push(event),
+    report: () => undefined,
     store: new ConditionsFile(stateDirectory),
     ...more,
   });
@@ -371,89 +369,6 @@ describe('the taint after a shortage', () => {
     await shortage('dry-run');
     await sink.close();
     expect(readdirSync(stateDirectory)).toEqual([]);
-  });
-});
-
-describe('the taint that keeps room free', () => {
-  const ROOM = { pod: 'shop/batch', cause: 'shop/db' };
-  const TAINT = { key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' };
-  const makeRoom = async () => {
-    const before = troubles.length;
-    await sink.keepRoomFree(ROOM);
-    await expect.poll(() => troubles.length).toBe(before + 1);
-  };
-
-  beforeEach(async () => {
-    settings = { ...settings, taints: false };
-    sink = sinkOf({ conditions: false });
-    await tick(['MemoryPressure']);
-  });
-
-  it('takes one request, although the kubelet has updated the Node', async () => {
-    server.store.put('nodes', { metadata: { name: 'node-1' }, spec: { taints: OTHERS }, status: {} });
-    await makeRoom();
-    expect(server.requests.map(({ method }) => method)).toEqual(['GET', 'PATCH']);
-    expect(found().taints).toEqual([...OTHERS, TAINT]);
-    expect(sink.roomTaint).toEqual({ ...ROOM, until: at('22:18:20.000') });
-  });
-
-  it('is set again if somebody has removed it', async () => {
-    await makeRoom();
-    server.store.put('nodes', { metadata: { name: 'node-1' }, status: {} });
-    await clock.advance(30_000);
-    await tick([]);
-    expect(found().taints).toEqual([TAINT]);
-  });
-
-  it('does not ease with the taint of the condition', async () => {
-    settings = { ...settings, taints: true };
-    copyFileSync('test/fixtures/state/conditions-1.json', `${stateDirectory}/conditions.json`);
-    sink = sinkOf({});
-    await makeRoom();
-    await tick([]);
-    expect(found().taints).toEqual([...OTHERS, TAINT]);
-  });
-
-  it('is restored from a stored file of version 1', async () => {
-    copyFileSync('test/fixtures/state/conditions-1-room.json', `${stateDirectory}/conditions.json`);
-    sink = sinkOf({ conditions: false });
-    await tick([]);
-    expect(events).toEqual([{ kind: 'taint', outcome: 'set', ...ROOM, until: at('22:17:00.000') }]);
-  });
-
-  it('is not prolonged by a clock that was set back', async () => {
-    const room = { ...ROOM, requestedAt: '2030-01-01T00:00:00Z' };
-    writeFileSync(`${stateDirectory}/conditions.json`, JSON.stringify({ schemaVersion: 1, room }));
-    sink = sinkOf({ conditions: false });
-    await tick([]);
-    await clock.advance(300_000);
-    await tick([]);
-    expect(events).toMatchObject([{ outcome: 'set' }, { outcome: 'ended' }]);
-  });
-
-  it('is no failure if it is forbidden, and does not hold back the conditions', async () => {
-    server.forbidden.add('patch nodes');
-    sink = sinkOf({});
-    await tick([]);
-    await makeRoom();
-    await clock.advance(5000);
-    await tick(['MemoryPressure']);
-    expect(found().conditions).toContainEqual(expect.objectContaining(MEMORY));
-    expect(events).toMatchObject([{ outcome: 'forbidden' }]);
-    expect(new Set([...troubles, sink.roomTaint])).toEqual(new Set([undefined]));
-  });
-
-  it('is reported with the command that removes it, if the agent no longer may', async () => {
-    await makeRoom();
-    server.forbidden.add('patch nodes');
-    await clock.advance(300_000);
-    await tick([]);
-    expect(troubles.at(-1)).toContain('kubectl taint node node-1 nodeqos.dev/memory-pressure-');
-  });
-
-  it('costs no file, and no request at a stop, until room is made', async () => {
-    await sink.close();
-    expect([readdirSync(stateDirectory), server.requests.length]).toEqual([[], 1]);
   });
 });
 
