@@ -63,6 +63,7 @@ const RELEASES = [
   '0.7.0',
   '0.8.0',
   '0.9.0',
+  '0.10.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -153,6 +154,7 @@ describe.each([
   ['0.7.0', 9913],
   ['0.8.0', 8913],
   ['0.9.0', 9289],
+  ['0.10.0', 9534],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);
