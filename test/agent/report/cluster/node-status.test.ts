@@ -235,14 +235,6 @@ describe('the Node', () => {
     expect(server.requests).toHaveLength(before);
   });
 
-  it('without other taints has no list of them in the end', async () => {
-    server.store.put('nodes', { metadata: { name: 'node-1' }, status: { conditions: [] } });
-    await tick(['MemoryPressure']);
-    expect(found().taints).toEqual([{ key: 'nodeqos.dev/memory-pressure', effect: 'NoSchedule' }]);
-    await sink.close();
-    expect(found().taints).toBeUndefined();
-  });
-
   it('is read once and not written in dry-run', async () => {
     await tick([], { mode: 'dry-run' });
     await clock.advance(600_000);
@@ -486,15 +478,6 @@ describe('what a killed run left on the Node', () => {
     await sink.close();
     expect(troubles).toEqual([SENTENCE]);
     expect(server.requests.map(({ method }) => method)).toEqual(['GET']);
-  });
-
-  it('is no longer reported once somebody has removed it', async () => {
-    leave();
-    await tick([], { mode: 'dry-run' });
-    server.store.put('nodes', { metadata: { name: 'node-1' } });
-    await clock.advance(30_000);
-    await tick([], { mode: 'dry-run' });
-    expect(troubles).toEqual([SENTENCE, undefined]);
   });
 
   it('is taken over in enforce, and taken off at the end', async () => {

@@ -16,12 +16,18 @@ const BARE_NODE = { metadata: { name: 'node-1' }, status: {} };
 
 const sample = (name: string) => readFileSync(`test/fixtures/state/${name}.json`, 'utf8');
 
-/** An enforcing agent after its first tick. `stored` is what its predecessor has left in conditions.json. */
-async function started({ conditions = false, taints = false, stored = '' } = {}) {
+/** An agent after its first tick. `stored` is what its predecessor has left in conditions.json. */
+async function started({
+  conditions = false,
+  taints = false,
+  stored = '',
+  mode = 'enforce',
+  spec = {},
+} = {}) {
   const [server, state, clock] = [new ApiServer(), new TempFolder(), new FakeClock()];
   await server.start();
   new NodePatches(server);
-  server.store.put('nodes', BARE_NODE);
+  server.store.put('nodes', { ...BARE_NODE, spec });
   const { client, forget } = await clientOf(server, new FakeClock());
   if (stored !== '') state.write('conditions.json', stored);
   const store = new ConditionsFile(state.folder);
@@ -46,7 +52,11 @@ async function started({ conditions = false, taints = false, stored = '' } = {})
     await clock.advance(ms);
     const record = tickRecord({ atMs: clock.nowMs(), wallMs: clock.wallMs() });
     const thresholds = [{ threshold: MEMORY_HARD, met, metSinceMs: undefined, inGrace: false }];
-    sink.tick({ ...record, decision: { ...record.decision, thresholds, conditions: [] } });
+    sink.tick({
+      ...record,
+      agent: { ...record.agent, mode },
+      decision: { ...record.decision, thresholds, conditions: [] },
+    });
     await synced();
   };
   const makeRoom = () => Promise.all([sink.keepRoomFree(ROOM), synced()]);
@@ -115,4 +125,18 @@ it('costs no file, and no request at a stop, until room is made', async () => {
   const { server, state, sink } = await started();
   await sink.close();
   expect([readdirSync(state.folder), server.requests.length]).toEqual([[], 1]);
+});
+
+it('goes at a stop, and leaves no empty list', async () => {
+  const { sink, node, makeRoom } = await started();
+  await makeRoom();
+  await sink.close();
+  expect(node()).toHaveProperty('spec', {});
+});
+
+it('is reported in dry-run until somebody has removed it', async () => {
+  const { server, troubles, tickAfter } = await started({ mode: 'dry-run', spec: { taints: [TAINT] } });
+  server.store.put('nodes', BARE_NODE);
+  await tickAfter(30_000);
+  expect(troubles).toEqual([expect.stringContaining('kubectl taint node node-1'), undefined]);
 });
