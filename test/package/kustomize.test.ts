@@ -196,6 +196,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
         'pods/eviction create',
         'apps/replicasets get',
         ...READS_PODS,
+        'nodes patch',
       ],
     ],
     ['podmonitor', []],
@@ -282,6 +283,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     const { main, dropIns: found } = readNodeQosFiles({ config: join(place, 'nodeqos.yaml') });
     const { errors, warnings, settings } = readNodeQosConfiguration(main, found);
     expect([errors, warnings]).toEqual([[], []]);
+    expect(settings?.api.taints).toBe(name === 'everything' ? true : undefined);
     expect(settings).toMatchObject({
       mode,
       profile: name === 'protect' ? 'protect' : 'kubelet',
@@ -289,7 +291,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
       listen: ':9477',
       page: { listen: '127.0.0.1:9478' },
       memoryQos: { onStop: 'keep' },
-      api: { events: true, conditions: name === 'everything', taints: name === 'everything' },
+      api: { events: true, conditions: name === 'everything' },
       eviction:
         name === 'everything'
           ? { evictor: 'auto', alongsideKubelet: 'act', budgetRefused: 'delete' }
