@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import * as z from 'zod';
+import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
-import { overviewEviction } from '#agent/decide/overview/eviction-outcome.ts';
 import type { OverviewEviction, OverviewWrite, RecentActions } from '#agent/model/overview.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { lenient, parseAs } from '#config/text/json-schemas.ts';

@@ -1,5 +1,5 @@
+import { shownOutcome } from '#agent/decide/explain/eviction-outcome.ts';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
-import { shownOutcome } from '#agent/decide/overview/eviction-outcome.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision, PagePlan } from '#agent/model/page.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';

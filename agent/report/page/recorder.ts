@@ -1,5 +1,5 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
-import { overviewEviction } from '#agent/decide/overview/eviction-outcome.ts';
+import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
 import { isEarly } from '#agent/model/eviction.ts';

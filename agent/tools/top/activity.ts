@@ -1,4 +1,4 @@
-import { shownOutcome } from '#agent/decide/overview/eviction-outcome.ts';
+import { shownOutcome } from '#agent/decide/explain/eviction-outcome.ts';
 import type { NodeOverview, OverviewTier } from '#agent/model/overview.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { fileValueText } from '#agent/text/limit-change.ts';
