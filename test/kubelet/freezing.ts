@@ -185,7 +185,8 @@ export async function uninstalledWhileFrozen(node: LeakingNode): Promise<void> {
   const pid = (await node.node.machine.succeed('pgrep -of "nodeqos(.mjs)? run"')).trim();
   await node.steps('find_agent', 'hang_api', FALL, 'until_frozen', 'signal_agent STOP');
   await node.removeAgent();
-  await helm(node.plane.folder, 'uninstall', 'nodeqos', '-n', 'nodeqos');
+  // This control plane has no scheduler or Job controller for the hook; chart.ts runs it.
+  await helm(node.plane.folder, 'uninstall', 'nodeqos', '-n', 'nodeqos', '--no-hooks');
   const hasSigterm = `grep -E '^ShdPnd:.*[4-7c-f]...$' /proc/${pid}/status`;
   await node.until('SIGTERM is pending', async () => (await node.node.machine.run(hasSigterm)).status === 0);
   assert.notEqual(await node.steps('frozen'), '');
