@@ -1,6 +1,6 @@
 import type { ApiClient } from '#agent/peers/api/api-client.ts';
 import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
-import type { MarkSettings } from '#agent/report/cluster/node-status.ts';
+import type { MarkSettings } from '#agent/report/cluster/node-marker.ts';
 import type { NodeWriterDependencies } from '#agent/report/cluster/node-writer.ts';
 import { pressureTransitionPeriodMs, roomTaintMs } from '#config/policy.ts';
 import type { Daemon } from './daemon.ts';
@@ -23,10 +23,10 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
     if (peers.unavailableReasons.api !== undefined && !isNamed && !marksNode) return;
     if (events) eventSink ??= await attachEvents(daemon, access);
     // A single tick would mark the Node and unmark it at once.
-    if (!daemon.env.params.once && daemon.nodeStatus === undefined) await attachNodeStatus(daemon, access);
+    if (!daemon.env.params.once && daemon.nodeMarker === undefined) await attachNodeMarker(daemon, access);
   });
   return async () => {
-    await Promise.all([eventSink?.close(), daemon.nodeStatus?.close()]);
+    await Promise.all([eventSink?.close(), daemon.nodeMarker?.close()]);
   };
 }
 
@@ -47,18 +47,18 @@ async function attachEvents(daemon: Daemon, access: NodeWriterDependencies): Pro
   return sink;
 }
 
-async function attachNodeStatus(daemon: Daemon, access: NodeWriterDependencies): Promise<void> {
+async function attachNodeMarker(daemon: Daemon, access: NodeWriterDependencies): Promise<void> {
   const { reporter } = daemon;
-  const { NodeStatus } = await import('#agent/report/cluster/node-status.ts');
+  const { NodeMarker } = await import('#agent/report/cluster/node-marker.ts');
   const { ConditionsFile } = await import('#agent/report/cluster/conditions-file.ts');
-  daemon.nodeStatus = new NodeStatus({
+  daemon.nodeMarker = new NodeMarker({
     ...access,
     store: new ConditionsFile(daemon.stateDirectory),
     settings: () => markSettings(daemon),
     report: (event) => reporter.event(event),
     reportFailure: (message) => reporter.reportFailure('node', message),
   });
-  reporter.add(daemon.nodeStatus);
+  reporter.add(daemon.nodeMarker);
 }
 
 function markSettings(daemon: Daemon): MarkSettings {

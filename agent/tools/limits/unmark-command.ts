@@ -11,7 +11,7 @@ import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
 import { answerFailure, isDone } from '#agent/peers/api/failures.ts';
 import type { Clock } from '#agent/ports.ts';
 import { NO_CONDITIONS, NO_MARKS } from '#agent/report/cluster/node-conditions.ts';
-import { conditionPatch, taintPatch } from '#agent/report/cluster/node-patches.ts';
+import { conditionPatch, hasOwnTaints } from '#agent/report/cluster/node-patches.ts';
 import { NodeWriter } from '#agent/report/cluster/node-writer.ts';
 import { visible } from '#agent/text/visible.ts';
 import { asList, asRecord, asString, type PlainRecord } from '#config/text/plain-value.ts';
@@ -90,7 +90,7 @@ export async function unmarkNodes(
     return error === undefined ? { name } : { name, error };
   };
   const isMarked = (node: PlainRecord): boolean =>
-    (taintPatch(node, NO_CONDITIONS) ?? conditionPatch(node, NO_CONDITIONS, clock.wallMs())) !== undefined;
+    hasOwnTaints(node) || conditionPatch(node, NO_CONDITIONS, clock.wallMs()) !== undefined;
   const unmarked: UnmarkedNode[] = [];
   let next = '';
   const tokens = new Set<string>();

@@ -1,7 +1,7 @@
 import type { ApiClient } from '#agent/peers/api/api-client.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { StoredMarks } from '#agent/report/cluster/conditions-file.ts';
-import { type MarkSettings, NodeStatus } from '#agent/report/cluster/node-status.ts';
+import { type MarkSettings, NodeMarker } from '#agent/report/cluster/node-marker.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { jsonPatched } from './merge-patch.ts';
@@ -33,8 +33,8 @@ export class NodeObject {
   }
 
   /** The real writer of the Node, for the agent that has this clock and reporter. */
-  attach(clock: Clock, reporter: EventReporter): NodeStatus {
-    const status = new NodeStatus({
+  attach(clock: Clock, reporter: EventReporter): NodeMarker {
+    const marker = new NodeMarker({
       client: this.#client(clock),
       nodeName: 'n',
       conditions: false,
@@ -50,8 +50,8 @@ export class NodeObject {
       report: (event) => reporter.event(event),
       reportFailure: (message) => reporter.reportFailure('node', message),
     });
-    reporter.add(status);
-    return status;
+    reporter.add(marker);
+    return marker;
   }
 
   #client(clock: Clock): ApiClient {

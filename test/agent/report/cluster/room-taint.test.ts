@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { ConditionsFile } from '#agent/report/cluster/conditions-file.ts';
-import { NodeStatus } from '#agent/report/cluster/node-status.ts';
+import { NodeMarker } from '#agent/report/cluster/node-marker.ts';
 import { clientOf } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { NodePatches } from '#test/fakes/api-server/node-status.ts';
@@ -38,7 +38,7 @@ async function started({
   });
   const events: object[] = [];
   const troubles: (string | undefined)[] = [];
-  const sink = new NodeStatus({
+  const sink = new NodeMarker({
     ...{ client, nodeName: 'node-1', conditions, clock, store },
     settings: () => ({ usesApiServer: true, taints, transitionPeriodMs: PERIOD_MS, roomTaintMs: PERIOD_MS }),
     report: (event) => void events.push(event),

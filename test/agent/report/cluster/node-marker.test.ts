@@ -6,9 +6,9 @@ import type { ApiClient } from '#agent/peers/api/api-client.ts';
 import { ConditionsFile } from '#agent/report/cluster/conditions-file.ts';
 import {
   type MarkSettings,
-  NodeStatus,
-  type NodeStatusDependencies,
-} from '#agent/report/cluster/node-status.ts';
+  NodeMarker,
+  type NodeMarkerDependencies,
+} from '#agent/report/cluster/node-marker.ts';
 import { unmarkNodes } from '#agent/tools/limits/unmark-command.ts';
 import type { NodeCondition } from '#config/signal.ts';
 import { AGENT, clientOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-client.ts';
@@ -29,7 +29,7 @@ let forget: () => void;
 let node: NodePatches;
 let clock: FakeClock;
 let troubles: (string | undefined)[];
-let sink: NodeStatus;
+let sink: NodeMarker;
 let settings: MarkSettings;
 let stateDirectory: string;
 
@@ -57,11 +57,11 @@ afterEach(async () => {
   rmSync(stateDirectory, { recursive: true, maxRetries: 5 });
 });
 
-function sinkOf(more: Partial<NodeStatusDependencies>): NodeStatus {
+function sinkOf(more: Partial<NodeMarkerDependencies>): NodeMarker {
   // What a sink reports late must not reach the next test's list.
   const own = troubles;
   const reportFailure = (sentence: string | undefined) => void own.push(sentence);
-  return new NodeStatus({
+  return new NodeMarker({
     client,
     nodeName: 'node-1',
     conditions: true,

@@ -21,7 +21,7 @@ import { NodeWriter, type NodeWriterDependencies, type SyncFailure } from './nod
 const INITIAL_BACKOFF_MS = 5000;
 const MAX_BACKOFF_MS = 60_000;
 /** How often a tainted Node is read. The chart's hook unmarks every Node, also where agents go on enforcing. */
-const WHILE_TAINTED_MS = 30_000;
+const TAINT_CHECK_MS = 30_000;
 /** How long a shutdown waits for nodeqos' conditions and taints to be removed. */
 const LAST_PATCH_MS = 5000;
 /** The retry delay during shutdown. */
@@ -37,7 +37,7 @@ export interface MarkSettings {
   readonly roomTaintMs: number;
 }
 
-export interface NodeStatusDependencies extends NodeWriterDependencies, NodeNoticesDependencies {
+export interface NodeMarkerDependencies extends NodeWriterDependencies, NodeNoticesDependencies {
   readonly store: MarksStore;
   readonly settings: () => MarkSettings;
 }
@@ -48,9 +48,9 @@ export interface NodeStatusDependencies extends NodeWriterDependencies, NodeNoti
  * end them otherwise; the next run restores those whose period lasts. An agent that starts in dry-run only reports what an
  * earlier run has left.
  */
-export class NodeStatus implements ClosableSink {
+export class NodeMarker implements ClosableSink {
   readonly name = 'node';
-  readonly #deps: NodeStatusDependencies;
+  readonly #deps: NodeMarkerDependencies;
   readonly #closing = new AbortController();
   readonly #writer: NodeWriter;
   readonly #notices: NodeNotices;
@@ -65,7 +65,7 @@ export class NodeStatus implements ClosableSink {
   #failures = 0;
   #isInOutage = false;
 
-  constructor(deps: NodeStatusDependencies) {
+  constructor(deps: NodeMarkerDependencies) {
     this.#deps = deps;
     this.#writer = new NodeWriter(deps, this.#closing.signal);
     this.#notices = new NodeNotices(deps);
@@ -164,7 +164,7 @@ export class NodeStatus implements ClosableSink {
     if (this.#closing.signal.aborted) return;
     const { node } = this.#writer;
     const isClear = await this.#notices.inspected(node, this.#publishesPressure ? failure : undefined);
-    const pauseMs = failure === undefined ? WHILE_TAINTED_MS : MAX_BACKOFF_MS;
+    const pauseMs = failure === undefined ? TAINT_CHECK_MS : MAX_BACKOFF_MS;
     this.#nextAtMs = isClear ? Infinity : this.#deps.clock.nowMs() + pauseMs;
   }
 
@@ -183,7 +183,7 @@ export class NodeStatus implements ClosableSink {
     this.#failures = failure === undefined ? 0 : this.#failures + 1;
     if (failure === undefined) this.#synced = marks;
     const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (this.#failures - 1));
-    const intervalMs = hasOwnTaints(this.#writer.node) ? WHILE_TAINTED_MS : HEARTBEAT_MS;
+    const intervalMs = hasOwnTaints(this.#writer.node) ? TAINT_CHECK_MS : HEARTBEAT_MS;
     this.#nextAtMs = nowMs + (failure === undefined ? intervalMs : backoffMs);
     // The next taint must not wait for the audit log's disk.
     void this.#notices.synced(marks, this.#writer.node, failure);
