@@ -30,7 +30,7 @@ export async function drain(daemon: Daemon): Promise<void> {
   // A throttle that stays behind can hang its container, so lifting it may take longer than a signal allows.
   let isDraining = true;
   // So may removing a taint, which would otherwise keep the node closed for good.
-  const patientUntilMs = clock.nowMs() + (daemon.nodeMarker?.roomTaint === undefined ? 0 : WHILE_TAINTED_MS);
+  const patientUntilMs = clock.nowMs() + (daemon.nodeMarker?.mustUntaint === true ? WHILE_TAINTED_MS : 0);
   io.signals?.waiveDeadlineWhile(
     () =>
       resetsOnStop(daemon) || clock.nowMs() < patientUntilMs || (isDraining && daemon.mitigations.isLifting),

@@ -13,6 +13,7 @@ import {
   NO_CONDITIONS,
   NO_MARKS,
   type NodeMarks,
+  wantsTaint,
 } from './node-conditions.ts';
 import { NodeNotices, type NodeNoticesDependencies } from './node-notices.ts';
 import { HEARTBEAT_MS, hasOwnTaints } from './node-patches.ts';
@@ -79,6 +80,11 @@ export class NodeMarker implements ClosableSink {
     return this.#notices.roomTaint;
   }
 
+  /** Whether `close` may have to remove a taint, including one whose patch is still in flight. */
+  get mustUntaint(): boolean {
+    return this.#desired !== undefined && this.#mayBeTainted;
+  }
+
   /** It ignores the backoff, since a replacement can be scheduled within milliseconds. */
   readonly keepRoomFree: KeepRoomFree = (room) => {
     this.#lastRequest = { ...room, requestedAtMs: this.#deps.clock.wallMs() };
@@ -129,7 +135,11 @@ export class NodeMarker implements ClosableSink {
   }
 
   get #mayBeMarked(): boolean {
-    return this.#publishesPressure || this.#desired?.room !== undefined || hasOwnTaints(this.#writer.node);
+    return this.#publishesPressure || this.#mayBeTainted;
+  }
+
+  get #mayBeTainted(): boolean {
+    return wantsTaint(this.#desired ?? NO_MARKS) || hasOwnTaints(this.#writer.node);
   }
 
   /** Updates the marks that an enforcing agent wants, and stores what the next one needs to restore them. */
