@@ -91,6 +91,11 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
     ['rm /etc/kubelet.conf', {}, 'does not exist'],
     ['echo "a: [" >/etc/kubelet.conf', {}, 'has no current context'],
     ['', { exec: { command: 'aws' } }, 'needs a credential plugin'],
+    [
+      "sed -i '/server:/{p;s/server:.*/insecure-skip-tls-verify: true/}' /etc/kubelet.conf",
+      { token: 'secret' },
+      'sets insecure-skip-tls-verify',
+    ],
     ['true', { 'token-file': 'token' }, 'has no token, tokenFile or client certificate'],
     ['install -D /dev/null /run/user/token', { tokenFile: '../run/user/token' }, 'the service cannot see'],
     [`install -D /dev/null ${FIREWALL}`, {}, 'is not from this script'],

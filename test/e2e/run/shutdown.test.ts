@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type AgentOnNode, beside, FLOUR, onCalmNode } from '../support/agent-on-node.ts';
@@ -76,6 +76,27 @@ describe.concurrent('run that is told to end', () => {
       expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
       expect(limits(on)).toEqual(before);
     }),
+  );
+
+  it.each([
+    ['keep', 'some cgroup values stay changed, and the journal with their originals could not be saved'],
+    ['reset', 'the original cgroup values are restored'],
+  ])(
+    'with onStop: %s says what is left, if its state directory cannot be made again',
+    async (onStop, text) => {
+      await onCalmNode(async (on) => {
+        on.configure(`memoryQos: {${QOS}, onStop: ${onStop}}`);
+        const before = limits(on);
+        const agent = await on.started(['--enforce']);
+        await on.written(agent);
+        const written = limits(on);
+        renameSync(on.node.state, on.node.path('former-state'));
+        writeFileSync(on.node.state, '');
+        expect(await agent.kill('SIGTERM')).toEqual({ code: 0, signal: null });
+        expect(agent.stdout).toContain(`is stopping: SIGTERM; ${text}\n`);
+        expect(limits(on)).toEqual(onStop === 'reset' ? before : written);
+      })();
+    },
   );
 
   it(
