@@ -1,4 +1,4 @@
-import { execFile, spawn } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +13,10 @@ export class Registry {
   readonly #folder: string;
 
   static async start(folder: string): Promise<Registry> {
+    for (const tool of ['docker-registry', 'skopeo']) {
+      if (spawnSync(tool, ['--version']).error)
+        throw new Error(`${tool} not found; install with: apt-get install ${tool}`);
+    }
     const registry = new Registry(folder, await freePort());
     const answers = () =>
       fetch(`http://${registry.address}/v2/`).then(
