@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -16,6 +16,12 @@ export function lacksHelm(): boolean {
   if (HELM !== undefined || process.env['CI'] === 'true') return false;
   console.log(`skipped: the Helm chart; ${MISSING}`);
   return true;
+}
+
+/** Unpacks the chart of a release's commit below `folder`, and returns its path. */
+export function releasedChart(commit: string, folder: string): string {
+  execFileSync('tar', ['-xC', folder], { input: execFileSync('git', ['archive', commit, CHART]) });
+  return join(folder, CHART);
 }
 
 /** The environment of a shell that finds helm, with the kubeconfig in `home` and no other. */

@@ -5,11 +5,13 @@ import { afterAll, beforeAll, describe, expect, it, onTestFailed, onTestFinished
 import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import { IS_FULL, sized } from '../tools/sizes.ts';
 import { Cluster } from './cluster.ts';
-import { CHART, helm, lacksHelm } from './helm.ts';
+import { CHART, helm, lacksHelm, releasedChart } from './helm.ts';
 import { makeReady, RoomNode } from './room-node.ts';
 import { until } from './until.ts';
 
 const NAMESPACE = '/api/v1/namespaces/nodeqos';
+/** The commit of 0.9.0, the last release without this taint. */
+const RELEASED = 'b5df860d6380957c6b3e19300716ccbf96f977ed';
 const SHORT = { eviction: { pressureTransitionPeriod: '8s' } };
 
 let cluster: Cluster;
@@ -230,6 +232,17 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     await goesWith(() => upgrade('enforceOn.values={spare-1}'));
     await enforce('mode=enforce', 'nodeqos');
     await goesWith(() => run('uninstall', 'nodeqos'));
+  });
+
+  it.runIf(IS_FULL)('comes with an upgrade from 0.9.0 that reuses its values', async () => {
+    const released = releasedChart(RELEASED, cluster.plane.folder);
+    await run('install', 'nodeqos', released, '--set', 'profile=protect,mode=enforce');
+    await run('upgrade', 'nodeqos', CHART, '--reuse-values');
+    const node = await tainted();
+    expect(await node.nodeOfReplacement()).toMatch(/^spare-/);
+    await node.stopAgent('SIGKILL');
+    await withHook(run('uninstall', 'nodeqos'));
+    expect(await node.isTainted()).toBe(false);
   });
 });
 

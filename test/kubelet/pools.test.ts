@@ -1,4 +1,4 @@
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { Api } from '../cluster/api.ts';
 import { binary } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
-import { CHART, helm } from '../cluster/helm.ts';
+import { CHART, helm, releasedChart } from '../cluster/helm.ts';
 import { VERSION } from '../package/support/built.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod } from './objects.ts';
@@ -122,8 +122,8 @@ async function expectUpgradeToKeepAll(plane: ControlPlane, node: KubeletNode): P
     const settings = stdout.replace(/listen: \S*?:9477(?:\\")?/, '');
     return { uid: metadata.uid, selector: spec.selector, template, settings };
   };
-  execFileSync('sh', ['-c', `git archive ${RELEASED} ${CHART} | tar -xC "$0"`, plane.folder]);
-  await run('install', 'nodeqos', join(plane.folder, CHART), '--create-namespace', '--set', RELEASED_VALUES);
+  const released = releasedChart(RELEASED, plane.folder);
+  await run('install', 'nodeqos', released, '--create-namespace', '--set', RELEASED_VALUES);
   await agentsOf(node, 'nodeqos', 'nodeqos');
   const before = await installed();
   for (const way of ['--reuse-values', '--reset-then-reuse-values']) {
