@@ -83,10 +83,6 @@ export function taintStates({ taints, room }: NodeMarks): DesiredConditions {
   return room === undefined ? taints : new Map([...taints, ['MemoryPressure', 'True']]);
 }
 
-export function wantsTaint(marks: NodeMarks): boolean {
-  return [...taintStates(marks).values()].some((state) => state === 'True' || state === 'Easing');
-}
-
 export function areSameMarks(one: NodeMarks, other: NodeMarks): boolean {
   const isSame = (part: 'conditions' | 'taints'): boolean =>
     NODE_CONDITIONS.every((condition) => one[part].get(condition) === other[part].get(condition));

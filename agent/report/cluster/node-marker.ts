@@ -13,10 +13,10 @@ import {
   NO_CONDITIONS,
   NO_MARKS,
   type NodeMarks,
-  wantsTaint,
+  taintStates,
 } from './node-conditions.ts';
 import { NodeNotices, type NodeNoticesDependencies } from './node-notices.ts';
-import { HEARTBEAT_MS, hasOwnTaints } from './node-patches.ts';
+import { HEARTBEAT_MS, hasOwnTaints, wantsTaint } from './node-patches.ts';
 import { NodeWriter, type NodeWriterDependencies, type SyncFailure } from './node-writer.ts';
 
 const INITIAL_BACKOFF_MS = 5000;
@@ -139,7 +139,7 @@ export class NodeMarker implements ClosableSink {
   }
 
   get #mayBeTainted(): boolean {
-    return wantsTaint(this.#desired ?? NO_MARKS) || hasOwnTaints(this.#writer.node);
+    return wantsTaint(taintStates(this.#desired ?? NO_MARKS)) || hasOwnTaints(this.#writer.node);
   }
 
   /** Updates the marks that an enforcing agent wants, and stores what the next one needs to restore them. */

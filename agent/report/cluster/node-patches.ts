@@ -80,6 +80,10 @@ export function taintPatch(
   ];
 }
 
+export function wantsTaint(desired: DesiredConditions): boolean {
+  return [...desired.values()].some((state) => state in EFFECTS);
+}
+
 export function hasOwnTaints(node: PlainRecord | undefined): boolean {
   return node !== undefined && taintPatch(node, NO_CONDITIONS) !== undefined;
 }
