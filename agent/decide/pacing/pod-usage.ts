@@ -8,10 +8,12 @@ import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
-import type { History } from '../eviction/history/history.ts';
+import type { GrowthSample, History } from '../eviction/history/history.ts';
 import { cacheInUseBytes } from '../eviction/history/samples.ts';
 import { aboutToBeCrossed, nextSampleInMs } from '../eviction/lookahead.ts';
+import { headroomOf } from '../eviction/protect/headroom.ts';
 import { withinMargin } from '../eviction/protect/overruns.ts';
+import { untilDue } from '../eviction/protect/rule.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { pendingEvictions } from '../eviction/state/record.ts';
 import type { EvictionState } from '../eviction/state/state.ts';
@@ -20,12 +22,11 @@ import { hardMemoryThresholds } from '../eviction/thresholds/thresholds.ts';
 import { NOISE_BYTES, timeToFallMs } from '../signals/memory-trend.ts';
 import { usable, usableWithReserve } from '../signals/own-pages.ts';
 
-/** Under `profile: protect`, pod usage is read at least this often, even if available memory does not change. */
 const RESTING_INTERVAL_MS = MINUTE_MS;
+const SHORTAGE_INTERVAL_MS = 1000;
 const PARTS_OF_THE_WAY = 8n;
 /** Without `profile: protect`, sampling of pod usage starts this long before a threshold is expected to be crossed. */
 const BEFORE_CROSSING_MS = 2000;
-const CROSSING_INTERVAL_MS = 1000;
 
 /**
  * Which pod statistics this tick must read, if any. They are expensive, so they are read only to rank pods, to sample their
@@ -55,19 +56,20 @@ export function neededUsage(
 function needsGrowthSample(
   { samples, trend }: History,
   { atMs, readings }: Pick<Observation, 'atMs' | 'readings'>,
-  { thresholds, evictsCause }: EvictionPolicy,
+  policy: EvictionPolicy,
 ): boolean {
+  const { thresholds, evictsCause } = policy;
   const ageMs = atMs - (samples.at(-1)?.atMs ?? -Infinity);
   if (evictsCause !== true)
     return (
-      ageMs >= CROSSING_INTERVAL_MS &&
+      ageMs >= SHORTAGE_INTERVAL_MS &&
       hardMemoryThresholds(thresholds, readings).some(
         ({ threshold, headroomBytes }) =>
           timeToFallMs(trend, threshold.signal, Number(headroomBytes)) < BEFORE_CROSSING_MS,
       )
     );
   return (
-    ageMs >= RESTING_INTERVAL_MS ||
+    ageMs >= maxSampleIntervalMs(samples, readings, policy) ||
     thresholds.some((threshold) => {
       const reading = readings.get(threshold.signal);
       const thenBytes = samples.at(-1)?.leftBytes.get(threshold.signal);
@@ -77,6 +79,21 @@ function needsGrowthSample(
       return fallBytes > stepBytes || -fallBytes > greatest(stepBytes, NOISE_BYTES);
     })
   );
+}
+
+/**
+ * How long `profile: protect` may leave the pods unread while available memory does not change. An eviction can become due
+ * all the same, as when page cache turns active and the kubelet counts it as used.
+ */
+function maxSampleIntervalMs(
+  samples: readonly GrowthSample[],
+  readings: Readings,
+  policy: EvictionPolicy,
+): number {
+  const isEvictionDue = withinMargin(samples, readings, policy).some(
+    ({ threshold, reading }) => untilDue(headroomOf(threshold, reading, samples), 0).bytes < 0n,
+  );
+  return isEvictionDue ? SHORTAGE_INTERVAL_MS : RESTING_INTERVAL_MS;
 }
 
 /**

@@ -62,8 +62,8 @@ export interface Life {
   readonly isStalled?: boolean;
   /** Notes what `top` shows below the threshold, until the first eviction. */
   readonly isWatched?: boolean;
-  /** Replaces parts of the reading, given what is left. */
-  readonly reading?: (leftBytes: bigint) => Partial<SignalReading>;
+  /** Replaces parts of the reading, given what is left at a second. */
+  readonly reading?: (leftBytes: bigint, second: number) => Partial<SignalReading>;
   readonly policy?: Partial<EvictionPolicy>;
 }
 
@@ -177,7 +177,7 @@ export function live({
         honestBytes: mi(left),
         activeCacheBytes: mi(cache),
         stallUs,
-        ...life.reading?.(mi(left)),
+        ...life.reading?.(mi(left), second),
       },
     };
     const readings = countedReadings(readingsOf(available, second * 1000), accounting);

@@ -1,0 +1,36 @@
+import { describe, expect, it } from 'vitest';
+import { live, rising } from '#test/fakes/eviction/growing-pods.ts';
+import { mi } from '#test/fakes/eviction/last-second.ts';
+
+describe('when available memory stands still after a peak', () => {
+  // The database grows from the 130th second to the 134th, which leaves 250Mi.
+  const peak = (second) => rising(100, 500, 900)(second - 128);
+  const pods = { db: { holds: peak, request: 500, priority: 1000 }, batch: { holds: 700 } };
+  const fromSecond140 = (change) =>
+    live({ left: 650, pods, seconds: 200, reading: (_, second) => (second < 140 ? {} : change) });
+
+  it.each([
+    ["active page cache brings the kubelet's threshold near", { available: mi(120) }],
+    ["it crosses the kubelet's threshold", { available: mi(90) }],
+    ['services begin to use the page cache', { activeCacheBytes: mi(220), servicesCacheBytes: mi(220) }],
+  ])('room is made at once if %s', (_, change) => {
+    expect(fromSecond140(change).evicted).toMatchObject([{ name: 'batch', second: 140 }]);
+  });
+
+  it('nobody goes while no eviction is due', () => {
+    expect(fromSecond140({ available: mi(132) }).dead).toEqual([]);
+  });
+});
+
+it("a pod that takes what another frees is seen near the kubelet's threshold", () => {
+  const taken = rising(50, 0, 400);
+  const pods = { leak: { holds: taken }, shrinking: { holds: (second) => 700 - taken(second) } };
+  expect(live({ left: 120, pods, seconds: 10 }).dead).toEqual(['leak']);
+});
+
+it.each([
+  ['once a minute', 132, 2],
+  ['once a second', 131, 120],
+])('resting pods are read %s with %iMi left', (_, left, reads) => {
+  expect(live({ left, pods: { a: { holds: 500 } }, seconds: 120 })).toMatchObject({ reads, dead: [] });
+});
