@@ -22,11 +22,12 @@ import { hardMemoryThresholds } from '../eviction/thresholds/thresholds.ts';
 import { NOISE_BYTES, timeToFallMs } from '../signals/memory-trend.ts';
 import { usable, usableWithReserve } from '../signals/own-pages.ts';
 
+/** Under `profile: protect`, pod usage is read at least this often, even if available memory does not change. */
 const RESTING_INTERVAL_MS = MINUTE_MS;
-const SHORTAGE_INTERVAL_MS = 1000;
 const PARTS_OF_THE_WAY = 8n;
 /** Without `profile: protect`, sampling of pod usage starts this long before a threshold is expected to be crossed. */
 const BEFORE_CROSSING_MS = 2000;
+const CROSSING_INTERVAL_MS = 1000;
 
 /**
  * Which pod statistics this tick must read, if any. They are expensive, so they are read only to rank pods, to sample their
@@ -62,14 +63,15 @@ function needsGrowthSample(
   const ageMs = atMs - (samples.at(-1)?.atMs ?? -Infinity);
   if (evictsCause !== true)
     return (
-      ageMs >= SHORTAGE_INTERVAL_MS &&
+      ageMs >= CROSSING_INTERVAL_MS &&
       hardMemoryThresholds(thresholds, readings).some(
         ({ threshold, headroomBytes }) =>
           timeToFallMs(trend, threshold.signal, Number(headroomBytes)) < BEFORE_CROSSING_MS,
       )
     );
   return (
-    ageMs >= maxSampleIntervalMs(samples, readings, policy) ||
+    ageMs >= RESTING_INTERVAL_MS ||
+    hasEvictionBecomeDue(samples, readings, policy) ||
     thresholds.some((threshold) => {
       const reading = readings.get(threshold.signal);
       const thenBytes = samples.at(-1)?.leftBytes.get(threshold.signal);
@@ -82,18 +84,20 @@ function needsGrowthSample(
 }
 
 /**
- * How long `profile: protect` may leave the pods unread while available memory does not change. An eviction can become due
- * all the same, as when page cache turns active and the kubelet counts it as used.
+ * Whether an eviction is due that was not at the last sample. That can happen while available memory stands still, as when page
+ * cache turns active and the kubelet counts it as used.
  */
-function maxSampleIntervalMs(
+function hasEvictionBecomeDue(
   samples: readonly GrowthSample[],
-  readings: Readings,
+  now: Readings,
   policy: EvictionPolicy,
-): number {
-  const isEvictionDue = withinMargin(samples, readings, policy).some(
-    ({ threshold, reading }) => untilDue(headroomOf(threshold, reading, samples), 0).bytes < 0n,
-  );
-  return isEvictionDue ? SHORTAGE_INTERVAL_MS : RESTING_INTERVAL_MS;
+): boolean {
+  const isDueAt = (readings: Readings): boolean =>
+    withinMargin(samples, readings, policy).some(
+      ({ threshold, reading }) => untilDue(headroomOf(threshold, reading, samples), 0).bytes < 0n,
+    );
+  const last = samples.at(-1);
+  return last !== undefined && isDueAt(now) && !isDueAt(last.readings);
 }
 
 /**

@@ -45,6 +45,7 @@ export interface OutsideUsage {
 /** The memory of the node and its pods at one moment, from which growth is measured. */
 export interface GrowthSample {
   readonly atMs: number;
+  readonly readings: Readings;
   /** For each memory signal, the bytes that were left before an OOM kill. */
   readonly leftBytes: ReadonlyMap<Signal, bigint>;
   /** Each pod's unreclaimable memory, including swap, by cgroup UID. */

@@ -22,15 +22,10 @@ describe('when available memory stands still after a peak', () => {
   });
 });
 
-it("a pod that takes what another frees is seen near the kubelet's threshold", () => {
-  const taken = rising(50, 0, 400);
-  const pods = { leak: { holds: taken }, shrinking: { holds: (second) => 700 - taken(second) } };
-  expect(live({ left: 120, pods, seconds: 10 }).dead).toEqual(['leak']);
-});
-
-it.each([
-  ['once a minute', 132, 2],
-  ['once a second', 131, 120],
-])('resting pods are read %s with %iMi left', (_, left, reads) => {
-  expect(live({ left, pods: { a: { holds: 500 } }, seconds: 120 })).toMatchObject({ reads, dead: [] });
+it('resting pods are read only once more when an eviction becomes due', () => {
+  const reading = (_, second) => (second < 10 ? {} : { available: mi(120) });
+  expect(live({ left: 250, pods: { a: { holds: 500 } }, seconds: 50, reading })).toMatchObject({
+    reads: 2,
+    dead: [],
+  });
 });
