@@ -67,6 +67,8 @@ export interface ReportedEvictionMode {
 /** When and how pods are evicted, while evictions are on. */
 export interface EvictionSetup {
   readonly thresholds: readonly Threshold[];
+  /** The statistics have no disk usage of pods, so no pod can be evicted for a disk threshold. */
+  readonly isWithoutStorage?: boolean;
   readonly evictor: string;
   readonly hasKubelet: boolean;
 }

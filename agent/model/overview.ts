@@ -85,6 +85,7 @@ const verdict: z.ZodType<VerdictEntry> = z.object({
   pod: text.nullable(),
   reason: text.nullable(),
   why: text,
+  imagesFirst: z.literal(true).optional(),
 });
 
 /** A cgroup's memory files as they are now, and the protection that counts in node-wide reclaim. */

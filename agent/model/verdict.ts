@@ -20,6 +20,8 @@ export interface VerdictEntry {
   readonly reason: string | null;
   /** Why this pod and not the one after it, or why none. */
   readonly why: string;
+  /** Set if `pod` goes for a filesystem with images, of which a kubelet would first delete the unused ones. */
+  readonly imagesFirst?: true;
 }
 
 /** What is taken for granted where the agent would know. */

@@ -17,6 +17,13 @@ export function assumptionLines(assumes: readonly Assumption[]): readonly string
   return assumes.length === 0 ? [] : [`Assumed: ${assumptionsText(assumes)}.`];
 }
 
+export const IMAGES_FIRST = 'A kubelet deletes unused images first, and evicts only if that is not enough';
+
+/** One line if any of the verdicts evicts a pod for a filesystem with images; otherwise none. */
+export function imageLines(verdicts: readonly Pick<VerdictEntry, 'imagesFirst'>[]): readonly string[] {
+  return verdicts.some(({ imagesFirst }) => imagesFirst === true) ? [`${IMAGES_FIRST}.`] : [];
+}
+
 type Occasion = Omit<VerdictEntry, 'pod' | 'reason' | 'why'>;
 
 /** The first half of a verdict's sentence. */

@@ -111,7 +111,7 @@ describe('pending release', () => {
     const thresholds = [hard('memory.available', '1000Mi'), hard('nodefs.available', '10Gi')];
     const story = new Story(policyOf(thresholds));
     const disk = { memoryWorkingSetBytes: 500n * MI, ephemeralStorageBytes: 3n * MI };
-    const pods = [used('a', { usage: disk }), used('b', { usage: { ephemeralStorageBytes: 1n * MI } })];
+    const pods = [used('a', { usage: disk }), used('b', { usage: { ephemeralStorageBytes: 6000n * MI } })];
     const low = { 'memory.available': '600Mi', 'nodefs.available': '10237Mi' } as const;
     expect(story.look(0, low, { pods }).evict).toEqual(EVICTS('a'));
     expect(story.look(1, low, { pods }).evict).toEqual([]);

@@ -74,7 +74,7 @@ describe('a limit on local storage', () => {
 });
 
 describe('a filesystem', () => {
-  const MEASURED = { 'ephemeral-storage': { usedBytes: 1, inodesUsed: 1 } };
+  const MEASURED = { 'ephemeral-storage': { usedBytes: 900, inodesUsed: 900 } };
 
   it.each([
     ['nodefs.available', 'availableBytes', 'capacityBytes'],

@@ -56,7 +56,7 @@ describe('which threshold is served', () => {
   const everything = {
     memoryWorkingSetBytes: 500n * MI,
     processCount: 10n,
-    ephemeralStorageBytes: 50n * MI,
+    ephemeralStorageBytes: 1024n * MI,
     inodes: 9n,
   };
   const pods = [used('a', { usage: everything })];
@@ -229,10 +229,10 @@ describe('excluded pods', () => {
 describe('the filesystems', () => {
   const disk = [hard('nodefs.available', '1Gi')];
 
-  it('nothing is garbage-collected first, so a pod is evicted at once, in every layout', () => {
+  it('a pod that holds half of the threshold is evicted at once, in every layout', () => {
     for (const compat of BOTH) {
       for (const layout of ['single', 'dedicated-imagefs', 'split'] as const) {
-        const pods = [used('a', { usage: { logsBytes: 5n } })];
+        const pods = [used('a', { usage: { logsBytes: 512n * MI } })];
         const story = new Story(policyOf(disk, { compat }));
         expect(story.look(0, { 'nodefs.available': '50Mi' }, { pods, layout }).evict).toEqual([
           'a nodefs.available hard 1',
@@ -251,7 +251,7 @@ describe('the filesystems', () => {
     expect(evicted('nodeqos')).toEqual(['hog nodefs.inodesFree hard 1']);
     expect(evicted('kubelet')).toEqual(['tiny nodefs.inodesFree hard 1']);
   });
-  it('split image filesystems are measured; for the kubelet the smallest request ranks first', () => {
+  it('no pod is evicted for a split image filesystem; for the kubelet the smallest request ranks first', () => {
     const pods = [
       used('large', { storage: '1Gi', usage: { rootfsBytes: 3000n * MI } }),
       used('none', { usage: { rootfsBytes: 1n } }),
@@ -262,7 +262,7 @@ describe('the filesystems', () => {
         { 'imagefs.available': '5Mi' },
         { pods, layout: 'split' },
       ).evict;
-    expect(look('nodeqos')).toEqual(['large imagefs.available hard 1']);
+    expect(look('nodeqos')).toEqual([]);
     expect(look('kubelet')).toEqual(['none imagefs.available hard 1']);
   });
   it('resources of the whole pod do not hide a request of storage; the kubelet does not see it', () => {

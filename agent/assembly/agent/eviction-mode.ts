@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EvictionSetup, ReportedEvictionMode } from '#agent/model/agent-event.ts';
 import type { ActiveConfiguration } from '#agent/run/agent.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
-import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import { defined } from '#config/text/defined.ts';
 
 /** The eviction mode of a configuration, as events carry it. */
@@ -28,16 +27,24 @@ export class EvictionModeReporter {
     this.#reporter = reporter;
   }
 
-  async report({ mode, ...config }: Pick<ActiveConfiguration, 'mode' | 'eviction'>): Promise<void> {
+  async report({
+    mode,
+    ...config
+  }: Pick<ActiveConfiguration, 'mode' | 'eviction' | 'reader'>): Promise<void> {
     const now = reportedEvictionMode(config);
     const before = this.#last;
     this.#last = now;
     if (mode === 'dry-run' || isDeepStrictEqual(now, before)) return;
-    const setup = now.evictions === 'on' ? setupOf(config.eviction) : undefined;
+    const setup = now.evictions === 'on' ? setupOf(config) : undefined;
     await this.#reporter.event({ kind: 'standing', ...now, setup });
   }
 }
 
-function setupOf({ policy, evictor, node }: EvictionRules): EvictionSetup {
-  return { thresholds: policy.thresholds, evictor: evictor.name, hasKubelet: node?.hasKubelet === true };
+function setupOf({ eviction, reader }: Pick<ActiveConfiguration, 'eviction' | 'reader'>): EvictionSetup {
+  return {
+    thresholds: eviction.policy.thresholds,
+    isWithoutStorage: reader.isWithoutStorage,
+    evictor: eviction.evictor.name,
+    hasKubelet: eviction.node?.hasKubelet === true,
+  };
 }

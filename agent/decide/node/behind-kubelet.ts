@@ -1,9 +1,11 @@
+import type { ConfigProblem } from '#config/diagnostic.ts';
+import type { BothSettings, Capacities } from '#config/eviction/capacity.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
-import { amountText } from '../signals/usage.ts';
+import { amountText, isDiskSignal } from '../signals/usage.ts';
 
 /** A threshold of nodeqos.yaml that has no effect, with its key and the reason. */
 export interface UselessThreshold {
@@ -20,12 +22,9 @@ export function thresholdsBehindKubelet(
   { profile, eviction }: NodeQosSettings,
   { hasKubelet, capacityBytes }: NodeFacts,
 ): readonly UselessThreshold[] {
-  const acts = eviction.actsByProfile === true ? hasKubelet : eviction.alongsideKubelet === 'act';
-  if (!acts || !eviction.enabled) return [];
-  return (eviction.thresholds ?? []).flatMap((own) => {
-    const first = kubelet.evictionThresholds.find(
-      (other) => !own.derived && covers(other, own, capacityBytes),
-    );
+  return thresholdsBesideKubelet(eviction, hasKubelet).flatMap((own) => {
+    const capacity = own.signal === 'memory.available' ? capacityBytes : undefined;
+    const first = kubelet.evictionThresholds.find((other) => covers(other, own, capacity));
     if (first === undefined) return [];
     const forMemory =
       profile === 'protect'
@@ -33,27 +32,53 @@ export function thresholdsBehindKubelet(
         : 'set profile: protect in place of eviction.thresholds';
     const remedy =
       own.signal === 'memory.available'
-        ? `${forMemory} to have one derived`
-        : 'leave this signal to the kubelet';
+        ? `raise it, or ${forMemory} to have one derived`
+        : `${isDiskSignal(own.signal) ? '' : 'raise it, or '}leave this signal to the kubelet`;
     return {
       path: `eviction.thresholds.${own.type}`,
-      message: `${own.signal} of ${statedText(own)} has no effect alongside the kubelet, whose own ${statedText(first)} is met no later; raise it, or ${remedy}`,
+      message: `${own.signal} of ${statedText(own)} has no effect alongside the kubelet, whose own ${statedText(first)} is met no later; ${remedy}`,
     };
   });
 }
 
+/** The configured disk thresholds that can be met before the kubelet's, which is when the kubelet deletes unused images. */
+export function diskThresholdsBeforeKubelet(
+  { kubelet, nodeqos }: BothSettings,
+  { bySignal }: Capacities,
+  hasKubelet: boolean,
+): readonly ConfigProblem[] {
+  return thresholdsBesideKubelet(nodeqos.eviction, hasKubelet).flatMap((own) => {
+    const { signal, type } = own;
+    const hard = kubelet.evictionThresholds.find((one) => one.signal === signal && one.type === 'hard');
+    if (!isDiskSignal(signal) || (hard !== undefined && covers(hard, own, bySignal.get(signal)))) return [];
+    const isComparable = hard === undefined || 'quantity' in hard.value === 'quantity' in own.value;
+    const verb = isComparable || bySignal.has(signal) ? 'is' : 'may be';
+    const comparison =
+      hard === undefined
+        ? "has no counterpart among the kubelet's hard thresholds"
+        : `${verb} above the kubelet's own ${statedText(hard)}`;
+    return {
+      path: ['eviction', 'thresholds', type],
+      message: `${signal} of ${statedText(own)} ${comparison}, so nodeqos can evict pods before the kubelet frees space, as by deleting unused images; set this threshold in the KubeletConfiguration instead`,
+    };
+  });
+}
+
+/** The thresholds that nodeqos.yaml states, if nodeqos evicts for them beside a kubelet. */
+function thresholdsBesideKubelet(
+  { enabled, actsByProfile, alongsideKubelet, thresholds = [] }: NodeQosSettings['eviction'],
+  hasKubelet: boolean,
+): readonly Threshold[] {
+  const acts = actsByProfile === true ? hasKubelet : alongsideKubelet === 'act';
+  return acts && enabled ? thresholds.filter(({ derived }) => !derived) : [];
+}
+
 /** Whether this kubelet threshold is a hard one that is met no later than nodeqos' `own`. */
-function covers(
-  { signal, type, value }: Threshold,
-  own: Threshold,
-  capacityBytes: bigint | undefined,
-): boolean {
+function covers({ signal, type, value }: Threshold, own: Threshold, capacity: bigint | undefined): boolean {
   if (signal !== own.signal || type !== 'hard') return false;
   if ('percentage' in value && 'percentage' in own.value) return value.percentage >= own.value.percentage;
   if ('quantity' in value && 'quantity' in own.value) return value.quantity >= own.value.quantity;
-  // Comparing a quantity with a percentage needs the capacity, which is known here only for memory.available.
-  if (signal !== 'memory.available' || capacityBytes === undefined) return false;
-  return amountIn(value, capacityBytes) >= amountIn(own.value, capacityBytes);
+  return capacity !== undefined && amountIn(value, capacity) >= amountIn(own.value, capacity);
 }
 
 /** A threshold's amount or percentage, as a configuration would state it. */

@@ -14,7 +14,7 @@ import type { NodeFacts } from '#config/eviction/derived.ts';
 import { evictionThresholds, ignoresUsableSwap, type WhatIf } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { alwaysMetWarnings } from '../eviction/thresholds/thresholds.ts';
-import { thresholdsBehindKubelet } from './behind-kubelet.ts';
+import { diskThresholdsBeforeKubelet, thresholdsBehindKubelet } from './behind-kubelet.ts';
 import { softThresholdWarning } from './soft-threshold.ts';
 
 export interface SettingWarning extends SettingProblem {
@@ -44,6 +44,11 @@ export function settingWarnings(settings: BothSettings, context: SettingContext)
   const soft = facts.hasKubelet || mayHaveKubelet ? softThresholdWarning(kubelet, nodeqos, facts) : undefined;
   return [
     ...coded('threshold-behind-kubelet', 'nodeqos', behind),
+    ...coded(
+      'disk-threshold-before-kubelet',
+      'nodeqos',
+      diskThresholdsBeforeKubelet(settings, capacities, facts.hasKubelet || mayHaveKubelet),
+    ),
     ...coded(
       'swap-not-counted',
       'nodeqos',

@@ -15,7 +15,7 @@ import { withheldFor } from '../eviction/verdict/reasons.ts';
 import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
 import { countedReadings } from '../signals/accounting.ts';
-import { amountText, isInBytes, starvedResource } from '../signals/usage.ts';
+import { amountText, holdsImages, isInBytes, starvedResource } from '../signals/usage.ts';
 import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
 
 const PROMOTIONS = {
@@ -151,7 +151,8 @@ export function verdictEntry({
     next.firstBy !== 'growth' &&
     next.firstBy !== 'stand-in';
   const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would come first' : ''}`;
-  return { ...occasion, pod: podName(next.pod), reason: null, why };
+  const imagesFirst = holdsImages(rules.signal, rules.layout) ? true : undefined;
+  return { ...occasion, pod: podName(next.pod), reason: null, why, imagesFirst };
 }
 
 /** The queue as ranking entries. If the verdict evicts no pod, no entry claims that its pod will be evicted. */

@@ -3,7 +3,7 @@ import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { sumOfKnown } from '#config/numbers/bytes.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
-import type { Amount, Signal } from '#config/signal.ts';
+import { type Amount, conditionOf, type Signal } from '#config/signal.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { countedMemoryBytes, type MemoryAccounting } from './accounting.ts';
 
@@ -26,6 +26,23 @@ export function starvedResource(signal: Signal): StarvedResource {
     case 'imagefs.inodesFree':
     case 'nodefs.inodesFree':
       return 'inodes';
+  }
+}
+
+/** Whether a signal is about a filesystem's space or inodes. */
+export function isDiskSignal(signal: Signal): boolean {
+  return conditionOf(signal) === 'DiskPressure';
+}
+
+/** Whether images are on the signal's filesystem, so that a kubelet deletes unused ones first (buildSignalToNodeReclaimFuncs). */
+export function holdsImages(signal: Signal, layout: FilesystemLayout): boolean {
+  switch (layout) {
+    case 'single':
+      return isDiskSignal(signal);
+    case 'dedicated-imagefs':
+      return isDiskSignal(signal) && !signal.startsWith('nodefs.');
+    case 'split':
+      return signal.startsWith('imagefs.');
   }
 }
 

@@ -17,6 +17,7 @@ import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
 import { roomTaintText } from '#agent/text/room-taint.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
+import { IMAGES_FIRST } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { evictionModeText } from './eviction-mode-text.ts';
 import { orderText } from './eviction-text.ts';
@@ -289,6 +290,14 @@ function freezeClauses(
 /** A dry run frees nothing, so it never gets to the pods that would follow. */
 const NOT_ENOUGH = 'This pod alone would not be enough, so more pods could follow';
 
+function dryRunText(order: EvictionOrder): string {
+  return [
+    `would evict ${orderText(order)}`,
+    ...(order.isNotEnough === true ? [NOT_ENOUGH] : []),
+    ...(order.imagesFirst === true ? [IMAGES_FIRST] : []),
+  ].join('. ');
+}
+
 function outcomeLine({
   order,
   evictor,
@@ -326,7 +335,7 @@ function outcomeLine({
     case 'dry-run':
       return {
         level: 'notice',
-        text: `would evict ${orderText(order)}${order.isNotEnough === true ? `. ${NOT_ENOUGH}` : ''}`,
+        text: dryRunText(order),
       };
     case 'still-there':
       return {

@@ -1,5 +1,6 @@
 // What the log says when evictions are turned on or off. Alongside a kubelet, `enforce` alone does not say whether pods are evicted.
 
+import { isDiskSignal } from '#agent/decide/signals/usage.ts';
 import type { EvictionSetup, ReportedEvictionMode } from '#agent/model/agent-event.ts';
 import { thresholdAmountText } from '#agent/text/threshold-amount.ts';
 import { isProtectThreshold, type Threshold } from '#config/signal.ts';
@@ -23,10 +24,18 @@ function modeText(evictions: ReportedEvictionMode['evictions'], because: string 
   return because === undefined ? mode : `${mode} (${because})`;
 }
 
-function setupTexts({ thresholds, evictor, hasKubelet }: EvictionSetup): readonly string[] {
-  const listed = thresholds.filter(({ derived }) => !derived).map(thresholdText);
+const NO_DISK_USAGE = "the pods' disk usage is not measured (stats.source: kubelet:URL has it)";
+
+function setupTexts({ thresholds, isWithoutStorage, evictor, hasKubelet }: EvictionSetup): readonly string[] {
+  const stated = thresholds.filter(({ derived }) => !derived);
+  const unmeasured = stated.filter(({ signal }) => isWithoutStorage === true && isDiskSignal(signal));
+  const evicting = stated.filter((one) => !unmeasured.includes(one));
+  const signals = [...new Set(unmeasured.map(({ signal }) => signal))];
   return [
-    `thresholds: ${listed.join(', ') || 'none'}`,
+    `thresholds: ${evicting.map(thresholdText).join(', ') || 'none'}`,
+    ...(signals.length === 0
+      ? []
+      : [`no pod is evicted for ${signals.join(' or ')}, since ${NO_DISK_USAGE}`]),
     `evictor: ${evictor}`,
     ...(hasKubelet || evictor === 'api' ? [] : ['no kubelet runs here, so nodeqos kills pods itself']),
   ];

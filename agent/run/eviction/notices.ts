@@ -149,7 +149,7 @@ export class EvictionNotices {
       const topic = `${one.signal} ${one.waitsFor ?? one.pod ?? ''}`;
       const before = this.#withheld.get(topic);
       this.#withheld.set(topic, one);
-      if (before === undefined || (one.waitsFor === undefined && before.why !== one.why)) {
+      if (before === undefined || (one.waitsFor === undefined && !isSameReason(before, one))) {
         await this.#reporter.event({ kind: 'no-eviction', ...one });
       }
     }
@@ -190,6 +190,11 @@ export function outcomeEvent(
 export function dryRunEvent(order: EvictionOrder, because: string | undefined): AgentEvent {
   const outcome = { kind: 'dry-run', because } as const;
   return { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: undefined, tookMs: 0 };
+}
+
+/** What the pods hold of a disk changes with every sample, which is no news. */
+function isSameReason(before: Withheld, now: Withheld): boolean {
+  return now.reason === 'pods-hold-little' ? before.reason === now.reason : before.why === now.why;
 }
 
 function triggerKey({ trigger }: PressureOrder): string {

@@ -241,6 +241,7 @@ const verdict = fields({
   pod: text.nullable(),
   reason: code.nullable(),
   why: text.min(1),
+  imagesFirst: z.literal(true).optional(),
 });
 const assumes = z.array(code);
 

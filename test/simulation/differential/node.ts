@@ -1,6 +1,6 @@
 // The node of a scene: what its pods use, and how they end. It knows nothing of thresholds.
 import { SimTime } from '#test/fakes/simulation/sim-time.ts';
-import { RESOURCES, type Resource, type Scene, type ScenePod } from './scene.ts';
+import { type Growth, RESOURCES, type Resource, type Scene, type ScenePod } from './scene.ts';
 
 const STEP_MS = 50;
 const PLENTY = 50_000;
@@ -51,6 +51,7 @@ export class SceneNode {
   leastMemoryMi = Infinity;
   onStep: () => void = () => undefined;
   readonly #capacities: ReadonlyMap<Resource, number>;
+  #grownOutside = 0;
 
   constructor(scene: Scene) {
     this.scene = scene;
@@ -119,12 +120,14 @@ export class SceneNode {
   }
 
   #used(resource: Resource): number {
-    return this.pods.reduce((sum, { uses }) => sum + uses[resource], 0);
+    const outside = this.scene.outside?.resource === resource ? this.#grownOutside : 0;
+    return this.pods.reduce((sum, { uses }) => sum + uses[resource], outside);
   }
 
   #scheduleStep(): void {
     this.time.in(STEP_MS, () => {
       for (const pod of this.pods) this.#advance(pod);
+      this.#grownOutside += this.#growthNow(this.scene.outside) ?? 0;
       this.leastMemoryMi = Math.min(this.leastMemoryMi, this.available('memory'));
       this.onStep();
       this.#scheduleStep();
@@ -147,15 +150,22 @@ export class SceneNode {
     if (pod.isRemoved) Object.assign(pod.uses, { disk: 0, inodes: 0 });
   }
 
-  /** There is no OOM killer: growth stalls once nothing is left. */
   #grow(pod: NodePod): void {
-    if (pod.spec.growth === undefined) return;
+    const { growth } = pod.spec;
+    const amount = this.#growthNow(growth);
+    if (growth === undefined || amount === undefined) return;
+    pod.uses[growth.resource] += amount;
+    pod.grewAtMs = this.time.nowMs;
+  }
+
+  /** How much a growth takes at this step; undefined if it rests. There is no OOM killer: it stalls once nothing is left. */
+  #growthNow(growth: Growth | undefined): number | undefined {
+    if (growth === undefined) return undefined;
     const { nowMs } = this.time;
-    const { resource, perSecond, fromSeconds = 0, untilSeconds = Infinity, everySeconds } = pod.spec.growth;
+    const { resource, perSecond, fromSeconds = 0, untilSeconds = Infinity, everySeconds } = growth;
     const everyMs = everySeconds === undefined ? STEP_MS : everySeconds * 1000;
-    if (nowMs <= fromSeconds * 1000 || nowMs > Math.round(untilSeconds * 1000)) return;
-    if (everySeconds !== undefined && nowMs % everyMs !== 0) return;
-    pod.uses[resource] += Math.min((perSecond * everyMs) / 1000, this.available(resource));
-    pod.grewAtMs = nowMs;
+    if (nowMs <= fromSeconds * 1000 || nowMs > Math.round(untilSeconds * 1000)) return undefined;
+    if (everySeconds !== undefined && nowMs % everyMs !== 0) return undefined;
+    return Math.min((perSecond * everyMs) / 1000, this.available(resource));
   }
 }

@@ -4,7 +4,7 @@ import { type Growth, type Resource, type Scene, type ScenePod, step } from './s
 const HARD_BELOW = 300;
 const SOFT_BELOW = 450;
 
-/** A scene in which one pod takes too much of one resource, and at most one thing goes wrong besides a slow victim. */
+/** A scene in which a pod or images take too much of one resource, and at most one thing goes wrong besides a slow victim. */
 export function sceneOf(seed: number): Scene {
   const random = new SimRandom(seed);
   const resource = pick<Resource>(random, 'memory', 'memory', 'memory', 'disk', 'inodes', 'pids');
@@ -25,7 +25,23 @@ export function sceneOf(seed: number): Scene {
     hasPodsLimit: pick(random, false, true),
     neverKills: hasKubelet && pick(random, false, false, false, true),
   };
-  return { ...scene, ...complication(random, scene, resource) };
+  const complicated = { ...scene, ...complication(random, scene, resource) };
+  const isByImages = (resource === 'disk' || resource === 'inodes') && pick(random, false, false, true);
+  return isByImages ? filledByImages(complicated, resource) : complicated;
+}
+
+/** The growth is outside the pods, which hold a tenth as much, so that some scenes fall on each side of half the threshold. */
+function filledByImages(scene: Scene, resource: Resource): Scene {
+  const grows = ({ growth }: ScenePod): boolean => growth?.resource === resource;
+  return {
+    ...scene,
+    outside: scene.pods.find(grows)?.growth,
+    pods: scene.pods.map((pod) => ({
+      ...pod,
+      uses: { ...pod.uses, [resource]: Math.ceil((pod.uses[resource] ?? 0) / 10) },
+      growth: grows(pod) ? undefined : pod.growth,
+    })),
+  };
 }
 
 /** The index keeps the amounts apart, since the kubelet breaks ties at random. */

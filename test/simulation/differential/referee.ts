@@ -30,6 +30,12 @@ export async function refereed(scene: Scene): Promise<Outcome> {
   return { node: referee.node, breaches: [...referee.breaches] };
 }
 
+/** Whether these pods together hold less than half of a threshold for disk space or inodes. */
+function holdLittle(pods: readonly NodePod[], { resource, below }: SceneThreshold): boolean {
+  const held = pods.reduce((sum, { uses }) => sum + uses[resource], 0);
+  return (resource === 'disk' || resource === 'inodes') && held < below / 2;
+}
+
 class Referee implements Watcher {
   readonly node: SceneNode;
   readonly object = new NodeObject();
@@ -59,6 +65,7 @@ class Referee implements Watcher {
     if (threshold === undefined) throw new Error(`the scene has no ${type} threshold for ${signal}`);
     if (resource === 'memory') this.#chosenForMemory.add(victim);
     this.#checkOrder(victim, resource);
+    this.#checkShare(victim, threshold);
     this.#checkNeed(victim, threshold, signal === 'allocatableMemory.available');
   }
 
@@ -81,6 +88,15 @@ class Referee implements Watcher {
     const isTie = first !== undefined && excessOf(first, resource) === excessOf(victim, resource);
     if (first !== undefined && this.#isEvictable(first) && !isTie && this.node.scene.outage === undefined)
       this.#breach(`order: ${victim.name} goes, but the kubelet would evict ${first.name}`);
+  }
+
+  /** No pod goes for a disk of which the pods that can go hold little. A budget may have recovered, so its pod counts. */
+  #checkShare(victim: NodePod, threshold: SceneThreshold): void {
+    const holders = this.node.listed.filter(
+      (pod) => pod.spec.isProtected !== true && (pod.stop === undefined || this.#hasLongGrace(pod)),
+    );
+    if (holdLittle(holders, threshold))
+      this.#breach(`share: ${victim.name} goes although the pods hold little of the ${threshold.resource}`);
   }
 
   /** No pod goes while those that are terminating will free enough. */
@@ -115,13 +131,16 @@ class Referee implements Watcher {
       if (nowMs - sinceMs > PATIENCE_MS) this.#breach(`delay: ${what}`);
   }
 
-  #undoneAt({ resource, graceSeconds }: SceneThreshold): readonly string[] {
+  #undoneAt(threshold: SceneThreshold): readonly string[] {
+    const { resource, graceSeconds } = threshold;
     const { scene, pods, time } = this.node;
     const [first] = kubeletRanking(this.node, resource);
     // After an outage, the next request can be 5 s away.
     const isDown = time.nowMs < ((scene.outage?.untilSeconds ?? -Infinity) + 5) * 1000;
     if (first === undefined || first.spec.isProtected === true || isDown || this.#isKubeletLate) return [];
     if (scene.hasKubelet && excessOf(first, resource) <= 0) return [];
+    const holders = pods.filter((pod) => this.#isEvictable(pod) || (pod === first && pod.stop !== undefined));
+    if (holdLittle(holders, threshold)) return [];
     const stopping = pods.filter((pod) => pod.stop !== undefined && time.nowMs < pod.exitsAtMs + 20_000);
     if (stopping.length === 0) return this.#isEvictable(first) ? [`no pod is evicted for ${resource}`] : [];
     const mayShorten = graceSeconds === undefined && scene.neverKills !== true;

@@ -58,6 +58,8 @@ export interface Scene {
   /** What is available at the start. There is plenty of the other resources. */
   readonly available: Readonly<Partial<Record<Resource, number>>>;
   readonly pods: readonly ScenePod[];
+  /** Growth outside the pods, as when images are pulled. */
+  readonly outside?: Growth;
   readonly maxPodGraceSeconds?: number;
   /** Whether kubepods has a memory limit that is as tight as the node's, so that both memory signals are met together. */
   readonly hasPodsLimit?: boolean;

@@ -1,6 +1,8 @@
-// The reasons for not evicting a pod, and their messages. A message stays the same from tick to tick, so that it is logged once.
+// The reasons for not evicting a pod, and their messages. A message is logged whenever it changes, so most have no figures.
 
+import { amountText, isInBytes } from '#agent/decide/signals/usage.ts';
 import type { Withheld } from '#agent/model/eviction.ts';
+import { counted, humanBytes } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { formatDuration, HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import type { Signal } from '#config/signal.ts';
@@ -27,6 +29,14 @@ type NodeSkipReason =
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   | { readonly kind: 'outside-pods' }
+  /** The evictable pods have only `held` of a filesystem's bytes or inodes, and are evicted only from `needed` on. */
+  | {
+      readonly kind: 'pods-hold-little';
+      readonly signal: Signal;
+      readonly held: bigint;
+      readonly needed: bigint;
+      readonly holder: DiskHolder;
+    }
   | UnhandledShortage
   /** `pod` is causing the shortage, but cannot be evicted. `behind` says why not. */
   | { readonly kind: 'cause-stays'; readonly pod: string; readonly behind: SkipReason }
@@ -36,6 +46,12 @@ type NodeSkipReason =
       readonly skipReasons: readonly SkipReason[];
       readonly unlistedPods: number;
     };
+
+/** What fills a disk of which the evictable pods hold little. */
+export type DiskHolder =
+  | { readonly kind: 'skipped-pod'; readonly pod: string; readonly behind: SkipReason }
+  | { readonly kind: 'unmeasured-pods'; readonly count: number }
+  | { readonly kind: 'images' | 'other-files' };
 
 /** Why `profile: protect` evicts no pod although memory is short. */
 type UnhandledShortage =
@@ -163,6 +179,9 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   }),
   'host-short': () => ({
     why: "this node is a container that is within its own limit; other processes have used up the host's memory",
+  }),
+  'pods-hold-little': (skipReason) => ({
+    why: `${diskShareText(skipReason)}; ${diskHolderText(skipReason.holder)}`,
   }),
   'no-cause': (skipReason) => ({ why: noGrowingPodText(skipReason) }),
   'bounded-growth': ({ pod }) => ({
@@ -320,6 +339,25 @@ function noGrowingPodText({
   return furthestOver === undefined
     ? diagnostic
     : `${diagnostic}; raise the memory request of ${furthestOver}, which exceeds it the most`;
+}
+
+function diskShareText({ signal, held, needed }: SkipReasonOf<'pods-hold-little'>): string {
+  const amount = isInBytes(signal) ? humanBytes(held) : counted(held, 'inode', 'inodes');
+  const share = held === 0n ? 'nothing' : `only ${amount}`;
+  return `the evictable pods hold ${share} on this filesystem, less than half of the threshold (${amountText(signal, needed)})`;
+}
+
+function diskHolderText(holder: DiskHolder): string {
+  switch (holder.kind) {
+    case 'skipped-pod':
+      return `${holder.pod} holds more, but is skipped: ${skipText(holder.behind)}`;
+    case 'unmeasured-pods':
+      return `${counted(BigInt(holder.count), 'pod is', 'pods are')} not measured, and may hold more`;
+    case 'images':
+      return 'images or other files fill it, and unlike a kubelet, nodeqos cannot delete unused images first';
+    case 'other-files':
+      return 'files outside the pods fill it';
+  }
 }
 
 function afterRefusalText({ refused, why, leftTo }: SkipReasonOf<'room-refused' | 'stepped-back'>): string {

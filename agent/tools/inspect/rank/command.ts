@@ -7,7 +7,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { reportWarnings, type Screen } from '#agent/io.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { humanBytes } from '#agent/text/human.ts';
-import { assumptionLines, occasionText, verdictSentence } from '#agent/text/verdict.ts';
+import { assumptionLines, imageLines, occasionText, verdictSentence } from '#agent/text/verdict.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
 import { API_VERSION } from '#config/api-version.ts';
@@ -64,7 +64,10 @@ export const rankCommand = defineCommand({
       io,
       args.output,
       document,
-      () => `${rankingTable(signal, ranking, io)}${footnotes(ranking, io)}`,
+      () =>
+        `${rankingTable(signal, ranking, io)}${footnotes(ranking)
+          .map((text) => paragraph(text, io))
+          .join('')}`,
     );
     return EXIT.ok;
   },
@@ -178,14 +181,15 @@ function cacheNote({ pageCacheBytes }: RankedPod, screen: Screen): string {
   return paragraph(`${humanBytes(pageCacheBytes)} ${note}`, screen);
 }
 
-/** Notes on another signal whose shortage would be handled first, and on what the answer assumes. */
-function footnotes({ verdicts }: Ranking, screen: Screen): string {
-  if (verdicts === undefined) return '';
+/** Notes on another signal whose shortage would be handled first, on images, and on what the answer assumes. */
+function footnotes(ranking: Ranking): readonly string[] {
+  const { verdicts } = ranking;
+  if (verdicts === undefined) return imageLines([ranking]);
   const { next, assumes } = verdicts;
   const verdict = shownVerdict(verdicts);
   const isSame = next.state === verdict.state && next.pod === verdict.pod && next.reason === verdict.reason;
-  const other = next.state === 'ahead' || isSame ? [] : [verdictSentence(next)];
-  return [...other, ...assumptionLines(assumes)].map((text) => paragraph(text, screen)).join('');
+  const other = next.state === 'ahead' || isSame ? [] : [next];
+  return [...other.map(verdictSentence), ...imageLines([verdict, ...other]), ...assumptionLines(assumes)];
 }
 
 function podLine(pod: RankedPod, screen: Screen): string {

@@ -4,7 +4,7 @@ import { skipLabel } from '#agent/decide/eviction/verdict/reasons.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { type Compatibility } from '#agent/decide/pods/resources.ts';
-import { starvedResource } from '#agent/decide/signals/usage.ts';
+import { isDiskSignal, starvedResource } from '#agent/decide/signals/usage.ts';
 import { type LoadContext, type NodeParams } from '#agent/inputs/params.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { type FirstTick, firstTickOf } from '#agent/tools/shared/first-tick.ts';
@@ -27,6 +27,8 @@ export interface Ranking {
   /** Whether usage leaves out active page cache, and so is not the working set. */
   readonly isWithoutCache: boolean;
   readonly noThreshold?: VerdictEntry['noThreshold'];
+  /** Set if a pod is named for a filesystem with images. */
+  readonly imagesFirst?: true;
   /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
   readonly verdicts?: {
     readonly verdict: VerdictEntry;
@@ -50,16 +52,18 @@ export async function rankNodePods(params: NodeParams & RankParams, context: Loa
     policy: { ...tick.policy, groups: params.groups ?? tick.policy.groups },
   });
   const queue = evictionQueue(situation, signal);
+  const verdict = verdictEntry(queue);
   const ranking = {
     order: queueEntries(queue),
     skipLabels: queue.queue.map(({ skipReason }) => (skipReason === undefined ? '' : skipLabel(skipReason))),
     isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
     noThreshold: queue.noThreshold,
+    imagesFirst: verdict.imagesFirst,
     warnings: rankingWarnings(node, tick, queue.rules),
   };
   if (compat === 'kubelet') return ranking;
   const next = verdictEntry(evictionQueue(situation));
-  return { ...ranking, verdicts: { verdict: verdictEntry(queue), next, assumes: tick.assumes } };
+  return { ...ranking, verdicts: { verdict, next, assumes: tick.assumes } };
 }
 
 /** Warnings about inputs that make the ranking unreliable. */
@@ -68,12 +72,11 @@ export function rankingWarnings(
   { warnings }: FirstTick,
   rules: RankingRules,
 ): readonly Warning[] {
-  const resource = starvedResource(rules.signal);
   return [
     ...node.warnings,
     ...warnings.ofList,
     ...warnings.ofUsage,
-    ...(resource === 'disk' || resource === 'inodes' ? storageWarning(node) : []),
+    ...(isDiskSignal(rules.signal) ? storageWarning(node) : []),
     ...podGroupWarnings(node.pods, rules),
   ];
 }

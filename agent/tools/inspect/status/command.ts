@@ -12,7 +12,7 @@ import type { AgentView } from '#agent/model/agent-state.ts';
 import type { HostFacts } from '#agent/model/node.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { roomTaintText } from '#agent/text/room-taint.ts';
-import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
+import { assumptionLines, imageLines, verdictSentence } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
@@ -129,7 +129,8 @@ function stateText(
 }
 
 function verdictLines({ verdict, assumes = [] }: NodeStatus): readonly string[] {
-  return verdict === undefined ? [] : [visible(verdictSentence(verdict)), ...assumptionLines(assumes)];
+  if (verdict === undefined) return [];
+  return [visible(verdictSentence(verdict)), ...imageLines([verdict]), ...assumptionLines(assumes)];
 }
 
 /** Thresholds whose signal was not observed. */

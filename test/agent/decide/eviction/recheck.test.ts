@@ -91,7 +91,7 @@ describe('the recheck just before an eviction', () => {
     const story = new Story(policyOf([hard('imagefs.available', '2Gi')]));
     const pods = [
       used('a', { usage: { rootfsBytes: GI, logsBytes: GI } }),
-      used('b', { usage: { rootfsBytes: 1n } }),
+      used('b', { priority: 1, usage: { rootfsBytes: GI } }),
     ];
     const layout = 'dedicated-imagefs';
     story.look(0, { 'imagefs.available': '1Gi' }, { pods, layout });

@@ -9,7 +9,7 @@ import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { humanBytes, ordinal, preciseBytes } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
-import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
+import { assumptionLines, imageLines, verdictSentence } from '#agent/text/verdict.ts';
 import { verdictSentences } from '#agent/tools/limits/outlook-text.rules.ts';
 import type { PodEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import { taintLines } from '#agent/tools/whatif/rules/taints/taint-report.ts';
@@ -134,6 +134,7 @@ export function explanationSections(
       sentences: [
         ...positionLines(positions),
         verdictSentence(next),
+        ...imageLines([...positions.map(({ verdict }) => verdict), next]),
         ...assumptionLines(assumes),
         ...(taints === null ? [] : taintLines(taints)),
         ...shutdownLine(facts),

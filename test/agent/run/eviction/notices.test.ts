@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { type SkipReason, withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
+import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { EventReporter } from '#agent/run/event-reporter.ts';
+import { EvictionNotices } from '#agent/run/eviction/notices.ts';
+
+it("a short disk is reported when the reason changes, and not whenever the pods' share does", async () => {
+  const events: AgentEvent[] = [];
+  const reporter = { event: (event: AgentEvent) => Promise.resolve(void events.push(event)) };
+  const notices = new EvictionNotices(reporter as unknown as EventReporter);
+  const signal = 'nodefs.inodesFree';
+  const holding = (held: bigint): SkipReason => ({
+    kind: 'pods-hold-little',
+    signal,
+    held,
+    needed: 500n,
+    holder: { kind: 'images' },
+  });
+  for (const reason of [holding(10n), holding(11n), { kind: 'no-statistics' } as const, holding(12n)]) {
+    const withheld = [{ signal, ...withheldFor(reason) } as const];
+    const decision = { thresholds: [], thresholdsMet: [], conditions: [], evictions: [], withheld };
+    await notices.decided(decision, INITIAL_EVICTION_STATE, { evictions: 'on' });
+  }
+  expect(events.map((event) => 'why' in event && /\d+ inodes|statistics/.exec(event.why)?.[0])).toEqual([
+    '10 inodes',
+    'statistics',
+    '12 inodes',
+  ]);
+});
