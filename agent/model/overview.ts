@@ -5,8 +5,9 @@
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { listOf } from '#config/text/json-schemas.ts';
+import { STORAGE_LIMITS } from './eviction.ts';
 import { OUTCOME_FLAGS } from './recorded-eviction.ts';
-import { ASSUMPTIONS, type VerdictEntry } from './verdict.ts';
+import { ASSUMPTIONS, type StorageLimitEntry, type VerdictEntry } from './verdict.ts';
 
 const number = z.number();
 const text = z.string();
@@ -86,6 +87,14 @@ const verdict: z.ZodType<VerdictEntry> = z.object({
   reason: text.nullable(),
   why: text,
   imagesFirst: z.literal(true).optional(),
+});
+
+const storageLimitEntry: z.ZodType<StorageLimitEntry> = z.object({
+  pod: text,
+  limit: z.enum(STORAGE_LIMITS),
+  message: text,
+  reason: text.nullable(),
+  why: text.nullable(),
 });
 
 /** A cgroup's memory files as they are now, and the protection that counts in node-wide reclaim. */
@@ -201,6 +210,8 @@ const OVERVIEW = z.object({
   next,
   /** As every command gives it. `next` is for another signal only while this evicts no pod. */
   verdict: verdict.optional(),
+  /** Absent if no pod exceeds a limit on its own storage. */
+  overStorageLimit: listOf(storageLimitEntry).optional(),
   /** Empty in an agent's view. */
   assumes: listOf(z.enum(ASSUMPTIONS)).default([]),
   /** In eviction order for `next.signal`; pods that are not evicted come last. */

@@ -1,4 +1,5 @@
 import type { Signal } from '#config/signal.ts';
+import type { StorageLimit } from './eviction.ts';
 
 /** Who is evicted for a signal, or why nobody is, as documents carry it. */
 export interface VerdictEntry {
@@ -22,6 +23,18 @@ export interface VerdictEntry {
   readonly why: string;
   /** Set if `pod` goes for a filesystem with images, of which a kubelet would first delete the unused ones. */
   readonly imagesFirst?: true;
+}
+
+/** A pod that exceeds a limit on its own storage, and so is evicted without any threshold. */
+export interface StorageLimitEntry {
+  /** `namespace/name`. */
+  readonly pod: string;
+  readonly limit: StorageLimit;
+  /** The eviction message, which names the limit. */
+  readonly message: string;
+  /** Why the pod is not evicted all the same, as a code and in words; null if it is evicted. */
+  readonly reason: string | null;
+  readonly why: string | null;
 }
 
 /** What is taken for granted where the agent would know. */

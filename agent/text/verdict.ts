@@ -1,4 +1,5 @@
-import type { Assumption, VerdictEntry } from '../model/verdict.ts';
+import type { Assumption, StorageLimitEntry, VerdictEntry } from '../model/verdict.ts';
+import { withoutFullStop } from './sentences.ts';
 
 const ASSUMED: Readonly<Record<Assumption, string>> = {
   'no-eviction-under-way': 'no eviction under way',
@@ -22,6 +23,15 @@ export const IMAGES_FIRST = 'A kubelet deletes unused images first, and evicts o
 /** One line if any of the verdicts evicts a pod for a filesystem with images; otherwise none. */
 export function imageLines(verdicts: readonly Pick<VerdictEntry, 'imagesFirst'>[]): readonly string[] {
   return verdicts.some(({ imagesFirst }) => imagesFirst === true) ? [`${IMAGES_FIRST}.`] : [];
+}
+
+/** One line for each pod that exceeds a limit on its own storage. */
+export function storageLimitLines(entries: readonly StorageLimitEntry[] = []): readonly string[] {
+  return entries.map(({ pod, message, why }) => {
+    const outcome =
+      why === null ? 'so it is evicted now, before any pod for a threshold' : `but is not evicted: ${why}`;
+    return `${pod} is over its own storage limit, ${outcome}. ${withoutFullStop(message)}.`;
+  });
 }
 
 type Occasion = Omit<VerdictEntry, 'pod' | 'reason' | 'why'>;

@@ -68,7 +68,12 @@ async function built({ disks, cache, request = '1Mi', settings = {} }: Scene) {
     ],
   });
   // With a long interval, the summary does not go stale on a slow machine.
-  const config = node.json('nodeqos.json', { ...HEADER, loop: { interval: '60s' }, ...settings });
+  const config = node.json('nodeqos.json', {
+    ...HEADER,
+    listen: 'none',
+    loop: { interval: '60s' },
+    ...settings,
+  });
   const options = ['--config', config, `--stats=summary:${summary}`];
   return {
     node,

@@ -73,6 +73,55 @@ describe('a limit on local storage', () => {
   });
 });
 
+describe.each(['kubelet', 'protect'])('with profile %s, status, rank and explain', (profile) => {
+  const COMMANDS = [['status', '--listen', 'none'], ['rank'], ['explain', 'build']];
+  const FULL_APP = { containers: [{ name: 'app', logs: { usedBytes: 10 * GI + 1 } }] };
+
+  async function answers(node: BuiltNode, ofPod: object) {
+    const options = ['--profile', profile, stats(node, { memory: { workingSetBytes: GI }, ...ofPod })];
+    const said = [];
+    for (const command of COMMANDS) {
+      const { stdout } = await node.run(...command, ...options);
+      const { overStorageLimit } = (await node.ask(...command, ...options)) as { overStorageLimit?: unknown };
+      said.push({ text: stdout.replace(/\s+/g, ' '), overStorageLimit });
+    }
+    return { said, eviction: await node.eviction(...options, '--interval', '60s') };
+  }
+
+  it.each([
+    ['emptydirfs.limit', FULL_VOLUME],
+    ['ephemeralpodfs.limit', { 'ephemeral-storage': { usedBytes: 12 * GI } }],
+    ['ephemeralcontainerfs.limit', FULL_APP],
+  ])('name the pod that the agent evicts for %s', async (limit, ofPod) => {
+    const { said, eviction } = await answers(await built(), ofPod);
+    expect(eviction).toMatchObject({ name: 'build', signal: limit });
+    const message = String(eviction?.['message']);
+    for (const { text, overStorageLimit } of said) {
+      expect(overStorageLimit).toEqual([{ pod: 'default/build', limit, message, reason: null, why: null }]);
+      expect(text).toContain(
+        `default/build is over its own storage limit, so it is evicted now, before any pod for a threshold. ${message.trim()}`,
+      );
+    }
+  });
+
+  it('say why such a pod stays', async () => {
+    const node = await built();
+    node.write('var/lib/nodeqos/stop-evictions', '');
+    const { said, eviction } = await answers(node, FULL_VOLUME);
+    expect(eviction).toBeUndefined();
+    for (const { text, overStorageLimit } of said) {
+      expect(overStorageLimit).toMatchObject([{ pod: 'default/build', reason: 'stop-file' }]);
+      expect(text).toMatch(/over its own storage limit, but is not evicted: \S+stop-evictions exists/);
+    }
+  });
+
+  it('name no pod whose limit is not enforced', async () => {
+    const { said } = await answers(await built({ localStorageCapacityIsolation: false }), FULL_VOLUME);
+    for (const { text, overStorageLimit } of said)
+      expect([overStorageLimit, text.includes('storage limit')]).toEqual([undefined, false]);
+  });
+});
+
 describe('a filesystem', () => {
   const MEASURED = { 'ephemeral-storage': { usedBytes: 900, inodesUsed: 900 } };
 

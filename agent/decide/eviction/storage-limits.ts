@@ -1,4 +1,4 @@
-import type { PressureOrder, StorageLimit } from '#agent/model/eviction.ts';
+import type { EvictionOrder, StorageLimit, StorageLimitTrigger } from '#agent/model/eviction.ts';
 import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { ContainerStorage, ContainerType, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
@@ -27,6 +27,8 @@ import {
   usageOf,
 } from './state/state.ts';
 
+type StorageOrder = EvictionOrder<StorageLimitTrigger>;
+
 export function updateStorageHistory(history: StorageHistory, { pods }: Observation): StorageHistory {
   return history.listed === pods ? history : { listed: pods, limited: pods.flatMap(ifLimited) };
 }
@@ -44,7 +46,7 @@ export function storageOrders(
   limited: readonly LimitedPod[],
   observation: Observation,
   policy: EvictionPolicy,
-): readonly PressureOrder[] {
+): readonly StorageOrder[] {
   const { usage } = observation;
   if (usage === undefined) return [];
   const broken = limited.flatMap((one) => breachOf(one, usage, { layout: observation.layout, policy }));
@@ -57,7 +59,7 @@ interface BrokenLimit extends StorageBreach {
   readonly usage: PodUsage;
 }
 
-const byIdentity = orderedBy<PressureOrder>(
+const byIdentity = orderedBy<StorageOrder>(
   byText(({ pod }) => pod.namespace),
   byText(({ pod }) => pod.name),
   byText(({ pod }) => pod.uid ?? ''),
@@ -73,7 +75,7 @@ function breachOf(
   return usage === undefined || breach === undefined ? [] : [{ ...breach, pod: limited.pod, usage }];
 }
 
-function storageOrder({ pod, usage, limit, message }: BrokenLimit): PressureOrder {
+function storageOrder({ pod, usage, limit, message }: BrokenLimit): StorageOrder {
   return {
     pod,
     trigger: { kind: 'storage-limit', limit, message },

@@ -26,6 +26,7 @@ import { starvedResource } from '../signals/usage.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
 import { overviewContainers } from './containers.ts';
 import { joinedCaveats, kubeletCaveat, lookaheadText, whenText } from './next-eviction.ts';
+import { overStorageLimit } from './over-storage-limit.ts';
 import {
   type DecisionInputs,
   type EvictionQueue,
@@ -88,6 +89,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
       isCalm,
     },
     verdict,
+    overStorageLimit: overStorageLimit(situation),
     assumes,
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),

@@ -1,5 +1,6 @@
 import { consumptionText, groundsOf, type RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
 import { skipText } from '#agent/decide/eviction/verdict/reasons.ts';
+import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import {
   type EvictionQueue,
   evictionQueue,
@@ -214,7 +215,9 @@ function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster
 function rankingsOf(
   pod: Pod,
   situation: Situation,
-): Pick<PodFacts, 'rankings' | 'verdicts' | 'next'> & { readonly positions: readonly QueuePosition[] } {
+): Pick<PodFacts, 'rankings' | 'verdicts' | 'next' | 'overStorageLimit'> & {
+  readonly positions: readonly QueuePosition[];
+} {
   const positions: QueuePosition[] = [];
   const rankings: Partial<Record<Signal, RankedPod>> = {};
   const verdicts: Partial<Record<Signal, VerdictEntry>> = {};
@@ -225,7 +228,8 @@ function rankingsOf(
     verdicts[signal] = verdictEntry(queue);
     positions.push(...positionIn(queue, pod));
   }
-  return { rankings, verdicts, next: verdictEntry(evictionQueue(situation)), positions };
+  const next = verdictEntry(evictionQueue(situation));
+  return { rankings, verdicts, next, overStorageLimit: overStorageLimit(situation), positions };
 }
 
 /**

@@ -7,7 +7,13 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { reportWarnings, type Screen } from '#agent/io.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { humanBytes } from '#agent/text/human.ts';
-import { assumptionLines, imageLines, occasionText, verdictSentence } from '#agent/text/verdict.ts';
+import {
+  assumptionLines,
+  imageLines,
+  occasionText,
+  storageLimitLines,
+  verdictSentence,
+} from '#agent/text/verdict.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS, STATS_OPTIONS } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
 import { API_VERSION } from '#config/api-version.ts';
@@ -50,7 +56,7 @@ export const rankCommand = defineCommand({
     }
     const { signal, compat, groups } = args;
     const ranking = await rankNodePods({ ...nodeParams(args), signal, compat, groups }, io);
-    const { order, verdicts, warnings } = ranking;
+    const { order, verdicts, overStorageLimit, warnings } = ranking;
     reportWarnings(io, warnings);
     const document = {
       apiVersion: API_VERSION,
@@ -58,6 +64,7 @@ export const rankCommand = defineCommand({
       signal,
       order,
       ...verdicts,
+      overStorageLimit,
       warnings,
     };
     printDocument(
@@ -181,15 +188,21 @@ function cacheNote({ pageCacheBytes }: RankedPod, screen: Screen): string {
   return paragraph(`${humanBytes(pageCacheBytes)} ${note}`, screen);
 }
 
-/** Notes on another signal whose shortage would be handled first, on images, and on what the answer assumes. */
+/** Notes on storage limits and other signals that would be handled first, on images, and on what the answer assumes. */
 function footnotes(ranking: Ranking): readonly string[] {
   const { verdicts } = ranking;
-  if (verdicts === undefined) return imageLines([ranking]);
+  const overLimit = storageLimitLines(ranking.overStorageLimit);
+  if (verdicts === undefined) return [...overLimit, ...imageLines([ranking])];
   const { next, assumes } = verdicts;
   const verdict = shownVerdict(verdicts);
   const isSame = next.state === verdict.state && next.pod === verdict.pod && next.reason === verdict.reason;
   const other = next.state === 'ahead' || isSame ? [] : [next];
-  return [...other.map(verdictSentence), ...imageLines([verdict, ...other]), ...assumptionLines(assumes)];
+  return [
+    ...overLimit,
+    ...other.map(verdictSentence),
+    ...imageLines([verdict, ...other]),
+    ...assumptionLines(assumes),
+  ];
 }
 
 function podLine(pod: RankedPod, screen: Screen): string {

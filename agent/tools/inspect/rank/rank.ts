@@ -1,12 +1,13 @@
 import type { RankingRules } from '#agent/decide/eviction/ranking/candidate.ts';
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
 import { skipLabel } from '#agent/decide/eviction/verdict/reasons.ts';
+import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import { evictionQueue, queueEntries, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { type Compatibility } from '#agent/decide/pods/resources.ts';
 import { isDiskSignal, starvedResource } from '#agent/decide/signals/usage.ts';
 import { type LoadContext, type NodeParams } from '#agent/inputs/params.ts';
-import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import type { Assumption, StorageLimitEntry, VerdictEntry } from '#agent/model/verdict.ts';
 import { type FirstTick, firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { storageWarning } from '#agent/tools/shared/usage.ts';
@@ -35,6 +36,7 @@ export interface Ranking {
     readonly next: VerdictEntry;
     readonly assumes: readonly Assumption[];
   };
+  readonly overStorageLimit?: readonly StorageLimitEntry[];
   readonly warnings: readonly Warning[];
 }
 
@@ -59,6 +61,7 @@ export async function rankNodePods(params: NodeParams & RankParams, context: Loa
     isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
     noThreshold: queue.noThreshold,
     imagesFirst: verdict.imagesFirst,
+    overStorageLimit: overStorageLimit(situation),
     warnings: rankingWarnings(node, tick, queue.rules),
   };
   if (compat === 'kubelet') return ranking;

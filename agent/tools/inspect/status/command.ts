@@ -12,7 +12,7 @@ import type { AgentView } from '#agent/model/agent-state.ts';
 import type { HostFacts } from '#agent/model/node.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { roomTaintText } from '#agent/text/room-taint.ts';
-import { assumptionLines, imageLines, verdictSentence } from '#agent/text/verdict.ts';
+import { assumptionLines, imageLines, storageLimitLines, verdictSentence } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
@@ -128,9 +128,14 @@ function stateText(
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-function verdictLines({ verdict, assumes = [] }: NodeStatus): readonly string[] {
+function verdictLines({ verdict, overStorageLimit, assumes = [] }: NodeStatus): readonly string[] {
   if (verdict === undefined) return [];
-  return [visible(verdictSentence(verdict)), ...imageLines([verdict]), ...assumptionLines(assumes)];
+  return [
+    ...storageLimitLines(overStorageLimit),
+    verdictSentence(verdict),
+    ...imageLines([verdict]),
+    ...assumptionLines(assumes),
+  ].map(visible);
 }
 
 /** Thresholds whose signal was not observed. */

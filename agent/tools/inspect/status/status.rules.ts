@@ -10,7 +10,7 @@ import {
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
 import type { ForecastEntry } from '#agent/model/forecast.ts';
 import type { Pressure, Readings, Taint } from '#agent/model/node.ts';
-import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import type { Assumption, StorageLimitEntry, VerdictEntry } from '#agent/model/verdict.ts';
 import {
   type Amount,
   conditionOf,
@@ -35,6 +35,8 @@ export interface NodeStatus {
   readonly forecasts?: readonly ForecastEntry[];
   /** The running agent's verdict if it gives one, else one computed from the pods. Absent if neither is available. */
   readonly verdict?: VerdictEntry;
+  /** From the same source as `verdict`; absent if no pod exceeds a limit on its own storage. */
+  readonly overStorageLimit?: readonly StorageLimitEntry[];
   readonly assumes?: readonly Assumption[];
 }
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { reservationWarnings } from '#agent/decide/memory-qos/parent-limits.ts';
+import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { parseStatsSource } from '#agent/inputs/stats-source.ts';
@@ -100,7 +101,7 @@ interface KnownStatus {
   readonly address?: string;
 }
 
-type StatusVerdict = Pick<NodeStatus, 'verdict' | 'assumes'>;
+type StatusVerdict = Pick<NodeStatus, 'verdict' | 'overStorageLimit' | 'assumes'>;
 
 async function verdictOfAgent(
   { address, status }: KnownStatus,
@@ -112,13 +113,22 @@ async function verdictOfAgent(
   if (address === undefined || (replacesInputs(params, env) && !isWithholding)) return undefined;
   const overview = await fetchOverview(address, signal);
   if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
-  return { verdict: overview.verdict, assumes: overview.assumes };
+  return {
+    verdict: overview.verdict,
+    overStorageLimit: overview.overStorageLimit,
+    assumes: overview.assumes,
+  };
 }
 
 /** `status` needs no pods, and without them has no verdict. */
 function ownVerdict({ podSnapshot }: LoadedNode, tick: FirstTick): StatusVerdict {
   if (podSnapshot === undefined) return {};
-  return { verdict: verdictEntry(evictionQueue(situationOf(tick))), assumes: tick.assumes };
+  const situation = situationOf(tick);
+  return {
+    verdict: verdictEntry(evictionQueue(situation)),
+    overStorageLimit: overStorageLimit(situation),
+    assumes: tick.assumes,
+  };
 }
 
 async function withAgent(

@@ -5,11 +5,11 @@ import { starvedResource } from '#agent/decide/signals/usage.ts';
 import type { PodTaintEntry } from '#agent/decide/taints/tolerations.ts';
 import type { Lru } from '#agent/model/node.ts';
 import type { Pod, QosClass } from '#agent/model/pod.ts';
-import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
+import type { Assumption, StorageLimitEntry, VerdictEntry } from '#agent/model/verdict.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { humanBytes, ordinal, preciseBytes } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
-import { assumptionLines, imageLines, verdictSentence } from '#agent/text/verdict.ts';
+import { assumptionLines, imageLines, storageLimitLines, verdictSentence } from '#agent/text/verdict.ts';
 import { verdictSentences } from '#agent/tools/limits/outlook-text.rules.ts';
 import type { PodEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import { taintLines } from '#agent/tools/whatif/rules/taints/taint-report.ts';
@@ -41,6 +41,8 @@ export interface PodFacts {
   /** The pod that would be evicted for each signal in `rankings`. `next` is the same for the node's most urgent signal. */
   readonly verdicts: Readonly<Partial<Record<Signal, VerdictEntry>>>;
   readonly next: VerdictEntry;
+  /** The pods of the node that exceed a limit on their own storage; absent if none does. */
+  readonly overStorageLimit?: readonly StorageLimitEntry[];
   readonly assumes: readonly Assumption[];
   /** null: no node is known. */
   readonly taints: PodTaintEntry | null;
@@ -132,6 +134,7 @@ export function explanationSections(
     {
       heading: 'Eviction',
       sentences: [
+        ...storageLimitLines(facts.overStorageLimit),
         ...positionLines(positions),
         verdictSentence(next),
         ...imageLines([...positions.map(({ verdict }) => verdict), next]),
