@@ -42,7 +42,11 @@ function isVictim(
 export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdvice[] {
   const { cause, rank } = eviction;
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
-  if ('signal' in cause) return [STORAGE_LIMIT_ADVICE[cause.signal], USAGE_ADVICE.disk];
+  if ('signal' in cause)
+    return [
+      STORAGE_LIMIT_ADVICE[cause.signal],
+      cause.signal === 'emptydirfs.limit' ? VOLUME_ADVICE : USAGE_ADVICE.disk,
+    ];
   // A growing pod's usage says nothing of its needs, and ranking it later would only pass the eviction on to a pod that does not
   // grow.
   if (cause.expectedGrowthBytes !== undefined) return [USAGE_ADVICE.memory, PEAK_ADVICE];
@@ -304,6 +308,13 @@ const USAGE_ADVICE: Readonly<Record<StarvedResource, EvictionAdvice>> = {
     detail:
       "Process IDs cannot be requested. Bound thread pools and reap child processes. The node's operator can cap every pod with podPidsLimit.",
   },
+};
+
+/** The record does not say whether the volume is on disk or in memory. */
+const VOLUME_ADVICE: EvictionAdvice = {
+  change: 'usage',
+  title: 'Write less to that volume',
+  detail: 'Delete its files sooner, or keep them on a PersistentVolume.',
 };
 
 const OWN_LIMIT = 'The limit applies even while the node has room, and a higher request makes no difference.';

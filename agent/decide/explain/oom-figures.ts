@@ -2,6 +2,7 @@ import type { OomKill } from '#agent/model/agent-event.ts';
 import type { GrownPod, OomFigures } from '#agent/model/oom.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { listed, withoutFullStop } from '#agent/text/sentences.ts';
+import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import { podName } from '../pods/pod.ts';
 
 /** The figures of an OOM kill as sentences, for the log, the Event and `explain`. */
@@ -116,11 +117,17 @@ export function timesText(count: bigint | number): string {
   return BigInt(count) === 1n ? 'once' : counted(BigInt(count), 'time', 'times');
 }
 
+/** The measured amounts of an eviction message, in whatever unit, and any other long amount in Ki. */
+const AMOUNTS = /(?<=quantity: |available: |was using )\d+[A-Za-z]*(?=,|\.(?!\d)|$)|(?<= )\d{4,}Ki\b/g;
+
 /** Prepares a kubelet-style eviction message for quoting: drops its full stop, and shortens amounts such as 3145728Ki to 3Gi. */
 export function quotedMessage(message: string): string {
-  return withoutFullStop(message).replace(/(?<= )(\d{4,})Ki\b/g, (_, digits: string) =>
-    humanBytes(BigInt(digits) * 1024n),
-  );
+  const text = withoutFullStop(message);
+  if (/low on resource: (?:inodes|pids)/.test(text)) return text;
+  return text.replace(AMOUNTS, (amount) => {
+    const quantity = parseQuantity(amount);
+    return quantity.ok ? humanBytes(quantityToInteger(quantity.value)) : amount;
+  });
 }
 
 /** An OOM kill with its figures, for the log and for an Event. */

@@ -12,7 +12,8 @@ export type KubeletEviction =
       readonly resource: StarvedResource;
       readonly usedBytes: ReadonlyMap<string, bigint>;
     }
-  | { readonly kind: 'storage-limit' }
+  /** `volume-limit` is the sizeLimit of an emptyDir, which may be in memory. */
+  | { readonly kind: 'storage-limit' | 'volume-limit' }
   | { readonly kind: 'unknown' };
 
 const RESOURCES: ReadonlyMap<string, StarvedResource> = new Map([
@@ -30,7 +31,8 @@ export function kubeletEviction({ disruption }: Pick<Pod, 'disruption'>): Kubele
   if (conditions !== undefined) return { kind: 'rejected', conditions: conditions.split(' ').toSorted() };
   const resource = RESOURCES.get(/low on resource: ([\w-]+)/.exec(message)?.[1] ?? '');
   if (resource !== undefined) return { kind: 'shortage', resource, usedBytes: usageIn(message) };
-  const isAtLimit = /Usage of EmptyDir volume|ephemeral local storage|local ephemeral storage/.test(message);
+  if (message.includes('Usage of EmptyDir volume')) return { kind: 'volume-limit' };
+  const isAtLimit = /ephemeral local storage|local ephemeral storage/.test(message);
   return { kind: isAtLimit ? 'storage-limit' : 'unknown' };
 }
 

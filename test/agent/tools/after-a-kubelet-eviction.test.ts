@@ -35,8 +35,8 @@ it.each([
   [low('pids'), 'ran low on process IDs', 'podPidsLimit'],
   [
     'Usage of EmptyDir volume "tmp" exceeds the limit "1Gi". ',
-    'its own limit on disk space',
-    'Raise the limit',
+    'the sizeLimit of an emptyDir volume',
+    'Raise emptyDir.sizeLimit',
   ],
   [
     'Container app exceeded its local ephemeral storage limit "1Gi". ',
@@ -53,6 +53,23 @@ it.each([
       expect(stdout.includes(ofMemory)).toBe(message === OVER);
   },
 );
+
+it.each([
+  ['memory', '536870912, available: 409600Ki', '512Mi, available: 400Mi'],
+  ['memory', '3G, available: 2147483648', '2.8Gi, available: 2Gi'],
+  ['ephemeral-storage', '16106127960, available: 12582912Ki', '15Gi, available: 12Gi'],
+  ['inodes', '6400Ki, available: 65536', '6400Ki, available: 65536'],
+  ['pids', '419430, available: 20k', '419430, available: 20k'],
+])('explain quotes the threshold of %s, "%s", as "%s"', async (resource, amounts, quoted) => {
+  const message = `The node was low on resource: ${resource}. Threshold quantity: ${amounts}. `;
+  const { stdout } = await (await afterEviction(message)).run('explain', 'ledger-old');
+  expect(stdout.replace(/\s+/g, ' ')).toContain(`Threshold quantity: ${quoted}.`);
+});
+
+it('explain does not take an emptyDir volume, which may be in memory, for a disk', async () => {
+  const node = await afterEviction('Usage of EmptyDir volume "shm" exceeds the limit "64Mi". ');
+  expect((await node.run('explain', 'ledger-old')).stdout).not.toContain('disk');
+});
 
 describe('advise', () => {
   const adviceAfter = async (...args: Parameters<typeof afterEviction>) =>

@@ -64,6 +64,12 @@ function explanationOf(eviction: KubeletEviction): Explanation {
         advice: AFTER_STORAGE_LIMIT,
         rankingRule: '',
       };
+    case 'volume-limit':
+      return {
+        verdict: 'was evicted by the kubelet: it exceeded the sizeLimit of an emptyDir volume',
+        advice: AFTER_VOLUME_LIMIT,
+        rankingRule: '',
+      };
     case 'unknown':
       return { verdict: 'was evicted by the kubelet', advice: AFTER_UNKNOWN, rankingRule: '' };
   }
@@ -117,6 +123,13 @@ const AFTER_STORAGE_LIMIT: EvictionAdvice = {
   change: 'limit',
   title: 'Raise the limit that the message names, or write less',
   detail: 'The node was not short. Logs and emptyDir volumes count towards a limit on ephemeral-storage.',
+};
+
+const AFTER_VOLUME_LIMIT: EvictionAdvice = {
+  change: 'limit',
+  title: 'Raise emptyDir.sizeLimit of the volume that the message names, or write less to it',
+  detail:
+    "The node was not short. With medium: Memory, the volume also counts towards the pod's memory limit.",
 };
 
 const AFTER_UNKNOWN: EvictionAdvice = {
