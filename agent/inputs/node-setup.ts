@@ -4,6 +4,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { NodeObject } from '../model/node.ts';
+import { readMovedDirectories } from '../observe/node/disk.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import type { Configuration } from './configuration.ts';
 import {
@@ -52,12 +53,14 @@ export function loadSetup(
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
   const observed = machineOf(params.machine, root, nodeObject, root?.captured);
   const machine = withKubeletsCapacity(observed, { root, layout, kubelet });
+  const { flags, paths } = configuration.texts.kubelet;
+  const movedDirectories = root && readMovedDirectories(root.files, flags, paths.dropInDir);
   return {
     ...configuration,
     ...podOrigin(params.pods, root, nodeObject),
     policy: memoryQosPolicy(kubelet, nodeqos, params.policy),
     nodeObject,
-    machine: { ...machine, ...hugepageHandling(kubelet) },
+    machine: { ...machine, ...hugepageHandling(kubelet), movedDirectories },
     layout,
     stats: statsSource(params.stats, { root, nodeqos }),
     machineWarnings: [

@@ -23,6 +23,8 @@ export interface KubeletFlags {
   readonly config?: string;
   /** `--config-dir`. */
   readonly configDir?: string;
+  /** `--root-dir`. */
+  readonly rootDir?: string;
   /** The top-level fields that flags set. */
   readonly fields: PlainRecord;
 }
@@ -53,11 +55,14 @@ export function parseKubeletFlags(file: string, args: readonly string[]): Kubele
       ? []
       : [[field.name, SPECIAL_SYNTAX.get(name)?.(texts) ?? flagValue(texts, field.type)]];
   });
-  const [config = '', configDir = ''] = ['config', 'config-dir'].map((name) => given.get(name)?.at(-1));
+  const [config = '', configDir = '', rootDir = ''] = ['config', 'config-dir', 'root-dir'].map((name) =>
+    given.get(name)?.at(-1),
+  );
   return {
     file,
     ...(config === '' ? {} : { config }),
     ...(configDir === '' ? {} : { configDir }),
+    ...(rootDir === '' ? {} : { rootDir }),
     fields: Object.fromEntries(fields),
   };
 }

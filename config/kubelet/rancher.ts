@@ -6,6 +6,8 @@ import { type KubeletFlags, parseKubeletFlags } from './flags.ts';
 export const RANCHER_DISTRIBUTIONS = ['k3s', 'rke2'] as const;
 export type RancherDistribution = (typeof RANCHER_DISTRIBUTIONS)[number];
 
+const DROP_INS = '/etc/kubelet.conf.d';
+
 /** What k3s or RKE2 has published on its Node. */
 export interface RancherNode {
   readonly distribution: RancherDistribution;
@@ -27,7 +29,14 @@ export function agentDirectory({ distribution, dataDir }: Omit<RancherNode, 'kub
 
 /** A `config` or `config-dir` in `kubelet-arg` is copied into this directory. */
 export function dropInDirectory(node: Omit<RancherNode, 'kubeletArguments'>): string {
-  return `${agentDirectory(node)}/etc/kubelet.conf.d`;
+  return `${agentDirectory(node)}${DROP_INS}`;
+}
+
+/** The root of the embedded containerd, if these drop-ins are in a data directory of k3s or RKE2. */
+export function embeddedRuntimeRoot(dropInDir: string | undefined): string | undefined {
+  return dropInDir?.endsWith(`/agent${DROP_INS}`) === true
+    ? `${dropInDir.slice(0, -DROP_INS.length)}/containerd`
+    : undefined;
 }
 
 /** The flags as `kubelet-arg` states them. */

@@ -1,41 +1,87 @@
 import { statfsSync, statSync } from 'node:fs';
 import type { FilesystemStats, NodeFilesystems } from '#agent/model/node.ts';
+import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import type { KubeletFlags } from '#config/kubelet/flags.ts';
+import { embeddedRuntimeRoot } from '#config/kubelet/rancher.ts';
 import type { NodeRoot } from './root.ts';
 
-/** In each list, the first that exists is used. A distribution's own comes first, since its host may have Docker as well. */
-const KUBELET_DIRECTORIES = [
-  '/var/lib/k0s/kubelet',
-  '/var/snap/microk8s/common/var/lib/kubelet',
-  '/var/lib/kubelet',
-] as const;
-/** Where the runtimes keep images and writable layers. */
-const RUNTIME_DIRECTORIES = [
-  '/var/lib/rancher/k3s/agent/containerd',
-  '/var/lib/rancher/rke2/agent/containerd',
-  '/var/lib/k0s/containerd',
-  '/var/snap/microk8s/common/var/lib/containerd',
-  '/var/lib/containerd',
-  '/var/lib/containers/storage',
-  '/var/lib/docker',
-] as const;
+/** Where the kubelet's files may be, and the runtime's images and writable layers. In each list, the first that exists is used. */
+interface DiskDirectories {
+  readonly kubelet: readonly string[];
+  readonly runtime: readonly string[];
+}
+
+/** The directories that a node's configuration has moved. */
+export interface MovedDirectories {
+  readonly kubelet?: string;
+  /** The containerd of k3s or RKE2. */
+  readonly embedded?: string;
+  readonly containerd?: string;
+  readonly crio?: string;
+}
+
+/** A distribution's own directory comes before the usual one, since its host may have Docker as well. */
+function diskDirectories(moved: MovedDirectories = {}): DiskDirectories {
+  const absolute = (...paths: readonly (string | undefined)[]): readonly string[] =>
+    paths.flatMap((path) => (path?.startsWith('/') === true ? path : []));
+  return {
+    // A pod does not see the kubelet's --root-dir, and has a directory of that disk mounted at the usual place.
+    kubelet: absolute(
+      moved.kubelet,
+      '/var/lib/k0s/kubelet',
+      '/var/snap/microk8s/common/var/lib/kubelet',
+      '/var/lib/kubelet',
+    ),
+    runtime: absolute(
+      moved.embedded ?? '/var/lib/rancher/k3s/agent/containerd',
+      moved.embedded ?? '/var/lib/rancher/rke2/agent/containerd',
+      '/var/lib/k0s/containerd',
+      '/var/snap/microk8s/common/var/lib/containerd',
+      moved.containerd ?? '/var/lib/containerd',
+      moved.crio ?? '/var/lib/containers/storage',
+      '/var/lib/docker',
+    ),
+  };
+}
+
+/** What the kubelet's flags, the place of its drop-ins, and the main files of containerd and CRI-O say of the directories. */
+export function readMovedDirectories(
+  files: FileTree,
+  flags: KubeletFlags | undefined,
+  dropInDir: string | undefined,
+): MovedDirectories {
+  // Some of containerd's plugins have a `root` too, in a table of their own.
+  const [topLevel = ''] = textOf(files, 'etc/containerd/config.toml').split(/^[ \t]*\[/m);
+  return {
+    kubelet: flags?.rootDir,
+    embedded: embeddedRuntimeRoot(flags?.configDir ?? dropInDir),
+    containerd: tomlString(topLevel, 'root'),
+    crio: tomlString(textOf(files, 'etc/containers/storage.conf'), 'graphroot'),
+  };
+}
+
+function tomlString(text: string, key: string): string | undefined {
+  return new RegExp(`^[ \\t]*${key}[ \\t]*=[ \\t]*["']([^"'\\n]+)["']`, 'm').exec(text)?.[1];
+}
 
 /**
  * The filesystems of a root: measured on the host, or taken from a capture's manifest. Other roots have none, since statfs
  * would describe this machine's disk.
  */
-export function filesystemsOf(root: NodeRoot): NodeFilesystems {
+export function filesystemsOf(root: NodeRoot, moved: MovedDirectories | undefined): NodeFilesystems {
   if (root.capture !== undefined) return root.capture.filesystems ?? new Map();
-  return root.kind === 'host' ? observeHostFilesystems() : new Map();
+  return root.kind === 'host' ? observeHostFilesystems(moved) : new Map();
 }
 
 /**
  * statfs of the kubelet's and the runtime's directories. A shared device is measured once, so that the numbers are equal.
  * `prefix` is for tests.
  */
-export function observeHostFilesystems(prefix = ''): NodeFilesystems {
+export function observeHostFilesystems(moved: MovedDirectories | undefined, prefix = ''): NodeFilesystems {
+  const places = diskDirectories(moved);
   const firstOf = (directories: readonly string[]): string | undefined =>
     directories.map((one) => `${prefix}${one}`).find((one) => deviceOf(one) !== undefined);
-  const [kubelet, runtime] = [firstOf(KUBELET_DIRECTORIES), firstOf(RUNTIME_DIRECTORIES)];
+  const [kubelet, runtime] = [firstOf(places.kubelet), firstOf(places.runtime)];
   const filesystems = new Map<string, FilesystemStats>();
   const nodefs = kubelet === undefined ? undefined : statsOf(kubelet);
   if (nodefs !== undefined) filesystems.set('nodefs', nodefs);

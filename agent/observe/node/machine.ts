@@ -6,6 +6,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import type { LiveCgroups } from '#cgroup/write/journal.ts';
 import { defined } from '#config/text/defined.ts';
 import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
+import type { MovedDirectories } from './disk.ts';
 import { readLru } from './lru.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
@@ -42,6 +43,7 @@ export interface Machine {
   /** Absent unless the node is itself a container. */
   readonly nesting?: Nesting;
   readonly bootId?: string;
+  readonly movedDirectories?: MovedDirectories;
 }
 
 /** A machine with the warnings from observing it. */

@@ -56,7 +56,7 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
     ...readKubepods(root, layout.kubepods, reader),
     ...readProc(root.files),
-    filesystems: filesystemsOf(root),
+    filesystems: filesystemsOf(root, machine.movedDirectories),
   };
   if (machine.nesting === undefined) return { counters, warnings: reader.warnings };
   const hostBytes = machine.nesting.hasOwnMeminfo ? undefined : meminfo.get('MemTotal');

@@ -62,7 +62,7 @@ export async function captureNode(
   summary: TextFile | undefined,
 ): Promise<Parsed<CapturedFiles>> {
   const { root, kubelet } = node;
-  const filesystems = filesystemsOf(root);
+  const filesystems = filesystemsOf(root, node.machine.movedDirectories);
   const host = await hostFactsOf(root);
   const captured = new CapturedFiles();
   if (root.isFake) {

@@ -12,6 +12,7 @@ import { loadNative } from '#agent/native/load-native.ts';
 import type { Native, NativeUnavailable } from '#agent/native/native.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
 import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
+import { readMovedDirectories } from '#agent/observe/node/disk.ts';
 import type { MachineObservation } from '#agent/observe/node/machine.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -91,6 +92,8 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const { driver: used, found, misplaced } = driverOf(params.machine, root, kubelet);
   const layout = cgroupLayout(used, kubelet.cgroupRoot);
   const machine = machineOf(params.machine, root, nodeObject, root.captured);
+  const { flags, paths } = reading?.inputs ?? {};
+  const movedDirectories = readMovedDirectories(root.files, flags, paths?.dropInDir);
   const user = readOwnUser(diskTree('/'));
   return {
     params,
@@ -103,7 +106,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     kubelet,
     kubeletFacts,
     nodeCheck: reading?.nodeCheck ?? {},
-    hasEvictionHardFlag: hasEvictionHardFlag(reading?.inputs.flags),
+    hasEvictionHardFlag: hasEvictionHardFlag(flags),
     driver: {
       found,
       configured: kubelet.cgroupDriver,
@@ -112,7 +115,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
       misplaced,
     },
     layout,
-    machine: withKubeletsCapacity(machine, { root, layout, kubelet }),
+    machine: { ...withKubeletsCapacity(machine, { root, layout, kubelet }), movedDirectories },
     native: await loadNative(),
     env,
     stateDirectory: stateDirectoryIn(root, nodeqos.stateDir),

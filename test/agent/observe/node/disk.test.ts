@@ -1,18 +1,35 @@
-import { mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { observeHostFilesystems } from '#agent/observe/node/disk.ts';
+import { observeHostFilesystems, readMovedDirectories } from '#agent/observe/node/disk.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { parseKubeletFlags } from '#config/kubelet/flags.ts';
+
+interface Configured {
+  readonly files?: Record<string, string>;
+  readonly args?: string[];
+  readonly dropInDir?: string;
+}
 
 /** A host with these directories. Those of `elsewhere` are on another device, which has no capacity. */
-function disksOf(directories: string[], elsewhere: string[] = []) {
+function disksOf(
+  directories: string[],
+  elsewhere: string[] = [],
+  { files = {}, args = [], dropInDir }: Configured = {},
+) {
   const host = mkdtempSync(`${tmpdir()}/nodeqos-`);
   onTestFinished(() => {
     rmSync(host, { recursive: true });
   });
   for (const path of [...directories, ...elsewhere.map(dirname)]) mkdirSync(host + path, { recursive: true });
   for (const path of elsewhere) symlinkSync('/proc', host + path);
-  return observeHostFilesystems(host);
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(host + path), { recursive: true });
+    writeFileSync(host + path, text);
+  }
+  const moved = readMovedDirectories(diskTree(host), parseKubeletFlags('cmdline', args), dropInDir);
+  return observeHostFilesystems(moved, host);
 }
 
 it('measures a device once if both directories are on it', () => {
@@ -37,6 +54,56 @@ it.each([
   expect(filesystems.get('nodefs')?.capacityBytes).toBeGreaterThan(0n);
   expect(filesystems.get('imagefs')?.capacityBytes).toBe(0n);
   expect(filesystems.get('containerfs')).toBe(filesystems.get('imagefs'));
+});
+
+it("measures the kubelet's --root-dir, or the usual place where that is out of sight", () => {
+  const args = ['--root-dir', '/data/kubelet'];
+  expect(disksOf(['/var/lib/kubelet'], ['/data/kubelet'], { args }).get('nodefs')?.capacityBytes).toBe(0n);
+  expect(disksOf(['/var/lib/kubelet'], [], { args }).get('nodefs')?.capacityBytes).toBeGreaterThan(0n);
+});
+
+const CONTAINERD = '/etc/containerd/config.toml';
+
+it.each<[string, string, string, Configured]>([
+  [
+    'containerd',
+    '/var/lib/containerd',
+    '/data/cd',
+    { files: { [CONTAINERD]: "version = 3\n# root = '/old'\nroot = '/data/cd'\n[grpc]\n" } },
+  ],
+  [
+    'CRI-O',
+    '/var/lib/containers/storage',
+    '/data/crio',
+    {
+      files: { '/etc/containers/storage.conf': '[storage]\nrunroot = "/run/x"\ngraphroot = "/data/crio"\n' },
+    },
+  ],
+  [
+    'k3s',
+    '/var/lib/rancher/k3s/agent/containerd',
+    '/data/k3s/agent/containerd',
+    { dropInDir: '/data/k3s/agent/etc/kubelet.conf.d' },
+  ],
+  [
+    'RKE2',
+    '/var/lib/rancher/rke2/agent/containerd',
+    '/data/rke2/agent/containerd',
+    { args: ['--config-dir=/data/rke2/agent/etc/kubelet.conf.d'] },
+  ],
+])(
+  'measures the moved directory of %s, and not what is left at the usual place',
+  (_, usual, moved, configured) => {
+    const filesystems = disksOf(['/var/lib/kubelet', usual], [moved], configured);
+    expect(filesystems.get('nodefs')?.capacityBytes).toBeGreaterThan(0n);
+    expect(filesystems.get('imagefs')?.capacityBytes).toBe(0n);
+  },
+);
+
+it("does not take the root of one of containerd's plugins for its own", () => {
+  const files = { [CONTAINERD]: 'version = 2\n[plugins.x.options]\n  root = "/run/runc"\n' };
+  const filesystems = disksOf(['/var/lib/containerd'], ['/run/runc'], { files });
+  expect(filesystems.get('imagefs')?.capacityBytes).toBeGreaterThan(0n);
 });
 
 it('omits a filesystem whose directory does not exist', () => {
