@@ -1,3 +1,4 @@
+import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import { type StoryName, THROTTLING_FACTOR } from './stories.ts';
 
 /** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
@@ -7,6 +8,12 @@ export const VARIANTS = {
   kubelet: {
     mode: 'enforce',
     memoryQos: { throttlingFactor: THROTTLING_FACTOR, reservationPolicy: 'TieredReservation' },
+  },
+  // The README's setup. Beside a kubelet, its evictions would only be logged.
+  recommended: {
+    mode: 'enforce',
+    memoryQos: RECOMMENDED,
+    eviction: { evictor: 'dry' },
   },
   protect: { mode: 'enforce', profile: 'protect' },
   throttled: { mode: 'enforce', profile: 'protect', memoryQos: { throttlingFactor: THROTTLING_FACTOR } },

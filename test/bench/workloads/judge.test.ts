@@ -102,8 +102,23 @@ describe('the verdicts', () => {
     ['sawtooth', { jobMs: 22_000 }, 'sawtooth, saw: held for 20.0 s (1 of 1)'],
   ])('judge the memory.high of %s only where a factor is stated', (story, pod, fault) => {
     expect(faults(run(story, 'throttled', pod))).toEqual([fault]);
+    expect(faults(run(story, 'recommended', pod))).toEqual([fault]);
     expect(faults(run(story, 'protect', pod))).toEqual([]);
   });
+
+  it.each<[StoryName, number, Partial<PodResult>, string[]]>([
+    ['db-filled', 50_000, { refaults: 5000 }, []],
+    ['db-filled', 50_000, { refaults: 5001 }, ['db-filled, guaranteed: 5001 pages against 50000']],
+    ['db-limit', 2000, { refaults: 1000 }, []],
+    ['db-limit', 2000, { refaults: 1001 }, ['db-limit, guaranteed: 1001 pages against 2000']],
+    ['slab-leak', 0, { endedBy: 'node' }, []],
+    ['unpack', 0, { endedBy: 'limit' }, ['unpack, unpacker: OOM-killed at its limit (1 of 1)']],
+  ])(
+    'hold the recommended setup to its own aims in %s, against %i pages: %j',
+    (story, refaults, pod, expected) => {
+      expect(faults(run(story, 'none', { refaults }), run(story, 'recommended', pod))).toEqual(expected);
+    },
+  );
 
   it.each<[StoryName, PodResult['endedBy'], string[]]>([
     ['service-cache', 'nodeqos', ['service-cache, cache: evicted (1 of 1)']],
@@ -194,6 +209,7 @@ describe('a run', () => {
     const entries = remainingEntries(selection, [
       run('sort', 'kubelet'),
       run('sort', 'throttled'),
+      run('sort', 'recommended'),
       run('sort', 'none', {}, { lru: 'multi-generational' }),
       run('sort', 'protect', { peakMib: 1 }),
     ]);
@@ -202,6 +218,7 @@ describe('a run', () => {
       'sort none',
       'sort protect',
       'sort-restart kubelet',
+      'sort-restart recommended',
       'sort-restart protect',
       'sort-restart throttled',
     ]);

@@ -19,8 +19,8 @@ interface Clause {
   readonly only?: readonly StoryName[];
   /** By default, it is about the pods that are no extras. */
   readonly isAbout?: (pod: PodPlan, index: number) => boolean;
-  /** It is about this variant only. */
-  readonly under?: 'protect' | 'throttled';
+  /** It is about these variants only. */
+  readonly under?: readonly VariantName[];
   /** It is about this LRU only. */
   readonly on?: Lru;
   /** What it compares with. */
@@ -30,6 +30,8 @@ interface Clause {
 }
 
 const WITH_ROOM = ['fits', 'leaks', 'streams'] as const;
+
+const WITH_FACTOR = ['throttled', 'recommended'] as const;
 
 type Figure = 'jobMs' | 'refaults' | 'perSecond' | 'longestStallMs';
 
@@ -125,6 +127,7 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'A leaker without a limit is evicted before the kernel kills it',
     only: ['slab-leak', 'db-leak'],
+    under: ['protect'],
     isAbout: ({ isGrowingPod = false }) => isGrowingPod,
     fault: ({ runs }) => inRuns(runs, ({ endedBy }) => endedBy === 'node' && ENDS.node),
   },
@@ -149,7 +152,7 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'Nor does a sawtooth on a node without room',
     aims: ['saws'],
-    under: 'protect',
+    under: ['protect'],
     base: 'none',
     fault: stalls,
   },
@@ -168,20 +171,20 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'A container that streams files keeps its memory.high',
     aims: ['streams'],
-    under: 'throttled',
+    under: WITH_FACTOR,
     fault: ({ runs }) =>
       inRuns(runs, ({ highs }) => highs.some(({ mib }) => mib === null || mib !== highs[0]?.mib) && 'lifted'),
   },
   {
     text: 'A leaker on a node without room is held, and released after 7 to 15 s',
     aims: ['held'],
-    under: 'throttled',
+    under: WITH_FACTOR,
     fault: ({ runs }) => inRuns(runs, holding),
   },
   {
     text: 'A sawtooth on a node without room is released after 15 s at most',
     aims: ['saws'],
-    under: 'throttled',
+    under: WITH_FACTOR,
     fault: ({ runs }) => inRuns(runs, endlessHold),
   },
   {
@@ -197,6 +200,7 @@ const CLAUSES: readonly Clause[] = [
       'db-service-stream',
       'db-service-leak',
     ],
+    under: ['protect'],
     on: 'classic',
     isAbout: isServer,
     base: 'none',
@@ -205,9 +209,18 @@ const CLAUSES: readonly Clause[] = [
   {
     text: 'At the limit of kubepods, a server reads again at most 2% of the pages that it does without Memory QoS',
     only: ['db-limit'],
+    under: ['protect'],
     isAbout: isServer,
     base: 'none',
     fault: readsAgainMoreThan((without) => 0.02 * without),
+  },
+  {
+    text: 'On a full node and at the limit of kubepods, servers and the service read again under a tenth of the pages that they do without Memory QoS, or under 1,000',
+    only: ['db-filled', 'db-limit'],
+    under: ['recommended'],
+    on: 'classic',
+    base: 'none',
+    fault: readsAgainMoreThan((without) => Math.max(0.1 * without, 1000)),
   },
   {
     text: 'No protected server or service reads again a quarter more than without',
@@ -244,10 +257,10 @@ export interface Verdict {
   readonly faults: readonly string[];
 }
 
-/** Each clause on each LRU: under `protect` with and without a factor, and under `kubelet` for the stories that it must pass. */
+/** Each clause on each LRU: under `recommended`, under `protect` with and without a factor, and under `kubelet` for the stories that it must pass. */
 export function verdicts(results: readonly Result[]): readonly Verdict[] {
   return LRUS.flatMap((lru) =>
-    (['protect', 'throttled', 'kubelet'] as const).flatMap((variant) =>
+    (['recommended', 'protect', 'throttled', 'kubelet'] as const).flatMap((variant) =>
       CLAUSES.filter(({ on = lru }) => on === lru).flatMap((clause) => {
         const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
         const own = results.filter((one) => one.lru === lru);
@@ -260,9 +273,8 @@ export function verdicts(results: readonly Result[]): readonly Verdict[] {
 function isJudged({ aims, only, under }: Clause, story: StoryName, variant: VariantName): boolean {
   const { aim, isForBothProfiles = false } = storyOf(story);
   if (aims?.includes(aim) === false || only?.includes(story) === false) return false;
-  return (
-    (under ?? variant) === variant && (variant === 'kubelet' ? isForBothProfiles : isPlayed(story, variant))
-  );
+  if (under?.includes(variant) === false) return false;
+  return variant === 'kubelet' ? isForBothProfiles : isPlayed(story, variant);
 }
 
 function verdictOf(
