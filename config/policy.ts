@@ -27,7 +27,7 @@ export interface MemoryQosPolicy {
   readonly protection: 'kubelet' | 'safe';
   /** A share of the limit that `safe` leaves unprotected. */
   readonly headroom: number;
-  /** The system's services get a memory.low too. */
+  /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
   readonly protectsServices?: true;
   /** Absent: memory.swap.max is left to the runtime. */
   readonly swap?: SwapBehavior;
@@ -57,35 +57,27 @@ export function memoryQosPolicy(
   const leftToKubelet = (kubelet.unmodelled ?? []).filter((files) =>
     files === 'swap' ? own.swap !== undefined : ownReservation === undefined,
   );
-  const policy = {
-    memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
+  const kubeletMinor = memoryQosMinor(kubelet, nodeqos.profile);
+  const reservation: Reservation = {
     memoryReservationPolicy,
+    ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' && { protectsByDefault: true }),
+  };
+  const protectsServices = own.protectServices && protection === 'safe' && protectsRequests(reservation);
+  return {
+    memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
+    ...reservation,
     // A kubelet with Soft writes its own sums every minute, and they cannot kill.
     protection:
       memoryReservationPolicy === 'Soft' && kubelet.memoryReservationPolicy === 'Soft'
         ? 'kubelet'
         : protection,
     headroom: own.headroom,
-    ...servicePolicy(nodeqos, memoryReservationPolicy),
+    ...(protectsServices && { protectsServices }),
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,
+    ...(kubeletMinor !== DEFAULT_MINOR && { kubeletMinor }),
   };
-  const kubeletMinor = memoryQosMinor(kubelet, nodeqos.profile);
-  if (kubeletMinor === DEFAULT_MINOR) return policy;
-  return {
-    ...policy,
-    kubeletMinor,
-    ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' ? { protectsByDefault: true } : {}),
-  };
-}
-
-function servicePolicy(
-  { profile, memoryQos }: NodeQosSettings,
-  reservation: MemoryReservationPolicy,
-): Pick<MemoryQosPolicy, 'protectsServices'> {
-  const isOn = profile === 'protect' && reservation === 'Soft' && memoryQos.protectServices;
-  return isOn ? { protectsServices: true } : {};
 }
 
 /** Whether the kubelet's own configuration protects requests. */

@@ -1,3 +1,4 @@
+# For the README's fake tree: a kubelet with Memory QoS of its own. On a real node, state the policy and the factor in nodeqos.yaml.
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: systemd

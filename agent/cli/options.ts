@@ -122,7 +122,7 @@ export const WHAT_IF_OPTIONS = {
   protection: {
     choices: ['kubelet', 'safe'],
     requiresArg: true,
-    describe: 'Layout of memory.min and memory.low',
+    describe: "Layout of memory.min and memory.low; safe also protects the system's services",
   },
 } as const satisfies Record<string, Options>;
 

@@ -65,14 +65,16 @@ kind: NodeQosConfiguration
 
 #memoryQos:
 #  enabled: true
-#  # If set, these two override KubeletConfiguration. Profile protect: no factor of its own, and memory.low for all requests.
-#  # throttlingFactor: 0.9
+#  # Recommended: set these two, and protection: safe. They override the KubeletConfiguration, which needs no change.
+#  # Profile protect: no factor of its own, and memory.low for all requests.
+#  # throttlingFactor: 0.8
 #  # reservationPolicy: TieredReservation
-#  # kubelet: the kubelet's own layout; safe: min and low stay below limits and what is used. Profile protect: safe.
+#  # kubelet: the kubelet's own layout, which can get a pod OOM-killed; safe: min and low stay below limits and what is used.
+#  # Profile protect: safe.
 #  protection: kubelet
 #  # What safe leaves of a container's limit without memory.min.
 #  headroom: 10%
-#  # Whether profile protect also gives system.slice and the like a memory.low, so that services keep their code in memory.
+#  # Whether safe also gives system.slice and the like a memory.low, so that services keep their code in memory.
 #  protectServices: true
 #  # If set, memory.swap.max of every container is what the kubelet computes for NoSwap or LimitedSwap.
 #  # swap: LimitedSwap

@@ -119,8 +119,11 @@ describe('planWarnings', () => {
     },
   );
 
-  it('warns that protection: safe needs a running agent, unless the policy is None', () => {
-    expect(warned({ policy: { ...POLICY, protection: 'safe' } })).toEqual([
+  it('warns that protection: safe needs a running agent only if its values are written without one', () => {
+    const policy = { ...POLICY, protection: 'safe' } as const;
+    expect(warned({ policy })).toEqual([]);
+    expect(warned({ policy, withoutAgent: true, hasAgent: true })).toEqual([]);
+    expect(warned({ policy, withoutAgent: true })).toEqual([
       {
         code: 'protection-safe',
         message:
@@ -129,7 +132,7 @@ describe('planWarnings', () => {
         pod: null,
       },
     ]);
-    expect(warned({ policy: { ...POLICY, protection: 'safe', memoryReservationPolicy: 'None' } })).toEqual(
+    expect(warned({ policy: { ...policy, memoryReservationPolicy: 'None' }, withoutAgent: true })).toEqual(
       [],
     );
   });
@@ -169,6 +172,7 @@ describe('planWarnings', () => {
       kubelet: kubeletSettings({ memoryQosGateStatedFalse: false, memoryThrottlingFactor: 0.9 }),
       policy: { ...POLICY, protection: 'safe' },
       machine: { pageSizeBytes: 4096, kernelRelease: '5.4' },
+      withoutAgent: true,
       warnings: [first],
     });
     expect(warnings.map(({ code }) => code)).toEqual([

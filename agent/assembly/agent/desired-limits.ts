@@ -12,6 +12,8 @@ import {
   isWritable,
   NO_USAGE_PLAN,
   nextUsagePlan,
+  serviceValues,
+  type UsageReading,
   usageWarnings,
   withUsageBasedValues,
 } from '#agent/decide/memory-qos/planner.ts';
@@ -27,6 +29,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import { LowReader } from '#agent/observe/memory-qos/low-reader.ts';
 import { MinReader } from '#agent/observe/memory-qos/min-reader.ts';
 import { type PlannedPods, PodPlans } from '#agent/observe/memory-qos/pod-plans.ts';
+import { ServiceReader } from '#agent/observe/memory-qos/service-reader.ts';
 import type { UsageReader } from '#agent/observe/memory-qos/usage-reader.ts';
 import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
 import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
@@ -35,7 +38,7 @@ import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
 import { splitByKnownRequest } from '#cgroup/memory-qos/unknown-requests.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { followsUsage } from '#config/policy.ts';
+import { followsUsage, isSafeSoft } from '#config/policy.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
@@ -67,8 +70,8 @@ class DesiredLimits {
   readonly #tree: FileTree;
   readonly #inputs: QosInputs;
   readonly #pods: PodPlans;
-  /** Undefined if no value follows usage. */
-  readonly #reader: UsageReader | undefined;
+  /** Empty if no value follows usage. */
+  readonly #readers: readonly UsageReader[];
   #plan = NO_USAGE_PLAN;
   #told: readonly Shortfall[] = [];
   /** The memory.min that replaces a requested value. It stays the same object while it can, since the file of a new one is read again. */
@@ -79,7 +82,7 @@ class DesiredLimits {
     this.#tree = tree;
     this.#inputs = inputsOf(configured);
     this.#pods = new PodPlans(configured, this.#inputs, tree);
-    this.#reader = usageReader(configured, this.#inputs, tree);
+    this.#readers = usageReaders(configured, this.#inputs, tree);
   }
 
   of(pods: readonly Pod[], kubelet: WritingKubelet | undefined, left: MemoryLeft, atMs: number): Desired {
@@ -90,12 +93,16 @@ class DesiredLimits {
     const requested = [...nodeValues(planned.pods, inputsOf(this.#configured, snapshot)), ...known].filter(
       (value) => isWritable(value, this.#inputs),
     );
-    this.#reader?.list(planned.pods);
+    for (const reader of this.#readers) reader.list(planned.pods);
     this.#step(left, atMs);
     const values = this.#followed(requested);
+    const toWrite = (ofPods: readonly DesiredValue[]): readonly DesiredValue[] => [
+      ...withoutKubeletSums(ofPods, kubelet),
+      ...serviceValues(this.#plan),
+    ];
     const unlisted = unlistedPods({ pods, snapshot, layout, tree: this.#tree });
     return {
-      values: withoutKubeletSums(values, kubelet),
+      values: toWrite(values),
       sizeOf: planned.sizeOf,
       left: unknown,
       ...(areSumsIncomplete(unknown) && { notLowered: sumKeys(policy, layout) }),
@@ -103,16 +110,18 @@ class DesiredLimits {
       ...(kubelet && kubeletSizes(planned.pods, kubelet, this.#inputs)),
       warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(values, planned)],
       followUsage: (nowMs, leftNow = {}) =>
-        this.#step(leftNow, nowMs) ? withoutKubeletSums(this.#followed(requested), kubelet) : undefined,
+        this.#step(leftNow, nowMs) ? toWrite(this.#followed(requested)) : undefined,
       isOverdrawn: (spareBytes) => isOverdrawn(this.#plan.mins?.node, spareBytes),
     };
   }
 
   /** Takes the planner's next step, and returns whether that has changed a value. */
   #step(left: MemoryLeft, atMs: number): boolean {
-    if (this.#reader === undefined) return false;
+    if (this.#readers.length === 0) return false;
     const before = this.#plan;
-    this.#plan = nextUsagePlan(before, this.#reader.read(before, left, atMs), this.#inputs);
+    const reading: UsageReading = { left };
+    for (const reader of this.#readers) Object.assign(reading, reader.read(before, left, atMs));
+    this.#plan = nextUsagePlan(before, reading, this.#inputs);
     return hasChanged(before, this.#plan);
   }
 
@@ -131,8 +140,7 @@ class DesiredLimits {
 
   #warnings(values: readonly DesiredValue[], planned: PlannedPods): readonly string[] {
     const { ofLimits, ineffective } = planned;
-    const ofPods = values.filter(({ isService }) => isService !== true);
-    const claims = protectionClaims(ofPods, this.#configured.layout.kubepods);
+    const claims = protectionClaims(values, this.#configured.layout.kubepods);
     this.#told = shortfallsToReport(this.#told, shortfalls(claims, this.#tree));
     return [
       ...unknownRequestWarnings(planned.values).map(({ message }) => message),
@@ -148,8 +156,11 @@ function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs 
   return qosInputs({ ...configured, pods: [], snapshot, warnings: [] });
 }
 
-function usageReader(configured: Configured, inputs: QosInputs, tree: FileTree): UsageReader | undefined {
-  const { policy } = configured;
-  if (policy.memoryReservationPolicy === 'Soft') return new LowReader(configured, tree, inputs);
-  return followsUsage(policy) ? new MinReader(inputs, tree) : undefined;
+function usageReaders(configured: Configured, inputs: QosInputs, tree: FileTree): readonly UsageReader[] {
+  const { policy, machine } = configured;
+  const PodReader = isSafeSoft(policy) ? LowReader : MinReader;
+  return [
+    ...(followsUsage(policy) ? [new PodReader(inputs, tree)] : []),
+    ...(policy.protectsServices ? [new ServiceReader(configured, tree, machine.pageSizeBytes)] : []),
+  ];
 }

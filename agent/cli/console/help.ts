@@ -1,4 +1,5 @@
 /** What the help adds to the commands' own descriptions: groups, examples and where to start. */
+import { recommendedOptions } from '#config/nodeqos/recommended.ts';
 import { type AnyCommand, commandName } from './command.ts';
 import { fold } from './wrap.ts';
 
@@ -49,8 +50,7 @@ const START = `Start here:
 /** By command: what an example does, and the arguments after the command's name. */
 const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   plan: {
-    'A node of your cluster, with Memory QoS turned on':
-      '--from-cluster worker-3 --throttling-factor 0.8 \\\n      --reservation-policy TieredReservation',
+    'A node of your cluster, with the recommended values': `--from-cluster worker-3 \\\n      ${recommendedOptions()}`,
     'From saved files': '--offline --node node.json --pods pods.json \\\n      --kubelet-config configz.json',
     'On the node: only what would change': '-o diff',
   },
@@ -91,10 +91,10 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
   apply: {
-    'Show the writes first': '--profile protect --dry-run',
-    'Write them': '--profile protect',
+    'Show the writes first': '--dry-run',
+    'Write the values that nodeqos.yaml asks for': '',
     'On a tree made by hand; docs/reference/inputs.md has a recipe':
-      '--profile protect --root tree --pods pod.yaml',
+      '--root tree --pods pod.yaml --throttling-factor 0.8',
   },
   reset: {
     'Show what would be restored': '--dry-run',
@@ -102,8 +102,8 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   unmark: { 'After removing agents that could not clean up': '--api-kubeconfig admin.conf' },
   run: {
-    'Log what one tick would do': '--profile protect --once --dry-run',
-    'Write limits and evict': '--profile protect --enforce',
+    'Log what one tick would do': '--once --dry-run',
+    'Write the recommended values': `--enforce \\\n      ${recommendedOptions()}`,
   },
   preempt: {
     'Would it fit in your cluster?': '--cluster --pod deployment.yaml',

@@ -1,6 +1,7 @@
-// The planner's first step, for `plan` and `apply`: what an agent that starts now would write under Soft.
+// The planner's first step, for `plan` and `apply`: what an agent that starts now would write for the services, and for
+// the pods under Soft.
 //
-// Under TieredReservation or Hard, that step lends memory.min which only a running agent can take back. There a single reading
+// Under TieredReservation or Hard, that step lends the pods memory.min which only a running agent can take back. There a single reading
 // is planned by cgroup/memory-qos/safe-plan.ts instead.
 
 import { readClaims } from '#cgroup/memory-qos/cap.ts';
@@ -16,6 +17,7 @@ import {
   NO_USAGE_PLAN,
   nextUsagePlan,
   type ParentsReading,
+  serviceValues,
   type UsageReading,
   usageWarnings,
   withUsageBasedValues,
@@ -33,8 +35,9 @@ export function afterFirstStep(
   // A running agent may have removed the services' protection in a shortage, and restores it only once more memory is free.
   const areServicesLifted = reading.services?.usage.every(({ low }) => parseCounter(low) === 0n) === true;
   const plan = nextUsagePlan({ ...NO_USAGE_PLAN, areServicesLifted }, reading, formulas);
+  const ofPods = withUsageBasedValues(requested, plan, formulas).map((value) => plannedOnce(value, inputs));
   return {
-    values: withUsageBasedValues(requested, plan, formulas).map((value) => plannedOnce(value, inputs)),
+    values: [...ofPods, ...serviceValues(plan)],
     warnings: usageWarnings(plan),
   };
 }
@@ -75,7 +78,7 @@ function parentsIn(pods: readonly QosPod[], { snapshot, layout }: PlanInputs): P
 /** A value for a one-time plan. If an agent is running, the plan keeps the memory.low that it has given kubepods or a tier. */
 function plannedOnce(value: DesiredValue, { hasAgent, snapshot }: PlanInputs): DesiredValue {
   const { followsUsage, ...once } = value;
-  if (followsUsage !== true || value.isService === true) return value;
+  if (followsUsage !== true) return value;
   const current = snapshot?.byCgroup.get(value.cgroup ?? '')?.low;
   const isWritten = typeof current === 'bigint' && current > 0n;
   if (hasAgent !== true || !isWritten) return once;

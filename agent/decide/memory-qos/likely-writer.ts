@@ -1,6 +1,7 @@
 import { isGateOn } from '#config/kubelet/gates.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR, rulesMinor } from '#config/kubelet/version.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { FIRST_TIERED_MINOR, hasOwnReservation } from '#config/policy.ts';
 
@@ -31,36 +32,32 @@ export function unthrottleRemedy(kubelet: KubeletSettings): string {
   return `delete the kubelet's memoryThrottlingFactor${gate}`;
 }
 
-/** The key in nodeqos.yaml for each Memory QoS field of the kubelet. */
-const OWN_KEYS = {
-  memoryThrottlingFactor: 'memoryQos.throttlingFactor',
-  memoryReservationPolicy: 'memoryQos.reservationPolicy',
-} as const;
-
 /** How to make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
 export function handOverRemedy(kubelet: KubeletSettings, profile?: NodeQosSettings['profile']): string {
   // An older kubelet's /configz shows a default factor, which is in no file.
   const isDefault = mayBeOlder(kubelet) && kubelet.memoryThrottlingFactorMayBeDefault === true;
   const stated = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
-  const fields = memoryQosFields(stated);
-  // nodeqos.yaml accepts none of the newer policies, and any policy there would replace that of `protect`.
-  const movable = fields.filter(
-    (field) =>
-      field !== 'memoryReservationPolicy' ||
-      (kubelet[field] === 'TieredReservation' && profile !== 'protect'),
-  );
-  const moves = movable.map((field) => `${field} to ${OWN_KEYS[field]}`);
   return [
     ...(mayBeOlder(kubelet) ? ['set featureGates.MemoryQoS: false for the kubelet'] : []),
-    ...(moves.length === 0 ? [] : [`move ${moves.join(' and ')} in nodeqos.yaml`]),
-    ...(movable.length < fields.length
-      ? [
-          profile === 'protect'
-            ? "delete the kubelet's memoryReservationPolicy"
-            : 'replace memoryReservationPolicy with profile: protect in nodeqos.yaml',
-        ]
-      : []),
+    ...fieldSteps(stated, profile),
   ].join(', and ');
+}
+
+function fieldSteps(
+  kubelet: KubeletSettings,
+  profile: NodeQosSettings['profile'] | undefined,
+): readonly string[] {
+  const fields = memoryQosFields(kubelet);
+  const moveFactor =
+    kubelet.memoryThrottlingFactor === null
+      ? []
+      : ['move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml'];
+  if (!fields.includes('memoryReservationPolicy')) return moveFactor;
+  // Any policy in nodeqos.yaml would replace that of `protect`.
+  if (profile === 'protect') return [...moveFactor, "delete the kubelet's memoryReservationPolicy"];
+  // The policy is not simply moved, since the kubelet's values for it can get a pod OOM-killed.
+  const settings = recommendedSettings(['reservationPolicy', 'protection']);
+  return [...moveFactor, `replace memoryReservationPolicy with ${settings} in nodeqos.yaml`];
 }
 
 /** A kubelet's protection outlives its settings as runtime properties of the slices, which systemd keeps writing until a reboot. */
@@ -87,7 +84,7 @@ export function handOverSteps(
 }
 
 /** The fields of its configuration that make a kubelet of 1.37 write. */
-function memoryQosFields(kubelet: KubeletSettings): readonly (keyof typeof OWN_KEYS)[] {
+function memoryQosFields(kubelet: KubeletSettings): readonly (keyof KubeletSettings)[] {
   const hasPolicy =
     kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true;
   return [

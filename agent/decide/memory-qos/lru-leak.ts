@@ -1,6 +1,7 @@
 // When the whole node is short, the multi-generational LRU takes cgroups in turn. It postpones one that is within its memory.low
 // once, and then reclaims it, however much unprotected cache is left (kernel: shrink_one in mm/vmscan.c).
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { PlannedMachine } from './plan-inputs.ts';
 
@@ -12,6 +13,14 @@ type Kernel = Pick<PlannedMachine, 'lru' | 'kernelRelease'>;
  */
 export function reclaimsBelowMemoryLow({ lru, kernelRelease = '' }: Kernel): boolean {
   return lru === 'multi-generational' && !/^6\.1(?![0-9])/.test(kernelRelease);
+}
+
+/** Whether the setup is meant to keep the page cache of pods by memory.low, so that the LRU matters to it. */
+export function reliesOnMemoryLow({ memoryReservationPolicy, protection }: MemoryQosPolicy): boolean {
+  return (
+    memoryReservationPolicy === 'Soft' ||
+    (memoryReservationPolicy === 'TieredReservation' && protection === 'safe')
+  );
 }
 
 /** What a node's LRU means for protection. */
@@ -28,7 +37,7 @@ export function lruConsequence(kernel: Kernel): string {
 export function lruRemedy(areServicesProtected: boolean): string {
   return areServicesProtected
     ? 'if your databases depend on page cache, have the node boot with the classic LRU, as "The two LRUs" in the guide describes; never switch a node with running pods, in either direction, because that gets pods OOM-killed'
-    : "keep this LRU while the system's services have no memory.low; profile: protect gives them one in enforce mode (memoryQos.protectServices)";
+    : `keep this LRU while the system's services have no memory.low; in enforce mode, they get one with ${recommendedSettings()}, unless memoryQos.protectServices is false`;
 }
 
 /** Warns of the multi-generational LRU, but only if memory.low is the pods' only protection. */

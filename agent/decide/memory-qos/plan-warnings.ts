@@ -101,10 +101,12 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
   );
 }
 
-function safeWarning({ policy, hasAgent }: PlanInputs): readonly Warning[] {
+/** Only for values that are written once: a mere plan shows what the agent would write. */
+function safeWarning({ policy, hasAgent, withoutAgent }: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
-  return followsUsage(policy) && hasAgent !== true ? [warning('protection-safe', message)] : [];
+  const isUnattended = withoutAgent === true && hasAgent !== true;
+  return followsUsage(policy) && isUnattended ? [warning('protection-safe', message)] : [];
 }
 
 function swapWarning({ policy, machine }: PlanInputs): readonly Warning[] {

@@ -36,7 +36,7 @@ export interface UsagePlan {
   readonly parents?: Parents<ExplainedLimit>;
   /** The upper bound of both `parents` values while the pods' requests do not fit on the node. */
   readonly cap?: Parents<bigint>;
-  /** Under Soft: the memory.low of the system's services. */
+  /** The memory.low of the system's services. */
   readonly services: ServicePlan;
   /** The node is almost out of memory, so the services get no protection. */
   readonly areServicesLifted: boolean;
@@ -120,19 +120,22 @@ function nextMins(before: UsagePlan, { mins }: UsageReading, inputs: QosInputs):
   return { node, values: followedValues(node, inputs), changesAtMs: nextChangeMs(node) };
 }
 
-/** The values that follow from the requests, with those that follow usage replaced, and those of the services added. */
+/** The values that follow from the requests, with those that follow usage replaced. */
 export function withUsageBasedValues(
   requested: readonly DesiredValue[],
   plan: UsagePlan,
   inputs: QosInputs,
 ): readonly DesiredValue[] {
   const followed = plan.mins?.values ?? parentValues(plan, inputs);
-  const replaced = requested.map((value) => {
+  return requested.map((value) => {
     const replacement = followed.get(value.cgroup ?? '')?.[value.file];
     return replacement === undefined ? value : { ...value, ...replacement };
   });
-  const { values: services } = plan.services;
-  return [...replaced, ...(plan.areServicesLifted ? withoutProtection(services) : services)];
+}
+
+/** The values of the system's services, which have no requests to start from. */
+export function serviceValues({ services, areServicesLifted }: UsagePlan): readonly DesiredValue[] {
+  return areServicesLifted ? withoutProtection(services.values) : services.values;
 }
 
 function parentValues({ parents, cap }: UsagePlan, { layout }: QosInputs): FollowedValues {

@@ -2,7 +2,7 @@ import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/planner.t
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { QosPod } from '#cgroup/memory-qos/model.ts';
 
-/** Reads what the planner needs for its next step, and no more than has changed. */
+/** Reads one part of what the planner needs for its next step, and no more than has changed. */
 export interface UsageReader {
   /** Sets the pods that are read from now on. */
   list(pods: readonly QosPod[]): void;

@@ -1,5 +1,4 @@
 import { stringify } from 'lossless-json';
-import { protectedServices } from '#agent/decide/memory-qos/service-plan.ts';
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { oldestFirst } from '#agent/decide/sizing/listed-pods.ts';
 import { isCordonTaint } from '#agent/decide/taints/taint.ts';
@@ -27,7 +26,7 @@ import { baseName } from '#agent/text/paths.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
-import { servicesIn } from '#cgroup/tree/service-cgroups.ts';
+import { serviceCgroups, servicesIn } from '#cgroup/tree/service-cgroups.ts';
 import { warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/diagnostic.ts';
 import type { KubeletFlags } from '#config/kubelet/flags.ts';
@@ -82,7 +81,8 @@ export async function captureNode(
   ];
   captureCgroups(captured, root.cgroups, layouts, [
     ...reserved,
-    ...protectedServices(node, root.cgroups).flatMap(services),
+    // Whatever the node's settings are, since a capture is also planned with others.
+    ...serviceCgroups(root.cgroups, node.layout, kubelet).flatMap(services),
   ]);
   const history = historyDirectoryOf(node);
   if (history !== undefined) addHistory(captured, history);

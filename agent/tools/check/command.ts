@@ -133,9 +133,10 @@ function versionNotes({ kubeletVersion: version }: ConfigReport): readonly strin
 
 function profileLines({ profile }: ConfigReport): string {
   if (profile === undefined) return '';
-  if (profile.name === 'kubelet') return "\nProfile kubelet: the kubelet's own values and rules.\n";
+  if (profile.name === 'kubelet')
+    return "\nProfile kubelet: the kubelet's own values and rules, unless nodeqos.yaml states others.\n";
   const rows = profile.settings.map((setting) => [setting.key, String(setting.value), origin(setting)]);
-  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nMost nodes need no other setting than this profile. Run nodeqos advise to check the reservations.\n`;
+  return `\nProfile ${profile.name}:\n${drawTable(['KEY', 'VALUE', 'FROM'], rows)}\nRun nodeqos advise to check the reservations.\n`;
 }
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {

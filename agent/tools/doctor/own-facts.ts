@@ -1,3 +1,4 @@
+import { reliesOnMemoryLow } from '#agent/decide/memory-qos/lru-leak.ts';
 import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
@@ -48,7 +49,7 @@ export async function ownFacts(
     policy: {
       throttles: policy.memoryThrottlingFactor !== null,
       protects: protectsRequests(policy),
-      isSoft: policy.memoryReservationPolicy === 'Soft',
+      reliesOnLow: reliesOnMemoryLow(policy),
     },
     areServicesProtected: areServicesProtected(context),
     ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),

@@ -91,7 +91,7 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
 function reliefText(relief: boolean): string {
   return relief
     ? 'Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.'
-    : "Nothing would relieve a container that stalls: delete stuckContainers.mode, as profile: protect expects, or raise the container's limit.";
+    : "Nothing would relieve a container that stalls: delete stuckContainers.mode, or raise the container's limit.";
 }
 
 /** The predicate of a sentence about a container. */

@@ -1,13 +1,25 @@
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { visible } from '#agent/text/visible.ts';
+import { type RecommendedKey, recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { protectsRequests } from '#config/policy.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 
 /** The first kubelet whose MemoryQoS gate is on by default. */
 const GATE_ON_SINCE_MINOR = 37;
-const THROTTLING = 'Throttling (memory.high)';
+
+/** A part of Memory QoS, and the settings that turn it on. */
+interface Part {
+  readonly name: string;
+  readonly keys: readonly RecommendedKey[];
+}
+
+const PROTECTION: Part = {
+  name: 'Protection (memory.min, memory.low)',
+  keys: ['reservationPolicy', 'protection'],
+};
+const THROTTLING: Part = { name: 'Throttling (memory.high)', keys: ['throttlingFactor'] };
 
 /** The last lines of a plan: which containers its memory.high values would throttle. */
 export function planVerdict(
@@ -34,18 +46,10 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
   const { kubelet, nodeqos } = node;
   const { profile } = nodeqos;
   const off = [
-    ...(policy.memoryThrottlingFactor === null && profile !== 'protect'
-      ? [{ part: THROTTLING, option: '--throttling-factor 0.9', field: 'memoryThrottlingFactor' }]
-      : []),
     ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
       ? []
-      : [
-          {
-            part: 'Protection (memory.min, memory.low)',
-            option: '--reservation-policy TieredReservation',
-            field: 'memoryReservationPolicy',
-          },
-        ]),
+      : [PROTECTION]),
+    ...(policy.memoryThrottlingFactor === null && profile !== 'protect' ? [THROTTLING] : []),
   ];
   const [first, second] = off;
   const gate =
@@ -56,19 +60,16 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
       : [];
   if (first === undefined) return gate;
   const except = exceptionText(node.policy, second !== undefined);
-  const isOff = `${second === undefined ? first.part : 'Memory QoS'} is off in this configuration${except}.`;
+  const isOff = `${second === undefined ? first.name : 'Memory QoS'} is off in this configuration${except}.`;
   // If `protect` leaves a part off, a warning or an explicit setting already says why, so suggest no options.
   if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
-  const options = `  ${off.map(({ option }) => option).join(' ')}`;
-  const fields = `That overrides ${off.map(({ field }) => field).join(' and ')} of the KubeletConfiguration.`;
-  // `protect` does not throttle by itself, so it is no alternative if only throttling is off.
-  const safer =
-    off.at(-1)?.part === THROTTLING
-      ? []
-      : [
-          "The kubelet's values can stall or OOM-kill a healthy container. --profile protect shows safer ones.",
-        ];
-  return [...gate, `${isOff} To see what it would do, add:`, options, fields, ...safer];
+  const keys = off.flatMap((part) => part.keys);
+  return [
+    ...gate,
+    `${isOff} To see the recommended values, add:`,
+    `  ${recommendedOptions(keys)}`,
+    `In nodeqos.yaml, that is ${recommendedSettings(keys)}.`,
+  ];
 }
 
 /** The settings that give pods values although a part of Memory QoS is off, or all of it. */

@@ -1,4 +1,5 @@
 # Unset or kubelet: the kubelet's own values and rules, by which nothing is written unless a factor or policy is configured.
+# Recommended: leave it unset, and give config.memoryQos as in examples/helm-values.yaml.
 # protect: gives all requests a memory.low, and evicts the pod that is growing, or less important pods in its place.
 # profile: protect
 

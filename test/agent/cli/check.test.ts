@@ -373,7 +373,7 @@ static pods                       none
 
 Defaults are those of kubelet 1.37; for another, give --kubelet-version or --node.
 
-Profile kubelet: the kubelet's own values and rules.
+Profile kubelet: the kubelet's own values and rules, unless nodeqos.yaml states others.
 `);
   });
 

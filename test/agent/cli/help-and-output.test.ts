@@ -77,18 +77,21 @@ describe('the help', () => {
 
 describe('plan', () => {
   it.each([
-    [[], 'Memory QoS', [...FACTOR, ...POLICY]],
-    [FACTOR, 'Protection (memory.min, memory.low)', POLICY],
-    [POLICY, 'Throttling (memory.high)', FACTOR],
+    [[], 'Memory QoS', '--reservation-policy TieredReservation --throttling-factor 0.8 --protection safe'],
+    [
+      FACTOR,
+      'Protection (memory.min, memory.low)',
+      '--reservation-policy TieredReservation --protection safe',
+    ],
+    [POLICY, 'Throttling (memory.high)', '--throttling-factor 0.8'],
   ])('with %j says that %s is off, and shows no defaults', async (given, part, advice) => {
     const { stdout } = await run('plan', ...OFFLINE, ...given);
     expect(stdout).toContain(
-      `${part} is off in this configuration. To see what it would do, add:\n  ${advice.join(' ')}\n`,
+      `${part} is off in this configuration. To see the recommended values, add:\n  ${advice}\nIn nodeqos.yaml, that is memoryQos: {`,
     );
-    expect(stdout.includes('--profile protect')).toBe(given !== POLICY);
     expect((await run('plan', ...OFFLINE, ...given, '--profile', 'protect')).stdout).not.toContain('is off');
     expect(stdout).not.toMatch(/-> (0|max)\b/);
-    expect((await run('plan', ...OFFLINE, ...given, ...advice)).stdout).not.toContain('is off');
+    expect((await run('plan', ...OFFLINE, ...given, ...advice.split(' '))).stdout).not.toContain('is off');
   });
 
   it('points to --offline on a machine without pods', async () => {
@@ -146,7 +149,9 @@ describe('a terminal', () => {
   });
 
   it('shows warnings after the answer, and after an error', async () => {
-    expect(await onTerminal('plan', ...OFFLINE)).toMatch(/^memory capacity .*safer ones\.\nwarning: /s);
+    expect(await onTerminal('plan', ...OFFLINE)).toMatch(
+      /^memory capacity .*protection: safe\}\.\nwarning: /s,
+    );
     expect(await onTerminal('explain', 'a/b', ...OFFLINE)).toMatch(/^nodeqos: no pod .*\nwarning: /s);
   });
 

@@ -15,9 +15,9 @@ const GATE_ON = 'featureGates: {MemoryQoS: true}\n';
 const GATE_OFF = 'featureGates: {MemoryQoS: false}\n';
 const FACTOR = 'memoryThrottlingFactor: 0.8\n';
 const TIERED = 'memoryReservationPolicy: TieredReservation\n';
-const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: TieredReservation}';
-const MOVE =
-  'move memoryThrottlingFactor to memoryQos.throttlingFactor and memoryReservationPolicy to memoryQos.reservationPolicy in nodeqos.yaml';
+const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: TieredReservation, protection: safe}';
+const SAFE = 'memoryQos: {reservationPolicy: TieredReservation, protection: safe}';
+const MOVE = `move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml, and replace memoryReservationPolicy with ${SAFE} in nodeqos.yaml`;
 const PROTECT = 'profile: protect\n';
 const HARD = 'evictionHard: {memory.available: 1Gi}\n';
 const SOFT = 'evictionSoft: {memory.available: 1Gi}\n';
@@ -114,12 +114,12 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'plan',
-    'replace memoryReservationPolicy with profile: protect',
+    `replace memoryReservationPolicy with ${SAFE}`,
     {
       kubelet: 'featureGates: {NodeMemoryReservationPolicy: true}\nmemoryReservationPolicy: Hard',
       options: '--kubelet-version 1.38',
     },
-    { kubelet: '', nodeqos: PROTECT },
+    { kubelet: '', nodeqos: SAFE },
   ],
   ['check', 'give --kubelet-version', {}, { options: '--kubelet-version 1.34' }],
   [

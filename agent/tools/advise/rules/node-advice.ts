@@ -153,15 +153,10 @@ const PROFILE = { paste: 'profile: protect' } as const;
 
 function profile({ profile: protect }: NodeSizes): Advice | undefined {
   if (protect === undefined) return undefined;
-  const { protectedPods, protectedBytes, thresholdBytes } = protect;
-  const protection =
-    protectedPods === 0
-      ? ''
-      : `keep up to ${size(protectedBytes)} of ${protectedPods === 1 ? 'one pod' : `${protectedPods} pods`} from being reclaimed, and `;
   return {
     code: 'profile-off',
     severity: 'low',
-    sentence: `The protect profile would ${protection}evict a leaking pod once less than ${size(thresholdBytes)} is available. nodeqos plan --profile protect shows each value. In nodeqos.yaml or the chart's values:`,
+    sentence: `The optional profile protect would evict a leaking pod once less than ${size(protect.thresholdBytes)} is available. In nodeqos.yaml or the chart's values:`,
     evidence: protect,
     suggested: PROFILE,
   };

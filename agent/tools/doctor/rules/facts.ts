@@ -234,8 +234,12 @@ export interface NodeqosFacts {
   readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
-  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether memory.low is its only protection. */
-  readonly policy: { readonly throttles: boolean; readonly protects: boolean; readonly isSoft?: boolean };
+  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether it relies on memory.low. */
+  readonly policy: {
+    readonly throttles: boolean;
+    readonly protects: boolean;
+    readonly reliesOnLow?: boolean;
+  };
   /** Whether every top-level cgroup of system services has a memory.low. */
   readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */

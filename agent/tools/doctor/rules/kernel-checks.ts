@@ -121,7 +121,7 @@ function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly D
   if (lru === undefined) return [];
   const kernel = { lru, kernelRelease: release };
   const found = `${lru}: ${lruConsequence(kernel)}`;
-  if (own.policy.isSoft !== true || !reclaimsBelowMemoryLow(kernel)) return [ok(LRU, found)];
+  if (own.policy.reliesOnLow !== true || !reclaimsBelowMemoryLow(kernel)) return [ok(LRU, found)];
   const consequence = 'a pod that reads or writes many files can push out the page cache of protected pods';
   return [
     problem(LRU, 'warning', found, { consequence, remedy: lruRemedy(own.areServicesProtected === true) }),

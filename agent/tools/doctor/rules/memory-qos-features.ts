@@ -2,6 +2,7 @@ import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXPOSED, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { cgroupWriteError, isTrialMount, unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
@@ -81,7 +82,10 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (!own.policy.throttles)
-    return no(THROTTLING, 'memoryThrottlingFactor is not set, so no memory.high is planned');
+    return no(
+      THROTTLING,
+      `no memory.high is planned; to turn it on, set ${recommendedSettings(['throttlingFactor'])}`,
+    );
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   const version = kernelVersion(kernel.release);
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
@@ -97,7 +101,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
   if (!own.policy.protects)
     return no(
       PROTECTION,
-      'memoryReservationPolicy is None, so none is planned; TieredReservation turns it on',
+      `none is planned; to turn it on, set ${recommendedSettings(['reservationPolicy', 'protection'])}`,
     );
   if (writes.works === 'no') return no(PROTECTION, writes.because);
   const [open] = unprotectedAncestors(facts);

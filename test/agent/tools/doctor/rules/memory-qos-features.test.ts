@@ -189,7 +189,7 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling that is not asked for',
       'throttling',
       { own: { policy: { throttles: false, protects: true } } },
-      'no: memoryThrottlingFactor is not set, so no memory.high is planned',
+      'no: no memory.high is planned; to turn it on, set memoryQos: {throttlingFactor: 0.8}',
     ],
     [
       'throttling on an older kernel',
@@ -219,7 +219,7 @@ describe('the report of which Memory QoS features will work', () => {
       'protection that is not asked for',
       'protection',
       { own: { policy: { throttles: true, protects: false } } },
-      'no: memoryReservationPolicy is None, so none is planned; TieredReservation turns it on',
+      'no: none is planned; to turn it on, set memoryQos: {reservationPolicy: TieredReservation, protection: safe}',
     ],
     [
       'no protection without writes',
