@@ -111,6 +111,8 @@ export interface Pod extends StatusRequests, Claiming {
   readonly mayBeCritical?: true;
   /** A kubelet has created it, but its source does not report its memory requests. The 0 in their place is no basis for a value. */
   readonly hasUnknownRequests?: true;
+  /** Its source lists only the running containers, and no overhead, so the pod may request more than they do together. */
+  readonly hasPartialRequest?: true;
   /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;
   readonly controllerName?: string;

@@ -30,6 +30,8 @@ export interface QosPod {
   readonly requestBytes: bigint;
   /** Its source cannot tell its requests, nor those of its containers, so they are given as 0. */
   readonly hasUnknownRequests?: true;
+  /** `requestBytes` and `limitBytes` of this Guaranteed pod are only a lower bound. */
+  readonly hasPartialRequest?: true;
   /** Aggregate or pod-level limit, overhead included; null unless the pod or every container declares one. */
   readonly limitBytes: bigint | null;
   /** Whether the pod has pod-level resources. */

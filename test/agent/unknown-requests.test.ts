@@ -78,6 +78,66 @@ describe.each([
   });
 });
 
+/** A Guaranteed pod with containers of 300Mi and 40Mi, and 24Mi of overhead. The larger container is between two restarts. */
+async function restartingPod() {
+  const runtime = await FakeCriServer.started();
+  onTestFinished(() => runtime.remove());
+  const metadata = { name: 'queue', namespace: 'default', uid: 'c1' };
+  const sandbox = runtime.pod({ ...metadata, qosClass: 'Guaranteed', annotations: OF_KUBELET });
+  const parts = Object.entries({ broker: 300, exporter: 40 }).map(([name, mib]) => ({
+    name,
+    id: runtime.container(sandbox, { name, memoryLimitBytes: mib * MIB, cpuQuota: 100_000 }),
+    resources: { limits: { cpu: '1', memory: `${mib}Mi` } },
+  }));
+  const spec = {
+    containers: parts.map(({ name, resources }) => ({ name, resources })),
+    overhead: { memory: '24Mi' },
+  };
+  const status = {
+    containerStatuses: parts.map(({ name, id }) => ({ name, containerID: `containerd://${id}` })),
+  };
+  const node = await ClusterNode.start([{ apiVersion: 'v1', kind: 'Pod', metadata, spec, status }]);
+  runtime.exit(parts[0].id);
+  const cgroup = 'kubepods.slice/kubepods-podc1.slice';
+  const mib = (file: string) =>
+    [cgroup, 'kubepods.slice'].map((one) => Number(node.readCgroup(`${one}/${file}`)) / MIB);
+  return { node, cgroup, mib, source: `pods: {source: "cri:${runtime.socket}"}` };
+}
+
+describe.each([
+  ['apply', ['apply']],
+  ['the agent', ['run', '--once', '--enforce']],
+])('%s with a Guaranteed pod of which the runtime shows only a part', (_name, command) => {
+  const TIERED = 'memoryQos: {reservationPolicy: TieredReservation}';
+
+  it('protects its whole request, and a capture plans the same', async () => {
+    const { node, mib, source } = await restartingPod();
+    node.configure(TIERED, source);
+    const { stdout, stderr } = await node.run(...command);
+    expect(mib('memory.min')).toEqual([364, 364]);
+    expect(stdout + stderr).not.toMatch(/left as|well above/);
+    await node.run('capture', `${node.root}.tar.gz`);
+    expect((await node.inputs.document(['plan', '--root', `${node.root}.tar.gz`])).summary.write).toBe(0);
+  });
+
+  it('does so under protect too', async () => {
+    const { node, mib, source } = await restartingPod();
+    node.configure('profile: protect', source);
+    await node.run(...command);
+    expect(mib('memory.low')[0]).toBe(364);
+  });
+
+  it("lowers nothing if the pod's memory.max does not tell its request", async () => {
+    const { node, cgroup, mib, source } = await restartingPod();
+    node.configure(TIERED);
+    await node.run(...command);
+    node.write(`sys/fs/cgroup/${cgroup}/memory.max`, 'max\n');
+    node.configure(TIERED, source);
+    await node.run(...command);
+    expect(mib('memory.min')).toEqual([364, 364]);
+  });
+});
+
 it('plan lists the values that it leaves unchanged for unknown requests, also from a capture, and doctor reports them', async () => {
   const { node, source } = await startNode();
   node.configure(QOS, source);

@@ -88,10 +88,10 @@ export interface CgroupLimitInputs {
 /**
  * Replaces a throttled cgroup's limit with its memory.max if that is well above it, because another program has raised it or the
  * pod list is stale. `max` counts only during a resize, when a kubelet may report a first limit before it has set it. Also adds
- * the huge pages that the pod is charged for. Returns the same object if nothing changes.
+ * the huge pages that the pod is charged for, and the part of its request that the runtime does not show. Returns the same object if nothing changes.
  */
 export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
-  const pod = withHugePages(listed, tree);
+  const pod = withHugePages(withWholeRequest(listed, tree), tree);
   const warnings: Warning[] = [];
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;
@@ -109,6 +109,20 @@ export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitIn
   );
   const whole = podHigh(pod, inputs).limit === 'max' ? pod : inForce(pod, 'the pod');
   return { pod: warnings.length === 0 ? pod : { ...whole, containers }, warnings };
+}
+
+/**
+ * The kubelet sets memory.max of a Guaranteed pod to its whole request, which includes its overhead and a container between two
+ * restarts. Without that value the request is not known, since the running containers alone would lower the pod's protection.
+ */
+function withWholeRequest(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod {
+  if (pod.hasPartialRequest !== true || pod.cgroup === null) return pod;
+  const read = tree.readFile(`${pod.cgroup}/memory.max`);
+  // A pod without a cgroup has no protection to lose.
+  if (read.kind === 'missing') return pod;
+  const max = read.kind === 'read' ? parseLimit(read.text) : undefined;
+  if (typeof max !== 'bigint') return { ...pod, hasUnknownRequests: true };
+  return max > pod.requestBytes ? { ...pod, requestBytes: max, limitBytes: max } : pod;
 }
 
 function withHugePages(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod {

@@ -90,6 +90,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     sandbox,
     ...(hasHugePages(pod) ? { hasHugePages: true } : {}),
     ...(pod.hasUnknownRequests === true ? { hasUnknownRequests: true } : {}),
+    ...(pod.hasPartialRequest === true ? { hasPartialRequest: true } : {}),
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     overrides: context.overrides && limitOverrides(pod, context.overrides),

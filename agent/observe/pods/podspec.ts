@@ -76,6 +76,7 @@ function podOf(pod: Fields): Pod {
       priority: priority === undefined ? undefined : Number(priority),
       // Only in traces and captures: see report/trace/pod-document.ts.
       mayBeCritical: pod.map('nodeqos').flag('mayBeCritical') === true || undefined,
+      hasPartialRequest: pod.map('nodeqos').flag('hasPartialRequest') === true || undefined,
       hasUnknownRequests: pod.map('nodeqos').flag('hasUnknownRequests') === true || undefined,
       priorityClassName: spec.text('priorityClassName'),
       runtimeClassName: spec.text('runtimeClassName'),

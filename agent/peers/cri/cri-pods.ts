@@ -139,11 +139,12 @@ const SYSTEM_NAMESPACE = 'kube-system';
  * critical; so may anything in kube-system. Other pods never had a priority or a request.
  */
 function withUnknowns(running: RunningCriPod): Pod {
-  const { pod, isOfKubelet } = running;
+  const { pod, isOfKubelet, qosClass } = running;
   const mayBeCritical = (isOfKubelet || pod.namespace === SYSTEM_NAMESPACE) && !pod.isStatic;
   return {
     ...pod,
     ...(mayBeCritical && { mayBeCritical }),
+    ...(isOfKubelet && qosClass === 'Guaranteed' && impliesRequests(running) && { hasPartialRequest: true }),
     ...(isOfKubelet && !impliesRequests(running) && { hasUnknownRequests: true }),
   };
 }

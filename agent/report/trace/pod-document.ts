@@ -69,6 +69,7 @@ export function podDocument(pod: Pod): PlainRecord {
         defined({
           mayBeCritical: pod.mayBeCritical,
           hasUnknownRequests: pod.hasUnknownRequests,
+          hasPartialRequest: pod.hasPartialRequest,
           hasUnrankedClaims: pod.hasUnrankedClaims,
         }),
       ),
