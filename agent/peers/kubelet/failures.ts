@@ -1,3 +1,5 @@
+import { X509Certificate } from 'node:crypto';
+import { nodeOfUser } from '#agent/decide/node/node-name.ts';
 import type { Failure } from '#agent/exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
@@ -30,9 +32,8 @@ export function answerFailure(
   const { address, path } = context;
   const who = nameOf(address);
   if (status === 401) return notAuthenticated(context);
-  if (status === 403) {
-    return notPermitted(`${who} does not let nodeqos read ${path}; grant it ${RIGHTS[path]}`);
-  }
+  if (status === 403)
+    return notPermitted(`${who} does not let nodeqos read ${path}; ${rightsRemedy(context)}`);
   if (status >= 300 && status < 400) {
     return unavailable(
       `${who} answered ${path} with a redirect, which nodeqos does not follow; use the kubelet's direct address`,
@@ -45,6 +46,18 @@ export function answerFailure(
   return /^application\/json(?:\s*;|$)/i.test(contentType)
     ? undefined
     : unavailable(`${who} answers ${path} with something other than JSON; ${CHECK_ENDPOINT}`);
+}
+
+/** A role for a kubelet would apply to the whole cluster, and so undo the limits of the Node authorizer. */
+function rightsRemedy({ path, credentials }: RequestContext): string {
+  const { client } = credentials ?? {};
+  if (client === undefined || !isKubeletCertificate(client.certificate)) return `grant it ${RIGHTS[path]}`;
+  return `a kubelet's credentials are not meant for this, so replace kubelet.clientCertificateFile and clientKeyFile with a kubelet.tokenFile of nodeqos' own, and grant that ${RIGHTS[path]}`;
+}
+
+function isKubeletCertificate(pem: string): boolean {
+  const [, user] = /^CN=(.*)$/m.exec(new X509Certificate(pem).subject) ?? [];
+  return nodeOfUser(user) !== undefined;
 }
 
 /** The message for a status that is neither a redirect nor an authentication or authorization error. */

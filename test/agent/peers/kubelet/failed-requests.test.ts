@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
-import { requestFailure } from '#agent/peers/kubelet/failures.ts';
+import { answerFailure, requestFailure } from '#agent/peers/kubelet/failures.ts';
 import { kubeletPods } from '#agent/peers/kubelet/kubelet-pods.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
@@ -73,6 +73,29 @@ describe('an error response from the kubelet', () => {
     server.instead = (response) => response.writeHead(403).end('Forbidden (user=secret)');
     expect(await ask({}, path)).toEqual([77, `${who} does not let nodeqos read ${path}; grant it ${right}`]);
   });
+
+  it.each([
+    [
+      'system:node:worker-7',
+      "; a kubelet's credentials are not meant for this, so replace kubelet.clientCertificateFile",
+    ],
+    ['nodeqos', '; grant it "get" on nodes/pods'],
+  ])(
+    'a 403 for the certificate of %s advises more rights only if it is not a kubelet',
+    (commonName, remedy) => {
+      const client = {
+        ...scene.authority.issue({ commonName, use: 'client' }),
+        file: 'client.pem',
+        keyFile: 'client.pem',
+      };
+      const credentials = { client, trusted: [], trustedFiles: [] };
+      const failure = answerFailure(
+        { address: kubeletAddress(server.url), path: '/pods', credentials },
+        { status: 403, contentType: '', contentEncoding: '' },
+      );
+      expect(failure?.message).toContain(remedy);
+    },
+  );
 
   it.each([
     [404, 'does not serve /pods; check that the address points to a kubelet'],
