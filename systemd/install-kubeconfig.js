@@ -90,7 +90,7 @@ function serverHost(path) {
     throw new Error(
       `${path} has no current context with an https server; give a kubeconfig such as the kubelet's`,
     );
-  if (user.exec || user['auth-provider'])
+  if (isSet(user.exec) || isSet(user['auth-provider']))
     throw new Error(
       `${path} needs a credential plugin, which nodeqos does not run; use a token, a client certificate or the Helm chart`,
     );
@@ -106,7 +106,7 @@ function serverHost(path) {
     throw new Error(
       `${path} sets proxy-url, but nodeqos connects to the API server directly; remove the proxy`,
     );
-  const unsupported = UNSUPPORTED_OF_USER.find((key) => key in user);
+  const unsupported = UNSUPPORTED_OF_USER.find((key) => isSet(user[key]));
   if (unsupported !== undefined)
     throw new Error(
       `${path} sets ${unsupported}, which nodeqos refuses; keep only a token or a client certificate`,
@@ -119,6 +119,15 @@ function serverHost(path) {
   ])
     if (file) requireVisible(resolve(dirname(path), file));
   return new URL(cluster.server).hostname.replace(/^\[(.*)\]$/, '$1');
+}
+
+/**
+ * As in kubectl and the agent, an empty field is not set.
+ * @param {unknown} value
+ */
+function isSet(value) {
+  if (value === undefined || value === null) return false;
+  return typeof value === 'object' ? Object.keys(value).length > 0 : value !== '';
 }
 
 /**

@@ -3,6 +3,8 @@
 //   --remove            uninstalls it
 import { execFileSync } from 'node:child_process';
 import {
+  accessSync,
+  constants,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -53,6 +55,7 @@ async function install(kubeconfig) {
     throw new Error('the Debian package is installed; upgrade that, or run apt remove nodeqos first');
   if (!existsSync(`${SOURCE}/dist/nodeqos.mjs`))
     throw new Error(`the program is not built; run npm start in ${SOURCE}`);
+  for (const directory of ['/usr/local', '/etc']) requireWritable(directory);
   const dropIns = kubeconfig === undefined ? undefined : await planDropIns(resolve(kubeconfig));
   installProgram();
   write(COMMAND, `#!/bin/sh\nexec ${PROGRAM}/node ${PROGRAM}/nodeqos.mjs "$@"\n`, 0o755);
@@ -73,6 +76,18 @@ async function install(kubeconfig) {
   );
   if (dropIns === undefined) suggestKubeconfig();
   else process.stdout.write(`${dropIns.summary}\n`);
+}
+
+/** @param {string} directory */
+function requireWritable(directory) {
+  try {
+    accessSync(directory, constants.W_OK);
+  } catch (error) {
+    if (error.code === 'EROFS')
+      throw new Error(
+        `${directory} is read-only, so the service cannot be installed on this system; use the Helm chart`,
+      );
+  }
 }
 
 function suggestKubeconfig() {

@@ -87,6 +87,13 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
     expect(output.match(/install\.js'? --kubeconfig \/etc\/kubelet\.conf$/gm)).toHaveLength(1);
   });
 
+  it('takes an empty field of the kubeconfig for one that is not set', () => {
+    const user = { token: 'secret', as: '', 'as-groups': [], 'as-user-extra': {}, password: null, exec: {} };
+    expect(onEmptyMachine('installer --kubeconfig /etc/kubelet.conf', undefined, user)).toContain(
+      'Installed',
+    );
+  });
+
   it.each([
     ['rm /etc/kubelet.conf', {}, 'does not exist'],
     ['echo "a: [" >/etc/kubelet.conf', {}, 'has no current context'],
@@ -102,6 +109,12 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
       'sets proxy-url',
     ],
     ['true', { token: 'secret', as: 'admin' }, 'sets as, which nodeqos refuses'],
+    ['true', { token: 'secret', 'as-user-extra': { scopes: ['view'] } }, 'sets as-user-extra'],
+    [
+      'mount -o remount,ro /usr/local',
+      { token: 'secret' },
+      '/usr/local is read-only, so the service cannot be installed',
+    ],
     ['true', { 'token-file': 'token' }, 'has no token, tokenFile or client certificate'],
     ['install -D /dev/null /run/user/token', { tokenFile: '../run/user/token' }, 'the service cannot see'],
     [`install -D /dev/null ${FIREWALL}`, {}, 'is not from this script'],

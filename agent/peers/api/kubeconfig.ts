@@ -3,6 +3,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
 import { formatDiagnostic, type TextFile } from '#config/diagnostic.ts';
 import { readFirstDocument, type StructuredDocument } from '#config/text/document.ts';
+import { asList, asRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { formatPath } from '#config/text/position.ts';
 import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
 
@@ -54,6 +55,8 @@ function rootOf(input: TextFile): KubeconfigRoot {
   }
 }
 
+const NO_IMPERSONATION = 'nodeqos does not support impersonation; give it a token of its own';
+
 /** Unsupported authentication methods, with the reasons. */
 const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
   ['exec', 'nodeqos does not run exec credential plugins; use a token file or a client certificate'],
@@ -66,10 +69,10 @@ const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
     'password',
     'Kubernetes no longer supports basic authentication; use a token file or a client certificate',
   ],
-  ['as', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
-  ['as-uid', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
-  ['as-groups', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
-  ['as-user-extra', 'nodeqos does not support impersonation; grant the permissions to this user directly'],
+  ['as', NO_IMPERSONATION],
+  ['as-uid', NO_IMPERSONATION],
+  ['as-groups', NO_IMPERSONATION],
+  ['as-user-extra', NO_IMPERSONATION],
 ];
 
 /** A kubeconfig with its contexts, clusters and users. */
@@ -129,7 +132,7 @@ class Kubeconfig {
 
   #userParts(user: Fields): Pick<ApiAccount, 'token' | 'client'> {
     for (const [key, why] of REFUSED_OF_USER) {
-      if (user.has(key)) throw new Unsupported([...user.path, key], why);
+      if (!isEmpty(user.plain(key))) throw new Unsupported([...user.path, key], why);
     }
     // As in kubectl, tokenFile wins: an inline token is only an earlier copy of it.
     const tokenFile = user.text('tokenFile');
@@ -172,8 +175,15 @@ class Kubeconfig {
   }
 
   #beside(path: string): string {
-    return isAbsolute(path) ? this.#locate(path) : resolve(dirname(this.#file), path);
+    return this.#locate(isAbsolute(path) ? path : resolve(dirname(this.#file), path));
   }
+}
+
+/** As in kubectl, an empty field is not set. Templates often have `as-user-extra: {}`. */
+function isEmpty(value: PlainValue | undefined): boolean {
+  const record = asRecord(value);
+  if (record !== undefined) return Object.keys(record).length === 0;
+  return value === undefined || value === '' || asList(value)?.length === 0;
 }
 
 function required(fields: Fields, key: string): string {

@@ -52,6 +52,11 @@ describe('reading a kubeconfig', () => {
       `${CONTEXT}${CLUSTERS}    certificate-authority: ca.crt\n    certificate-authority-data: YWJj\n    tls-server-name: api\n${USERS}`,
       { ca: { text: 'abc' }, serverName: 'api', token: { text: 'hush' } },
     ],
+    [
+      'takes an empty field for one that is not set',
+      `${CONTEXT}${CLUSTERS}    proxy-url: ""\n${USERS}    as: ""\n    as-uid: ""\n    as-groups: []\n    as-user-extra: {}\n    username: ""\n    password: ""\n    exec:\n    auth-provider: {}\n`,
+      { token: { text: 'hush' } },
+    ],
   ])('%s', (_sentence, text, expected) => {
     expect(read(text)).toEqual({ from: '/etc/k/config', server: 'https://10.0.0.1:6443', ...expected });
   });
@@ -83,7 +88,7 @@ describe('a kubeconfig is rejected', () => {
       'impersonation',
       user('{token: hush, as: root}'),
       77,
-      ':14:19: users[0].user.as: nodeqos does not support impersonation; grant the permissions to this user directly',
+      ':14:19: users[0].user.as: nodeqos does not support impersonation; give it a token of its own',
     ],
     [
       'insecure-skip-tls-verify',
