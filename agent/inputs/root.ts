@@ -23,12 +23,15 @@ export function hostPath(root: Pick<NodeRoot, 'files'> | undefined, path: string
 
 /**
  * Maps the absolute paths in a kubeconfig that lies in this root to paths on this machine. One that spells out the root's own
- * directory stays as it is, unless the root has such a file too.
+ * directory stays in it, unless the root has such a file too.
  */
 export function kubeconfigPaths(root: Pick<NodeRoot, 'files'> | undefined): (path: string) => string {
   return (path) => {
     const inRoot = hostPath(root, resolve(path));
-    const spellsOutRoot = resolve(path).startsWith(`${resolve(hostPath(root, '/'))}/`);
-    return spellsOutRoot && !existsSync(inRoot) ? path : inRoot;
+    const directory = resolve(hostPath(root, '/'));
+    const spellsOutRoot = resolve(path).startsWith(`${directory}/`);
+    return spellsOutRoot && !existsSync(inRoot)
+      ? hostPath(root, resolve(path).slice(directory.length))
+      : inRoot;
   };
 }

@@ -25,6 +25,8 @@ export interface FileTree {
   isLeaf?(path: string): boolean;
   /** The size of a file on a disk, in bytes; undefined if that is not known. */
   sizeOf?(path: string): number | undefined;
+  /** Whether the last component is a symbolic link. Absent where `nameOf` names the link itself. */
+  isLink?(path: string): boolean;
   /** The display name of `path`, for messages. */
   nameOf(path: string): string;
 }

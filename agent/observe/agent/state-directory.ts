@@ -1,16 +1,13 @@
 import { existsSync, statSync } from 'node:fs';
+import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { NodeRoot } from '../node/root.ts';
 
 export const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
 
 /** Resolves `stateDir` inside the root; undefined for a capture, which has no state. */
-export function stateDirectoryIn(
-  { stateDirectory, capture }: NodeRoot,
-  stateDir: string,
-): string | undefined {
-  if (stateDirectory === undefined || capture !== undefined) return undefined;
-  // The root has the default directory, so what precedes that is where its paths begin.
-  return `${stateDirectory.slice(0, -DEFAULT_STATE_DIRECTORY.length)}${stateDir}`;
+export function stateDirectoryIn({ kind, capture, files }: NodeRoot, stateDir: string): string | undefined {
+  if (kind === 'archive' || capture !== undefined) return undefined;
+  return files.nameOf(rootRelative(stateDir));
 }
 
 /** The path of the stop file in a state directory, if an operator has created it. */

@@ -110,7 +110,7 @@ function kubeletDropIns(tree: InputTree, top: string): KubeletFiles | undefined 
   if (list(tree, top) === undefined) return undefined;
   const skipped: Diagnostic[] = [];
   const walk = (path: string, isDirectory: boolean): readonly TextFile[] => {
-    if (isLink(tree.nameOf(path)) && tree.readDirectory(path).kind === 'read') {
+    if ((tree.isLink?.(path) ?? isLink(tree.nameOf(path))) && tree.readDirectory(path).kind === 'read') {
       skipped.push({ file: tree.nameOf(path), path: '', message: LINKED_DIRECTORY });
       return [];
     }

@@ -23,7 +23,7 @@ export class OversizedInput extends Failure {
 }
 
 /** What reading inputs needs of a tree. */
-export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'nameOf'>;
+export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'isLink' | 'nameOf'>;
 
 /** Host paths as given on the command line: absolute, or relative to the working directory. */
 export const HOST_PATHS: InputTree = {

@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
+import { rootTree } from '#cgroup/disk/root-tree.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
@@ -27,8 +28,6 @@ export interface NodeRoot {
   readonly cgroups: FileTree;
   /** The cgroup2 mount as a path of this machine; absent in an archive, which nothing can be written to. */
   readonly cgroupMountPath?: string;
-  /** ROOT/var/lib/nodeqos as a path of this machine; absent in an archive. */
-  readonly stateDirectory?: string;
   /** Whether the root or its cgroup root contains `.nodeqos-fake`: its PIDs are then not this machine's. */
   readonly isFake: boolean;
   readonly capture?: CaptureManifest;
@@ -77,16 +76,15 @@ function openHost(options: RootOptions): NodeRoot {
     files: diskTree('/'),
     cgroups,
     cgroupMountPath,
-    stateDirectory: '/var/lib/nodeqos',
     isFake: hasMarker(cgroups),
   };
 }
 
 async function openDirectory(path: string, options: RootOptions): Promise<NodeRoot> {
-  const onDisk = diskTree(path);
+  const onDisk = rootTree(path);
   const capture = await manifestOf(onDisk, options.root);
   const cgroupMountPath =
-    options.cgroupRoot === undefined ? `${path}/${CAPTURED_CGROUPS}` : resolve(options.cgroupRoot);
+    options.cgroupRoot === undefined ? onDisk.nameOf(CAPTURED_CGROUPS) : resolve(options.cgroupRoot);
   const files = capture === undefined ? onDisk : capturedTree(onDisk, capture);
   const cgroups =
     capture !== undefined && options.cgroupRoot === undefined
@@ -98,7 +96,6 @@ async function openDirectory(path: string, options: RootOptions): Promise<NodeRo
     files,
     cgroups,
     cgroupMountPath,
-    stateDirectory: `${path}/var/lib/nodeqos`,
     isFake: hasMarker(onDisk) || hasMarker(cgroups),
     capture,
   };

@@ -37,7 +37,7 @@ describe('places among cgroups', () => {
     [
       'the mount as the state folder, by a detour',
       'stateDir: /sys/fs/../fs/cgroup/',
-      `stateDir: NODE/sys/fs/../fs/cgroup/ ${ENDING}`,
+      `stateDir: NODE/sys/fs/cgroup ${ENDING}`,
     ],
     [
       'the audit log',

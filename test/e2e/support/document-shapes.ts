@@ -150,6 +150,8 @@ const planEntry = {
   action: z.enum(['write', 'keep', 'missing']),
   reason: text.min(1),
   needsCapacity: z.literal(true).optional(),
+  followsUsage: z.literal(true).optional(),
+  isService: z.literal(true).optional(),
 };
 const protection = { min: bytes, low: bytes };
 

@@ -61,7 +61,6 @@ describe('a root that is a folder', () => {
       kind: 'folder',
       name: `${path}/`,
       cgroupMountPath: `${path}/sys/fs/cgroup`,
-      stateDirectory: `${path}/var/lib/nodeqos`,
       isFake: false,
     });
     expect(root.capture).toBeUndefined();
@@ -115,7 +114,6 @@ describe('a root that is an archive', () => {
     const root = await openRoot({ root: path });
     expect(root.kind).toBe('archive');
     expect(root.cgroupMountPath).toBeUndefined();
-    expect(root.stateDirectory).toBeUndefined();
     expect(root.isFake).toBe(false);
     expectCaptured(root);
   });
