@@ -18,6 +18,10 @@ export function reportedEvictionMode({
   };
 }
 
+interface ReportedConfiguration extends Pick<ActiveConfiguration, 'mode' | 'eviction'> {
+  readonly reader: Pick<ActiveConfiguration['reader'], 'isWithoutStorage'>;
+}
+
 /** In enforce, reports the eviction mode at startup and when it changes. In dry-run there is nothing to add. */
 export class EvictionModeReporter {
   readonly #reporter: EventReporter;
@@ -27,10 +31,7 @@ export class EvictionModeReporter {
     this.#reporter = reporter;
   }
 
-  async report({
-    mode,
-    ...config
-  }: Pick<ActiveConfiguration, 'mode' | 'eviction' | 'reader'>): Promise<void> {
+  async report({ mode, ...config }: ReportedConfiguration): Promise<void> {
     const now = reportedEvictionMode(config);
     const before = this.#last;
     this.#last = now;
@@ -40,7 +41,7 @@ export class EvictionModeReporter {
   }
 }
 
-function setupOf({ eviction, reader }: Pick<ActiveConfiguration, 'eviction' | 'reader'>): EvictionSetup {
+function setupOf({ eviction, reader }: Omit<ReportedConfiguration, 'mode'>): EvictionSetup {
   return {
     thresholds: eviction.policy.thresholds,
     isWithoutStorage: reader.isWithoutStorage,

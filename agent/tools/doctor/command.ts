@@ -4,6 +4,7 @@ import { onNodeParams } from '#agent/cli/parse-params.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { visible } from '#agent/text/visible.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { agentLines } from '../shared/agent-text.rules.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { wrapText } from '../shared/wrap-text.ts';
@@ -28,6 +29,7 @@ export const doctorCommand = defineCommand({
       doctorTable(report, {
         columns: io.columns,
         inColour: io.isTerminal && (io.env['NO_COLOR'] ?? '') === '',
+        nowMs: Date.now(),
       }),
     );
     const blocker = firstBlocker(report.checks);
@@ -43,6 +45,8 @@ export const doctorCommand = defineCommand({
 export interface DoctorView {
   readonly columns: number;
   readonly inColour: boolean;
+  /** Wall clock, milliseconds. */
+  readonly nowMs: number;
 }
 
 const MAX_COLUMNS = 100;
@@ -63,8 +67,8 @@ const STATE_WIDTH = 10;
 const TITLE_WIDTH = 30;
 const MIN_TEXT_COLUMNS = 24;
 
-/** The features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
-export function doctorTable({ checks, works, summary }: DoctorReport, view: DoctorView): string {
+/** The running agent, the features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
+export function doctorTable({ agent, checks, works, summary }: DoctorReport, view: DoctorView): string {
   const { ok, warning, missing, notKnown } = summary;
   const groups = Object.entries(CHECK_GROUPS).map(([group, title]) => [
     heading(title, view),
@@ -74,8 +78,9 @@ export function doctorTable({ checks, works, summary }: DoctorReport, view: Doct
     heading('What will work', view),
     ...works.flatMap(({ works: how, title, because }) => row(how, title, because, view)),
   ];
+  const running = agentLines(agent, view.nowMs).flatMap((text) => hanging('', text, view));
   const counts = `${checks.length} checks: ${ok} ok, ${warning} with a warning, ${missing} missing, ${notKnown} not known`;
-  return `${[verdict, ...groups, [counts]].map((lines) => lines.join('\n')).join('\n\n')}\n`;
+  return `${[...(running.length === 0 ? [] : [running]), verdict, ...groups, [counts]].map((lines) => lines.join('\n')).join('\n\n')}\n`;
 }
 
 function checkLines(check: DoctorCheck, view: DoctorView): readonly string[] {

@@ -1,5 +1,9 @@
 import { Failure } from '#agent/exit.ts';
-import { nodeqosConfigurationTexts, withPodsFromApi } from '#agent/inputs/configuration.ts';
+import {
+  loadSettingsLeniently,
+  nodeqosConfigurationTexts,
+  withPodsFromApi,
+} from '#agent/inputs/configuration.ts';
 import { effectiveKubelet, type NodeCheck } from '#agent/inputs/effective-kubelet.ts';
 import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
 import { missingFiles } from '#agent/inputs/named-files.ts';
@@ -69,7 +73,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const nodeObject = nodeObjectOf(asked.machine, root.captured);
   const own = lenient(() => readOwnConfiguration(asked, root), {
     place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
-    defaults: readNodeQosConfiguration,
+    standIn: () => salvagedOwnSettings(asked, root),
   });
   const nodeqos = withPodsFromApi(own.settings, root, env);
   const params = await withOwnNode(asked, { root, nodeqos: withBriefDeadline(nodeqos) }, io);
@@ -83,7 +87,10 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
       const { main, dropIns, flags } = effective.inputs;
       return { ...effective, file: (main ?? dropIns[0] ?? flags)?.file };
     },
-    { place: hostPath(root, nodeqos.kubeletConfiguration.file), defaults: readKubeletConfiguration },
+    {
+      place: hostPath(root, nodeqos.kubeletConfiguration.file),
+      standIn: () => defaultsOf(readKubeletConfiguration),
+    },
   );
   const read = { root, nodeqos, files: { nodeqos: fileOf(own.facts), kubelet: fileOf(kubeletFacts) } };
   const adopted = adoptableOptions(read, params.files);
@@ -134,6 +141,16 @@ function readOwnConfiguration(params: OnNodeParams, root: InputRoot): Reading<No
   return { ...reading, errors, file: (texts.main ?? texts.dropIns[0])?.file };
 }
 
+/** The defaults, with the places of the agent's state and of the kubelet's files if an invalid nodeqos.yaml still gives them. */
+function salvagedOwnSettings({ files }: OnNodeParams, root: InputRoot): NodeQosSettings {
+  try {
+    return loadSettingsLeniently(files, root).settings;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return defaultsOf(readNodeQosConfiguration);
+  }
+}
+
 function fileOf(facts: ConfigurationFacts): string | undefined {
   return facts.kind === 'valid' ? facts.file : undefined;
 }
@@ -148,25 +165,30 @@ interface Reading<S> {
 
 type Reader<S> = (main: ConfigurationTexts['main'], dropIns: ConfigurationTexts['dropIns']) => Reading<S>;
 
-/** Reads a configuration like the other commands, but falls back to the defaults if it is invalid or unreadable. */
+/** Reads a configuration like the other commands, but falls back to `standIn` if it is invalid or unreadable. */
 function lenient<S, R extends Reading<S>>(
   read: () => R,
-  { place, defaults }: { readonly place: string; readonly defaults: Reader<S> },
+  { place, standIn }: { readonly place: string; readonly standIn: () => S },
 ): { readonly settings: S; readonly facts: ConfigurationFacts; readonly reading?: R } {
   let reading: R;
   try {
     reading = read();
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return { settings: defaultsOf(defaults), facts: { kind: 'unreadable', message: error.message } };
+    return { settings: standIn(), facts: { kind: 'unreadable', message: error.message } };
   }
   const { settings, errors, warnings, file } = reading;
   const [first] = errors;
   if (settings === undefined || first !== undefined) {
     const message = first === undefined ? `${place} is refused` : formatDiagnostic(first);
     return {
-      settings: settings ?? defaultsOf(defaults),
-      facts: { kind: 'refused', message, more: Math.max(0, errors.length - 1) },
+      settings: settings ?? standIn(),
+      facts: {
+        kind: 'refused',
+        message,
+        more: Math.max(0, errors.length - 1),
+        hasSettings: settings !== undefined,
+      },
     };
   }
   const facts: ConfigurationFacts =

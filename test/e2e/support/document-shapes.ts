@@ -246,6 +246,10 @@ const verdict = fields({
   imagesFirst: z.literal(true).optional(),
 });
 const assumes = z.array(code);
+const overStorageLimit = z
+  .array(fields({ pod: text, limit: text, message: text, reason: code.nullable(), why: text.nullable() }))
+  .min(1)
+  .optional();
 
 const EVICTION_RANKING = fields({
   ...envelope('EvictionRanking'),
@@ -253,6 +257,7 @@ const EVICTION_RANKING = fields({
   order: z.array(ranked),
   verdict: verdict.optional(),
   next: verdict.optional(),
+  overStorageLimit,
   assumes: assumes.optional(),
   warnings: warnings.optional(),
 });
@@ -311,6 +316,7 @@ const POD_EXPLANATION = fields({
   rankings: z.partialRecord(signal, ranked),
   verdicts: z.partialRecord(signal, verdict),
   next: verdict,
+  overStorageLimit,
   assumes,
   taints: fields({
     namespace: text,

@@ -139,7 +139,13 @@ export interface SystemdFacts {
 export type ConfigurationFacts =
   | { readonly kind: 'valid'; readonly file: string; readonly warnings: number }
   | { readonly kind: 'absent'; readonly place: string }
-  | { readonly kind: 'refused'; readonly message: string; readonly more: number }
+  /** `hasSettings`: the settings were read, and only a file that they name is missing. */
+  | {
+      readonly kind: 'refused';
+      readonly message: string;
+      readonly more: number;
+      readonly hasSettings?: boolean;
+    }
   | { readonly kind: 'unreadable'; readonly message: string };
 
 export interface KubeletFacts {

@@ -1,5 +1,6 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { kubeconfigRemedy } from '#agent/decide/node/eviction-mode.ts';
+import type { AgentView } from '#agent/model/agent-state.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
@@ -26,7 +27,10 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const { own, root } = facts;
   return [
     configurationCheck(CONFIGURATION, own.configuration, {
-      refused: 'nodeqos commands reject it, and its service does not start',
+      refused:
+        runningAgent(own) === undefined
+          ? 'nodeqos commands reject it, and its service does not start'
+          : 'nodeqos commands reject it; the running agent keeps its earlier settings, but would not start again',
     }),
     modeCheck(facts),
     sourceCheck(PODS, own.podsProbe, 'without pods nothing can be planned, written or evicted'),
@@ -41,11 +45,18 @@ export function nodeqosChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   ];
 }
 
+/** The agent that holds the lock, with its state if it has answered. */
+export function runningAgent({ agent, lock }: NodeqosFacts): AgentView | undefined {
+  const isHeld = lock?.kind === 'taken' && lock.command === 'run';
+  return agent ?? (isHeld ? { pid: lock.pid, startedAt: lock.since } : undefined);
+}
+
+/** A running agent's own word counts, since its settings need not be those on disk. */
 function modeCheck(facts: DoctorFacts): DoctorCheck {
   const { agent, settings } = facts.own;
   if ((agent?.mode ?? settings.mode) === 'dry-run')
     return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
-  const evicts = enforcedMode(facts, chosenEvictor(facts)).evictions === 'on';
+  const evicts = (agent ?? enforcedMode(facts, chosenEvictor(facts))).evictions === 'on';
   return ok(MODE, `enforce: nodeqos run ${evicts ? 'writes and evicts' : 'writes, but evicts no pod'}`);
 }
 

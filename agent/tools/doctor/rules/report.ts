@@ -1,3 +1,4 @@
+import type { AgentView } from '#agent/model/agent-state.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
 import { evictionFeatures } from './eviction-features.ts';
@@ -5,16 +6,19 @@ import type { DoctorFacts } from './facts.ts';
 import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
 import { memoryQosFeatures } from './memory-qos-features.ts';
-import { nodeqosChecks } from './nodeqos-checks.ts';
+import { nodeqosChecks, runningAgent } from './nodeqos-checks.ts';
 import { planChecks } from './plan-checks.ts';
 import { pressureChecks } from './pressure-checks.ts';
 import { reservationChecks } from './reservation-checks.ts';
 import { runtimeChecks } from './runtime-checks.ts';
 import { systemdChecks } from './systemd-checks.ts';
+import { checkUnlessUnread, featureUnlessUnread } from './unread-settings.ts';
 import { writerChecks } from './writer-checks.ts';
 
 /** DoctorReport without its envelope, in the order of its fields. */
 export interface DoctorReport {
+  /** Absent unless an agent is known to run. */
+  readonly agent?: AgentView;
   readonly checks: readonly DoctorCheck[];
   readonly works: readonly DoctorFeature[];
   readonly summary: {
@@ -53,13 +57,16 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
     ...planChecks(facts),
-  ];
+  ].map((check) => checkUnlessUnread(check, facts));
   const because = blockerText(missingOf(checks, NEEDED));
   const noEvictions = because ?? blockerText(missingOf(checks, new Set(['stats-source'])));
   const count = (state: CheckState): number => checks.filter((check) => check.state === state).length;
   return {
+    agent: runningAgent(facts.own),
     checks,
-    works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)],
+    works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)].map((feature) =>
+      featureUnlessUnread(feature, facts),
+    ),
     summary: {
       ok: count('ok'),
       warning: count('warning'),

@@ -6,14 +6,13 @@ import type { SignalEntry, ThresholdEntry } from '#agent/decide/node/node-status
 import { isNearby } from '#agent/decide/overview/signals.ts';
 import { availableInForce } from '#agent/decide/signals/own-pages.ts';
 import { amountText, valueText } from '#agent/decide/signals/usage.ts';
-import { EXIT } from '#agent/exit.ts';
-import { reportWarnings } from '#agent/io.ts';
-import type { AgentView } from '#agent/model/agent-state.ts';
+import { EXIT, Failure } from '#agent/exit.ts';
+import { type Io, reportWarnings } from '#agent/io.ts';
 import type { HostFacts } from '#agent/model/node.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
-import { roomTaintText } from '#agent/text/room-taint.ts';
 import { assumptionLines, imageLines, storageLimitLines, verdictSentence } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
+import { agentLines } from '#agent/tools/shared/agent-text.rules.ts';
 import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
   ASK_OPTIONS,
@@ -22,12 +21,13 @@ import {
   OUTPUT_OPTIONS,
   STATS_OPTIONS,
 } from '#agent/tools/shared/options.ts';
-import { drawTable, printDocument } from '#agent/tools/shared/print.ts';
+import { drawTable, type OutputFormat, printDocument } from '#agent/tools/shared/print.ts';
 import { wrapText } from '#agent/tools/shared/wrap-text.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { findAgentAlone } from './agent-alone.ts';
 import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
 import type { NodeStatus } from './status.rules.ts';
-import { readStatusWithHost } from './status.ts';
+import { readStatusWithHost, type StatusParams } from './status.ts';
 
 export const statusCommand = defineCommand({
   signature: 'status',
@@ -36,7 +36,10 @@ export const statusCommand = defineCommand({
   options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...STATS_OPTIONS, ...ASK_OPTIONS, ...OUTPUT_OPTIONS },
   run: async (args, io) => {
     const params = { ...nodeParams(args), listen: args.listen };
-    const report = await readStatusWithHost(params, io);
+    const report = await readStatusWithHost(params, io).catch(async (error: unknown) => {
+      if (error instanceof Failure) await printAgentAlone(params, args.output, io);
+      throw error;
+    });
     const { status, warnings, host } = report;
     reportWarnings(io, warnings);
     const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, host, warnings };
@@ -46,6 +49,16 @@ export const statusCommand = defineCommand({
     return EXIT.ok;
   },
 });
+
+async function printAgentAlone(params: StatusParams, output: OutputFormat, io: Io): Promise<void> {
+  const agent = await findAgentAlone(params);
+  if (agent === undefined) return;
+  printDocument(io, output, { apiVersion: API_VERSION, kind: 'NodeStatus', agent }, () =>
+    agentLines(agent, Date.now())
+      .map((text) => line(io, text))
+      .join(''),
+  );
+}
 
 export interface StatusView {
   readonly columns: number;
@@ -58,10 +71,11 @@ export interface StatusView {
   readonly nowMs: number;
 }
 
-/** Signals with their thresholds and the distance to each, then conditions, pressure, agent and host. */
+/** The agent, the signals with their thresholds and the distance to each, then conditions, pressure and host. */
 export function statusTable(view: StatusView): string {
   const { status } = view;
   const parts = [
+    ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
     signalTable(view),
     ...basisLines(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
@@ -73,14 +87,13 @@ export function statusTable(view: StatusView): string {
     ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),
     ...pressureLine(status).map((text) => line(view, text)),
-    ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
     ...hostLine(view.host).map((text) => line(view, text)),
   ];
   return parts.join('');
 }
 
 /** One or more lines of text. */
-function line(view: StatusView, text: string): string {
+function line(view: Pick<StatusView, 'columns'>, text: string): string {
   return `${wrapText(text, view.columns, 2)}\n`;
 }
 
@@ -205,31 +218,6 @@ function pressureLine(status: NodeStatus): readonly string[] {
   const fullText = full === undefined ? '' : `; all tasks ${full.avg10}%, ${full.avg60}%, ${full.avg300}%`;
   return [
     `Memory pressure (PSI) over 10 s, 60 s and 300 s: some tasks ${some.avg10}%, ${some.avg60}%, ${some.avg300}%${fullText}`,
-  ];
-}
-
-/** The status of the running agent, if there is one. */
-function agentLines(agent: AgentView | null | undefined, nowMs: number): readonly string[] {
-  if (agent === null || agent === undefined) return [];
-  const { pid, mode, lastTickAt, evictions, evictionsBecause, configurationValid, configurationError } =
-    agent;
-  if (mode === undefined) return [`Agent: PID ${pid}, whose state is not known`];
-  const last =
-    lastTickAt === undefined
-      ? ''
-      : `, last tick ${humanDuration(Math.max(0, nowMs - Date.parse(lastTickAt)))} ago`;
-  const evictionMode =
-    evictions === 'on' || evictions === undefined
-      ? ''
-      : `; evictions are ${evictions}${evictionsBecause === undefined ? '' : `: ${evictionsBecause}`}`;
-  return [
-    visible(`Agent: ${mode}, PID ${pid}${last}${evictionMode}`),
-    ...(configurationValid === false
-      ? [visible(`Agent: the configuration on disk is not in effect: ${configurationError ?? ''}`)]
-      : []),
-    ...(agent.roomTaint === undefined ? [] : [visible(`Agent: ${roomTaintText(agent.roomTaint)}`)]),
-    ...(agent.troubles ?? []).map((failure) => visible(`Agent: problem with ${failure}`)),
-    ...(agent.withheld ?? []).map(({ signal, why }) => visible(`Agent: no eviction for ${signal}: ${why}`)),
   ];
 }
 

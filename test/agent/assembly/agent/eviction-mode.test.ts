@@ -33,7 +33,8 @@ async function told(
   const events: AgentEvent[] = [];
   const sink = { name: 'test', event: ({ event }: { event: AgentEvent }) => void events.push(event) };
   const news = new EvictionModeReporter(new EventReporter([sink], new FakeClock(), 'enforce'));
-  for (const [mode, evictionMode] of steps) await news.report({ mode, eviction: rulesOf(evictionMode) });
+  for (const [mode, evictionMode] of steps)
+    await news.report({ mode, eviction: rulesOf(evictionMode), reader: {} });
   return events;
 }
 

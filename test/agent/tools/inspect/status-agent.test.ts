@@ -157,7 +157,7 @@ describe('status of a node on which an agent runs', () => {
     const text = await table(await serve(ownRecord()));
     expect(text).toMatch(/memory\.available +48Mi +2Gi +hard 100Mi +-52Mi +MET for [0-9.]+ s\n/);
     expect(text).toMatch(
-      /\nAgent: enforce, PID [0-9]+, last tick [0-9.]+ m?s ago\nAgent: problem with pods: the list is old\n/,
+      /^Agent: enforce, PID [0-9]+, last tick [0-9.]+ m?s ago\nAgent: problem with pods: the list is old\n/,
     );
     const record = ownRecord();
     const held = {
@@ -171,7 +171,7 @@ describe('status of a node on which an agent runs', () => {
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);
     expect(other).toContain(
-      'Agent: the configuration on disk is not in effect: nodeqos.yaml:1:1: no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
+      'Agent: it has rejected the configuration on disk, and keeps its earlier settings: nodeqos.yaml:1:1: no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
     );
   });
 
