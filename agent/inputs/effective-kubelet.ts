@@ -41,8 +41,6 @@ export const NO_KUBELET_CONFIGURATION =
 export interface NodeCheck {
   /** The amounts that the settings were compared with; absent if there was no comparison. */
   readonly memory?: PublishedMemory;
-  /** Set if amounts were inferred from the Node: the limit of kubepods that told the reservations from the threshold. */
-  readonly inferredFrom?: { readonly podsLimitBytes: bigint | undefined };
   /** Set if the kubelet's files are out of sight, or its Node contradicts them. */
   readonly warning?: Warning;
 }
@@ -69,11 +67,7 @@ export function effectiveKubelet(
   const memory = canCompare ? memoryToCompare(sources, node) : undefined;
   const podsLimitBytes = settings && readPodsLimit(sources.root, settings);
   const differs = settings && memory && nodeSettingsDisagreement(settings, memory, podsLimitBytes);
-  const nodeCheck = {
-    memory,
-    inferredFrom: differs && { podsLimitBytes },
-    warning: warningOf(sources, inputs, memory, differs),
-  };
+  const nodeCheck = { memory, warning: warningOf(sources, inputs, memory, differs) };
   if (settings === undefined || differs === undefined) return { ...reading, inputs, nodeCheck };
   const correct = hasFiles(inputs) || unread === undefined ? withHigherThreshold : withImpliedAmounts;
   const corrected = correct(settings, differs);
@@ -86,18 +80,6 @@ export function effectiveKubelet(
 export function assumesDefaults({ inputs, nodeCheck }: EffectiveKubelet): boolean {
   const { flags } = inputs;
   return !hasFiles(inputs) && (flags === undefined || flags.config !== undefined) && !nodeCheck.warning;
-}
-
-/** Until the kubelet has limited kubepods, a reservation that only the Node shows is mistaken for a threshold. */
-export function isInferenceOutdated(setup: {
-  readonly root: InputRoot | undefined;
-  readonly kubelet: KubeletSettings;
-  readonly nodeCheck: NodeCheck;
-}): boolean {
-  const { inferredFrom } = setup.nodeCheck;
-  return (
-    inferredFrom !== undefined && inferredFrom.podsLimitBytes !== readPodsLimit(setup.root, setup.kubelet)
-  );
 }
 
 function publishedFor({ files }: KubeletSources, node: NodeObject | undefined): PublishedKubelet | undefined {

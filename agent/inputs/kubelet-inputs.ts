@@ -21,8 +21,9 @@ import {
   type KubeletFiles,
   readKubeletFiles,
 } from '../observe/files/configuration-files.ts';
-import { type RunningKubelet, runningKubelet } from '../observe/node/running-kubelet.ts';
-import { runningRancher } from '../observe/node/running-rancher.ts';
+import type { RunningKubelet } from '../observe/kubelet/running-kubelet.ts';
+import type { RunningRancher } from '../observe/kubelet/running-rancher.ts';
+import { kubeletOf } from './kubelet-signs.ts';
 import type { ConfigurationFiles } from './params.ts';
 import { type InputRoot } from './root.ts';
 
@@ -64,19 +65,21 @@ export function kubeletInputs(
   const { captured, files: tree } = root ?? {};
   const isNamed = namesKubeletFile(files);
   const configured = { paths: nodeqos.kubeletConfiguration, notes: [] };
-  const running = tree && runningKubelet(tree);
+  const running = root?.kubelet.process;
   const version = versionOf(files, root, published, running);
-  const rancherArguments = isNamed || running !== undefined ? undefined : publishedFlags(published, tree);
+  const rancherArguments = isNamed || running !== undefined ? undefined : publishedFlags(published, root);
   if (captured !== undefined && (files.kubelet ?? files.kubeletText ?? files.kubeletDropIns) === undefined) {
     const texts = { ...defined({ main: captured.kubeletMain }), dropIns: captured.kubeletDropIns };
     const flags = captured.kubeletStartup?.flags ?? rancherArguments;
     return { ...configured, ...texts, ...captured.kubeletStartup, flags, version, isRedacted: true };
   }
-  const hasKubelet = running !== undefined || isClusterSource(nodeqos.pods.source);
+  // Offline files may be a draft that no kubelet has accepted yet.
+  const hasKubelet =
+    root === undefined ? isClusterSource(nodeqos.pods.source) : kubeletOf({ root, nodeqos }) !== undefined;
   const flags = running?.flags ?? rancherArguments;
   if (files.areMounted === true)
     return { ...configured, ...mountedFiles(files, flags), flags, version, hasKubelet };
-  const location = isNamed ? configured : locate(tree, configured.paths, running, flags);
+  const location = isNamed ? configured : locate(root, configured.paths, flags);
   return {
     ...location,
     ...locatedFiles(files, tree, location.paths),
@@ -90,11 +93,12 @@ export function kubeletInputs(
 /** The flags that k3s or RKE2 passes to its embedded kubelet, which only the Node shows. */
 function publishedFlags(
   published: PublishedKubelet | undefined,
-  tree: FileTree | undefined,
+  root: InputRoot | undefined,
 ): KubeletReadOptions['flags'] {
+  const tree = root?.files;
   const rancher = published?.rancher;
   if (rancher === undefined) return undefined;
-  const node = { ...rancher, dataDir: rancher.dataDir ?? (tree && runningRancher(tree))?.dataDir };
+  const node = { ...rancher, dataDir: rancher.dataDir ?? root?.kubelet.rancher?.dataDir };
   const flags = rancherFlags(node);
   const configDir = dropInDirectory(node);
   // A release without the drop-in directory passes `config` and `config-dir` to its kubelet as they are.
@@ -173,11 +177,11 @@ function versionOf(
 
 /** Without a kubelet process, `flags` are those that k3s or RKE2 has published on its Node. */
 function locate(
-  tree: FileTree | undefined,
+  root: InputRoot | undefined,
   configured: KubeletFilePaths,
-  running: RunningKubelet | undefined,
   flags: KubeletFlags | undefined,
 ): Location {
+  const [tree, running] = [root?.files, root?.kubelet.process];
   if (tree !== undefined && running !== undefined) return locateByFlags(tree, configured, running);
   // A file in the usual place is left over from kubeadm, or has been copied into the drop-ins.
   const file = configured.file === DEFAULT_FILE ? undefined : configured.file;
@@ -187,15 +191,18 @@ function locate(
   });
   if (flags !== undefined)
     return { paths: { ...inDropIns(flags.configDir), file: file ?? flags.config }, flags, notes: [] };
-  const dropInDir = tree && rancherDropIns(tree, configured);
+  const dropInDir = tree && rancherDropIns(tree, configured, root?.kubelet.rancher);
   if (tree === undefined || dropInDir === undefined) return { paths: configured, notes: [] };
   const note = `${tree.nameOf(rootRelative(dropInDir))}: the kubelet's drop-ins are here, but its flags from kubelet-arg show only on its Node, which was not read; nodeqos gets it through api.kubeconfig, or from --node FILE`;
   return { paths: inDropIns(dropInDir), notes: [note] };
 }
 
 /** The drop-in directory of a running k3s or RKE2, else of an installed one if there is no other configuration. */
-function rancherDropIns(tree: FileTree, configured: KubeletFilePaths): string | undefined {
-  const running = runningRancher(tree);
+function rancherDropIns(
+  tree: FileTree,
+  configured: KubeletFilePaths,
+  running: RunningRancher | undefined,
+): string | undefined {
   if (running !== undefined) return [dropInDirectory(running)].find((path) => exists(tree, path));
   if (configured.file !== DEFAULT_FILE || configured.dropInDir !== undefined || exists(tree, DEFAULT_FILE))
     return undefined;

@@ -4,7 +4,7 @@
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
 import { LastGood, type WatchedSource } from '../observe/files/last-good.ts';
-import { liveKubelet } from '../observe/node/kubelet-process.ts';
+import { listeningKubelet, lookForKubelet } from '../observe/kubelet/sighting.ts';
 import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
@@ -109,18 +109,22 @@ export async function autoSource(
 
 /** The local kubelet, if it is running and accessible. */
 async function localKubelet(setup: PodSetup, clients: RemoteClients): Promise<AutoSource> {
-  const { kubelet, nodeqos } = setup;
+  const { root, kubelet, nodeqos } = setup;
   const isOpen = kubelet.readOnlyPort !== undefined;
   const port = kubelet.readOnlyPort ?? kubelet.port ?? KUBELET_PORT;
   const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
   const name = `kubelet:${url}`;
   const remote = await localPodSource({ kind: 'kubelet', url }, setup, clients);
+  let sighting = root?.kubelet;
   return {
     name,
     list: async (signal) => {
-      const { root } = setup;
-      if (root === undefined || liveKubelet(root) === undefined) return undefined;
-      return isOpen || hasKubeletCredentials(nodeqos.kubelet) ? await remote.list(signal) : undefined;
+      if (root === undefined || !(isOpen || hasKubeletCredentials(nodeqos.kubelet))) return undefined;
+      if (listeningKubelet(root.files) === undefined) {
+        sighting = lookForKubelet(root.files, sighting);
+        if (sighting.running === undefined) return undefined;
+      }
+      return await remote.list(signal);
     },
   };
 }

@@ -4,37 +4,45 @@ import { agentDirectory } from '#config/kubelet/rancher.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { nodeNameOf, nodeOfUser } from '../decide/node/node-name.ts';
 import { readInputFile } from '../observe/files/input-file.ts';
-import type { NodeRoot } from '../observe/node/root.ts';
-import { runningKubelet } from '../observe/node/running-kubelet.ts';
-import { runningRancher } from '../observe/node/running-rancher.ts';
+import type { KubeletSighting } from '../observe/kubelet/sighting.ts';
 import { readKubeconfig } from '../peers/api/kubeconfig.ts';
 import type { LoadContext } from './params.ts';
-import { hostPath, kubeconfigPaths } from './root.ts';
+import { hostPath, type InputRoot, kubeconfigPaths } from './root.ts';
 
 interface NamedNode {
-  readonly root: NodeRoot | undefined;
+  readonly root: InputRoot | undefined;
   readonly nodeqos: Pick<NodeQosSettings, 'api'>;
   /** From the command line or a Node object. */
   readonly nodeName: string | undefined;
   readonly env: LoadContext['env'];
 }
 
-/** This node's name in its cluster. A service with a token of its own finds the certificate through the kubelet's kubeconfig. */
-export function readNodeName({ root, nodeqos, nodeName, env }: NamedNode): string {
-  const certified = (): string | undefined =>
-    certifiedName(nodeqos.api.kubeconfig, root) ?? certifiedName(root && kubeconfigOfKubelet(root), root);
-  return nodeNameOf({ named: nodeName, env, certified, hostname: hostname() });
+/** This node's name in its cluster. */
+export function readNodeName(
+  node: NamedNode,
+  certified: () => string | undefined = () => readCertifiedName(node),
+): string {
+  return nodeNameOf({ named: node.nodeName, env: node.env, certified, hostname: hostname() });
 }
 
-function kubeconfigOfKubelet({ files }: NodeRoot): string | undefined {
-  const kubelet = runningKubelet(files);
-  if (kubelet !== undefined) return kubelet.kubeconfig;
-  const rancher = runningRancher(files);
+/** The name in the kubelet's certificate. A service with a token of its own finds that through the kubelet's kubeconfig. */
+export function readCertifiedName({
+  root,
+  nodeqos,
+}: Pick<NamedNode, 'root' | 'nodeqos'>): string | undefined {
+  return (
+    certifiedName(nodeqos.api.kubeconfig, root) ??
+    certifiedName(root && kubeconfigOfKubelet(root.kubelet), root)
+  );
+}
+
+function kubeconfigOfKubelet({ process, rancher }: KubeletSighting): string | undefined {
+  if (process !== undefined) return process.kubeconfig;
   return rancher && `${agentDirectory(rancher)}/kubelet.kubeconfig`;
 }
 
 /** undefined for any mistake: a request that uses this kubeconfig reports it. */
-function certifiedName(kubeconfig: string | undefined, root: NodeRoot | undefined): string | undefined {
+function certifiedName(kubeconfig: string | undefined, root: InputRoot | undefined): string | undefined {
   if (kubeconfig === undefined) return undefined;
   try {
     const { client } = readKubeconfig(readInputFile(hostPath(root, kubeconfig)), kubeconfigPaths(root));

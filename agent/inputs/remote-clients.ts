@@ -1,9 +1,6 @@
-import { hostname } from 'node:os';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { kubeconfigRemedy, type UnavailableEvictors } from '../decide/node/eviction-mode.ts';
-import type { NodeRoot } from '../observe/node/root.ts';
-import { kubeletKubeconfig } from '../observe/node/running-kubelet.ts';
+import { missingApiRemedy, type UnavailableEvictors } from '../decide/node/eviction-mode.ts';
 import { runtimeSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
@@ -13,14 +10,14 @@ import type { KubeletClient } from '../peers/kubelet/kubelet-client.ts';
 import type { PodsApi } from '../peers/pods-api/pods-api.ts';
 import type { Clock } from '../ports.ts';
 import { readNodeName } from './node-name.ts';
-import { hostPath, kubeconfigPaths } from './root.ts';
+import { hostPath, type InputRoot, kubeconfigPaths } from './root.ts';
 
 /** What the clients are created from. */
 export interface RemoteClientOptions {
   /** Only the runtime's socket depends on it. */
   readonly kubelet?: Pick<KubeletSettings, 'containerRuntimeEndpoint'>;
   readonly nodeqos: Pick<NodeQosSettings, 'kubelet' | 'api' | 'runtime'>;
-  readonly root: NodeRoot | undefined;
+  readonly root: InputRoot | undefined;
   /** The pod source. */
   readonly source: PodSourceName;
   /** From the command line or a Node object. */
@@ -51,12 +48,6 @@ export class RemoteClients {
   get nodeName(): string {
     this.#nodeName ??= readNodeName(this.options);
     return this.#nodeName;
-  }
-
-  /** Whether the name in use is the hostname only because the kubelet had no certificate yet. */
-  get isNodeNameOutdated(): boolean {
-    if (this.#nodeName !== hostname().trim().toLowerCase()) return false;
-    return readNodeName(this.options) !== this.#nodeName;
   }
 
   /** Throws Failure 64 for an invalid URL. */
@@ -125,13 +116,15 @@ export class RemoteClients {
     return root === undefined ? undefined : runtimeSocket(nodeqos.runtime, kubelet, root);
   }
 
+  get knowsApi(): boolean {
+    return knowsApi(this.options.nodeqos.api, this.options.env);
+  }
+
   /** The evictors that have no endpoint, each with a remedy. */
-  get unavailableReasons(): UnavailableEvictors {
-    const { nodeqos, env, root } = this.options;
-    const hasApi = knowsApi(nodeqos.api, env);
-    const api = kubeconfigRemedy(root && kubeletKubeconfig(root.files));
+  unavailableEvictors(hasKubelet: boolean): UnavailableEvictors {
+    const api = missingApiRemedy(hasKubelet, this.options.root?.kubelet.process?.kubeconfig);
     const cri = 'no socket of a container runtime is known; name one in runtime.endpoint';
-    return { ...(hasApi ? {} : { api }), ...(this.runtimeSocket === undefined ? { cri } : {}) };
+    return { ...(this.knowsApi ? {} : { api }), ...(this.runtimeSocket === undefined ? { cri } : {}) };
   }
 
   /** Closes all connections. */

@@ -2,18 +2,20 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { type CapturedTexts, capturedTexts } from '../observe/captured/captured-inputs.ts';
+import { type KubeletSighting, lookForKubelet } from '../observe/kubelet/sighting.ts';
 import { type NodeRoot, openRoot, type RootOptions } from '../observe/node/root.ts';
 
-/** A root with the inputs that were captured along with it. */
+/** A root with its kubelet, and the inputs that were captured along with it. */
 export interface InputRoot extends NodeRoot {
   /** undefined unless the root is a capture. */
   readonly captured: CapturedTexts | undefined;
+  readonly kubelet: KubeletSighting;
 }
 
 /** Opens this machine, a directory or an archive. Throws Failure 65, 66 and 77. */
 export async function loadRoot(location: RootOptions): Promise<InputRoot> {
   const root = await openRoot(location);
-  return { ...root, captured: capturedTexts(root) };
+  return { ...root, captured: capturedTexts(root), kubelet: lookForKubelet(root.files) };
 }
 
 /** Paths in a node's configuration are inside its root; this returns the path on this machine. */

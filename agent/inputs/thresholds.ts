@@ -2,54 +2,37 @@
 
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
-import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { derivesThresholds, evictionThresholds } from '#config/policy.ts';
+import { evictionThresholds } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
 import { type EvictionPolicy, evictionPolicy } from '../decide/eviction/state/policy.ts';
 import { withCapacities } from '../decide/eviction/thresholds/thresholds.ts';
 import type { Compatibility } from '../decide/pods/resources.ts';
 import { signalReadings } from '../decide/signals/signals.ts';
-import type { NodeObject, Readings } from '../model/node.ts';
-import { isClusterSource } from '../model/pod.ts';
-import { liveKubelet } from '../observe/node/kubelet-process.ts';
+import type { Readings } from '../model/node.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readHiddenMemory } from '../observe/node/own-memory.ts';
 import type { Configuration } from './configuration.ts';
-import type { InputRoot } from './root.ts';
+import { type KubeletSignSources, kubeletOf } from './kubelet-signs.ts';
 
 /** The part of a NodeSetup that the facts are read from. */
-export interface FactSources {
-  /** undefined when offline. */
-  readonly root: InputRoot | undefined;
+export interface FactSources extends KubeletSignSources {
   readonly layout: CgroupLayout;
   readonly machine: Machine;
-  readonly nodeqos: Pick<NodeQosSettings, 'pods'>;
-  readonly namedSource?: string;
-  readonly nodeObject?: NodeObject;
 }
 
-/** Reads what derived thresholds depend on. `isKubeletSeen` spares the search for one. Throws nothing. */
-export function readNodeFacts(node: FactSources, isKubeletSeen?: boolean): NodeFacts {
+/** Reads what derived thresholds depend on. Throws nothing. */
+export function readNodeFacts(node: FactSources): NodeFacts {
   const { root, layout, machine } = node;
-  const known = defined({ capacityBytes: machine.memoryCapacityBytes });
-  // Offline, the node's files come from its kubelet.
-  if (root === undefined) return { hasKubelet: true, ...known };
-  const hasKubelet = impliesKubelet(node) || (isKubeletSeen ?? liveKubelet(root) !== undefined);
+  const known = {
+    hasKubelet: kubeletOf(node) !== undefined,
+    ...defined({ capacityBytes: machine.memoryCapacityBytes }),
+  };
+  if (root === undefined) return known;
   return withCapacities(
-    { hasKubelet, ...known, kernelBytes: readHiddenMemory(root)?.kernelBytes },
+    { ...known, kernelBytes: readHiddenMemory(root)?.kernelBytes },
     signalReadings(readNodeCounters(root, layout, machine).counters),
-  );
-}
-
-/** A node of a cluster has a kubelet, also while that is down or out of sight. */
-function impliesKubelet({ root, nodeqos, namedSource, nodeObject }: FactSources): boolean {
-  const source = namedSource ?? nodeqos.pods.source;
-  const { kubeletStartup, statsSummary } = root?.captured ?? {};
-  return (
-    isClusterSource(source) ||
-    [nodeObject, kubeletStartup, statsSummary].some((evidence) => evidence !== undefined)
   );
 }
 
@@ -66,7 +49,5 @@ export function policyOf(node: ConfiguredNode, readings: Readings, compat: Compa
 }
 
 function factsFor(node: ConfiguredNode, readings: Readings): NodeFacts {
-  // The search for a kubelet goes through every process.
-  const isKubeletSeen = derivesThresholds(node.nodeqos) ? undefined : false;
-  return withCapacities(readNodeFacts(node, isKubeletSeen), readings);
+  return withCapacities(readNodeFacts(node), readings);
 }

@@ -15,12 +15,14 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
     request: async (...params) => await (await daemon.inputs.peers.api()).request(...params),
     watch: async (...params) => await (await daemon.inputs.peers.api()).watch(...params),
   };
-  const access = { client, nodeName: daemon.inputs.peers.nodeName, clock: daemon.env.clock, conditions };
+  // So may the certificate that has the Node's name.
+  const nodeName = (): string => daemon.inputs.nodeName;
+  const access = { client, nodeName, clock: daemon.env.clock, conditions };
   let eventSink: ClosableSink | undefined;
   await daemon.onEachLoad(async ({ peers, settings }) => {
     const isNamed = [peers.options.source.kind, settings.eviction.evictor].includes('api');
     const marksNode = settings.api.conditions || settings.api.taints === true;
-    if (peers.unavailableReasons.api !== undefined && !isNamed && !marksNode) return;
+    if (!peers.knowsApi && !isNamed && !marksNode) return;
     if (events) eventSink ??= await attachEvents(daemon, access);
     // A single tick would mark the Node and unmark it at once.
     if (!daemon.env.params.once && daemon.nodeMarker === undefined) await attachNodeMarker(daemon, access);

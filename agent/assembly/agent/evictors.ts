@@ -2,7 +2,6 @@ import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
 import { stopThroughRuntime } from '#agent/act/eviction/runtime-victim.ts';
 import type { ChosenEvictor } from '#agent/decide/node/eviction-mode.ts';
 import { Failure, orFailure } from '#agent/exit.ts';
-import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import { isSocket } from '#agent/observe/node/runtime-socket.ts';
 import type { CriClient } from '#agent/peers/cri/cri-client.ts';
 import type { EvictionTarget, Evictor } from '#agent/ports.ts';
@@ -87,7 +86,7 @@ async function criEvictor({ env, inputs, access }: Parts): Promise<Evictor | str
   if (socket === undefined) return 'no socket of a container runtime is known; name one in runtime.endpoint';
   if (control === undefined) return MOUNT_NOT_OPEN;
   // A kubelet cleans up after its pods; without one, nodeqos has to.
-  const removes = liveKubelet(env.root) === undefined;
+  const removes = inputs.resolvedMode.kubelet === undefined;
   const { createCriEvictor } = await import('#agent/act/eviction/evict-cri.ts');
   const client = await peers.runtime(socket);
   return createCriEvictor({ client, control, ownPid: process.pid, clock: env.clock, removes });

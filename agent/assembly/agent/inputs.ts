@@ -4,13 +4,14 @@ import {
   chooseEvictor,
   type EvictionMode,
   evictionMode,
-  evictorOf,
   evictorSetting,
   fallbackEvictors,
 } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
+import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
 import { awaitedFiles, type MissingFile } from '#agent/inputs/named-files.ts';
+import { readCertifiedName, readNodeName } from '#agent/inputs/node-name.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
 import { createClients } from '#agent/inputs/pods.ts';
@@ -22,7 +23,7 @@ import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
 import type { Io } from '#agent/io.ts';
 import type { PublishedKubelet } from '#agent/model/node.ts';
 import type { Native, NativeUnavailable } from '#agent/native/native.ts';
-import type { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
+import type { KubeletTracker } from '#agent/observe/kubelet/tracker.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { Wakeup } from '#agent/run/wakeup.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
@@ -41,7 +42,7 @@ export interface AgentEnvironment {
   readonly clock: Clock;
   /** When the samples of a summary were taken. */
   readonly times: SampleTimes;
-  readonly kubelet: KubeletDetector;
+  readonly kubelet: KubeletTracker;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   readonly native: Native | NativeUnavailable;
@@ -51,6 +52,10 @@ export interface AgentEnvironment {
 /** Everything that is read at startup, and again on a reload. */
 export interface AgentInputs {
   readonly node: NodeSetup;
+  /** The Node's name: the stated one, else the one in the kubelet's certificate, else the hostname. */
+  readonly nodeName: string;
+  /** The last name that a certificate has shown. */
+  readonly certifiedName: string | undefined;
   /** nodeqos.yaml with the command line's overrides. */
   readonly settings: NodeQosSettings;
   /** The files that the agent cannot do without and the node lacks. If there is one, `settings` are on hold. */
@@ -72,7 +77,7 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly evictor: ChosenEvictor['name'];
   /** The evictors that are used while its peer is unreachable. */
   readonly fallbacks: readonly ChosenEvictor['name'][];
-  /** How a running kubelet was detected, as a message; undefined if there is none. */
+  /** Why the node is a kubelet's, as a message; undefined if it is not. */
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
   readonly podSource: string;
@@ -80,41 +85,56 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly node: NodeFacts;
 }
 
-export type AgentSettings = Pick<AgentInputs, 'node' | 'settings' | 'missing'>;
+export type AgentSettings = Pick<AgentInputs, 'node' | 'nodeName' | 'certifiedName' | 'settings' | 'missing'>;
 export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
 
+/** What the agent last knew of peers that may be away now. The tracker has the same for the kubelet's process. */
+export interface LastKnown {
+  readonly published?: PublishedKubelet;
+  readonly certifiedName?: string;
+}
+
 /**
- * Reads the configuration and the machine. Throws Failure: 78 for a configuration that `check` rejects, or that puts nodeqos'
- * own files in the cgroup filesystem; 64, 66 and 77 like every command.
+ * Reads the configuration, the machine and the kubelet. Throws Failure: 78 for a configuration that `check` rejects, or that puts
+ * nodeqos' own files in the cgroup filesystem; 64, 66 and 77 like every command.
  */
 export function readSettings(
-  { params, root, io }: Pick<AgentEnvironment, 'params' | 'root' | 'io'>,
-  published?: PublishedKubelet,
+  env: Pick<AgentEnvironment, 'params' | 'root' | 'io' | 'kubelet'>,
+  known: LastKnown = {},
 ): AgentSettings {
-  const withNode = { ...params, files: { ...params.files, published } };
+  const { params, io } = env;
+  const root = { ...env.root, kubelet: env.kubelet.look() };
+  const withNode = { ...params, files: { ...params.files, published: known.published } };
   const node = loadSetup(params, root, (object) => loadRunConfiguration(withNode, root, io, object));
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
   const missing = awaitedFiles(node, params);
   const [first] = missing;
   if (first !== undefined && params.once) throw new Failure(EXIT.noInput, formatDiagnostic(first.diagnostic));
-  return { node, settings: first === undefined ? settings : onHold(settings), missing };
+  const certifiedName = readCertifiedName(node) ?? known.certifiedName;
+  const nodeName = readNodeName({ ...node, env: io.env }, () => certifiedName);
+  return {
+    node,
+    nodeName,
+    certifiedName,
+    settings: first === undefined ? settings : onHold(settings),
+    missing,
+  };
 }
 
 /** Imports and creates the configured sources, without reading them. Throws Failure 64 and 78. */
 export async function openSources(
-  { node, settings, missing }: AgentSettings,
+  read: AgentSettings,
   { params, root, io, clock, wakeup, times }: AgentEnvironment,
 ): Promise<AgentSources> {
-  const peers = createClients(node, io.env, clock);
+  const { node, nodeName, settings } = read;
+  const peers = createClients({ ...node, nodeName }, io.env, clock);
   const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
   try {
     const pods = await watchedPods(node, peers, wakeup.wakeSoon, io.warn.bind(io));
     const summaries = node.stats.kind === 'cgroup' ? undefined : await import('./summary-reader.ts');
     return {
-      node,
-      settings,
-      missing,
+      ...read,
       peers,
       taints,
       pods,
@@ -129,11 +149,8 @@ export async function openSources(
   }
 }
 
-/** Throws Failure 78 for settings that must not run alongside a kubelet. */
 export function withEvictionMode(sources: AgentSources, env: AgentEnvironment): AgentInputs {
-  const resolvedMode = currentEvictionMode(sources, env);
-  if (resolvedMode.refusal !== undefined) throw new Failure(EXIT.badConfiguration, resolvedMode.refusal);
-  return { ...sources, resolvedMode };
+  return { ...sources, resolvedMode: currentEvictionMode(sources, env) };
 }
 
 /** Stops the watches of these inputs and closes their connections. */
@@ -144,28 +161,28 @@ export function closeClients({ pods, peers, summary }: AgentSources): void {
 }
 
 /** The eviction mode for these settings, the current pod source, and the kubelet if the node has one. */
-export function currentEvictionMode(
+function currentEvictionMode(
   { node, settings, missing, peers, pods }: AgentSources,
-  { params, clock, kubelet: detector }: AgentEnvironment,
+  { params, root, clock, kubelet: tracker }: AgentEnvironment,
 ): AgentEvictionMode {
-  const kubelet = detector.scanProcesses();
   const named = params.pods.source ?? node.nodeqos.pods.source;
   const { from } = pods.list.read(clock.nowMs());
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
+  const now = { ...node, root: { ...root, kubelet: tracker.sighting }, namedSource: podSource };
+  const [kubelet, facts] = [kubeletOf(now), readNodeFacts(now)];
+  const { hasKubelet } = facts;
   const { eviction, mode } = settings;
-  const facts = readNodeFacts(node, kubelet !== undefined);
-  const setting = evictorSetting(eviction, kubelet !== undefined || evictorOf(podSource) === 'api');
-  const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, peers.unavailableReasons);
+  const setting = evictorSetting(eviction, hasKubelet);
+  const unavailable = peers.unavailableEvictors(hasKubelet);
+  const evictor = chooseEvictor(setting, isOpen ? undefined : podSource, unavailable);
   const resolvedMode =
     missing.length > 0
       ? ({ evictions: 'off', because: 'the agent is on hold' } as const)
       : evictionMode({ eviction, mode, kubelet, evictor });
-  const taints = taintEvictionMode(resolvedMode, { kubelet, podSource });
-  const fallbacks = fallbackEvictors(setting, evictor.name, {
-    hasRuntime: peers.unavailableReasons.cri === undefined,
-    hasKubelet: kubelet !== undefined,
-  });
+  const taints = taintEvictionMode(resolvedMode, kubelet);
+  const hasRuntime = unavailable.cri === undefined;
+  const fallbacks = fallbackEvictors(setting, evictor.name, { hasRuntime, hasKubelet });
   return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource, node: facts };
 }

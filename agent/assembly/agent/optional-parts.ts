@@ -9,13 +9,12 @@ export async function loadOptionalParts(daemon: Daemon): Promise<void> {
   // The trace is sized by the settings at startup.
   const { maxBytes } = daemon.inputs.settings.trace;
   await daemon.onEachLoad(async ({ settings, peers, pods }) => {
-    const { api, cri } = peers.unavailableReasons;
-    if (api === undefined || peers.options.source.kind === 'api') {
+    if (peers.knowsApi || peers.options.source.kind === 'api') {
       await import('#agent/peers/api/api-client.ts');
       await import('#agent/act/eviction/evict-api.ts');
     }
     // `auto` may find a runtime later.
-    if (cri === undefined || (pods.isRemote && peers.options.source.kind === 'auto')) {
+    if (peers.runtimeSocket !== undefined || (pods.isRemote && peers.options.source.kind === 'auto')) {
       await import('#agent/peers/cri/cri-client.ts');
       await import('#agent/act/eviction/evict-cri.ts');
     }

@@ -4,7 +4,6 @@ import { kubeletRewritesSums, writingKubelet } from '#agent/decide/memory-qos/wr
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
 import type { MitigationRules } from '#agent/mitigation/mitigations.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
-import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import { nodeReader, tierReader } from '#agent/observe/node/node-reader.ts';
 import { countingOwnPages } from '#agent/observe/node/own-memory.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
@@ -27,7 +26,7 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
 /** The reconciler's rules for these inputs. */
 export function memoryQosRules(
   { node, settings }: AgentInputs,
-  { root, params, io, kubelet: detector }: AgentEnvironment,
+  { root, params, io, kubelet: tracker }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
@@ -39,12 +38,12 @@ export function memoryQosRules(
     desired: desiredLimits(
       { ...node, thresholds },
       root.cgroups,
-      () => (detector.isRemembered ? writing : undefined),
+      () => (tracker.hasRunLately ? writing : undefined),
       io.warn.bind(io),
     ),
     likelyWriter: (cgroup) =>
       likelyWriter(cgroup, {
-        kubeletWrites: writesMemoryQos(kubelet) && liveKubelet(root) !== undefined,
+        kubeletWrites: writesMemoryQos(kubelet) && tracker.sighting.running !== undefined,
         driver: layout.driver,
       }),
   };
@@ -59,8 +58,7 @@ export function mitigationRules(
   // A single tick cannot wait for a result.
   const canReclaim = node.stats.kind === 'cgroup' && !params.once;
   const isBesideKubelet =
-    resolvedMode.kubelet !== undefined ||
-    (eviction.actsByProfile === true ? resolvedMode.node.hasKubelet : eviction.alongsideKubelet === 'act');
+    resolvedMode.node.hasKubelet || (eviction.actsByProfile !== true && eviction.alongsideKubelet === 'act');
   return {
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers,

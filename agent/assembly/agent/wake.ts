@@ -1,3 +1,4 @@
+import { childController } from '#agent/deadline.ts';
 import { configurationPaths } from '#agent/inputs/configuration.ts';
 import { podPaths } from '#agent/inputs/pods.ts';
 import { isNative } from '#agent/native/native.ts';
@@ -9,7 +10,7 @@ import { filesWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
 import type { WakeSource } from '#agent/ports.ts';
 import type { Daemon } from './daemon.ts';
 
-/** Only the files named at startup are watched. Changes to files that a reload adds need a SIGHUP. */
+/** Only the files named at startup are watched. The next reading of the node notices a change of any other. */
 export function watchedPaths({
   env,
   inputs: { node, taints },
@@ -20,11 +21,10 @@ export function watchedPaths({
   return { configuration, pods: podPaths(node), taints: taints.paths };
 }
 
-/** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP, a changed Node. */
+/** Starts everything that can trigger an early tick: memory pressure, created and removed cgroups, changed files, SIGHUP. */
 export async function startWakeSources(daemon: Daemon, hangups: WakeSource | undefined): Promise<void> {
-  const { agent, reporter, reload, mitigations } = daemon;
+  const { reporter, reload } = daemon;
   const { root, native, wakeup } = daemon.env;
-  const { node } = daemon.inputs;
   const { signal } = daemon.stopping;
   const requestReload = (): void => {
     reload.request();
@@ -38,9 +38,24 @@ export async function startWakeSources(daemon: Daemon, hangups: WakeSource | und
   const stale = (message: string | undefined): void => void reporter.reportFailure('stale-mount', message);
   watchReplacedMounts([...configuration, ...pods, ...taints], stale, signal);
   hangups?.start(requestReload, signal);
-  // A kubelet that publishes other amounts has restarted, perhaps with other flags.
-  void daemon.nodeWatch.follow(() => daemon.inputs, requestReload, signal);
 
+  const ofCgroups = await watchCgroups(daemon);
+  // The pressure of this machine says nothing about a fake node.
+  const pressure =
+    root.kind === 'host' && !root.isFake
+      ? pressureWake(native, '/proc/pressure/memory', readConfinement(root.files))
+      : undefined;
+  const ofPressure = pressure?.start(wakeup.wake, signal);
+  await reporter.reportFailure('native', [ofCgroups, ofPressure].filter(Boolean).join('; ') || undefined);
+  daemon.isPressureTriggerArmed = pressure !== undefined && ofPressure === undefined;
+}
+
+/** Watches kubepods, which a kubelet that starts later can put elsewhere. Resolves with why the first watch has failed. */
+async function watchCgroups(daemon: Daemon): Promise<string | undefined> {
+  const { agent, mitigations, stopping } = daemon;
+  const { root, native, wakeup } = daemon.env;
+  const mountPath = root.cgroupMountPath;
+  if (mountPath === undefined) return undefined;
   const onChurn = (): void => {
     agent.noteCgroupChurn();
     wakeup.wakeSoon();
@@ -49,16 +64,14 @@ export async function startWakeSources(daemon: Daemon, hangups: WakeSource | und
     mitigations.relief.noteThrottling();
   };
   const inotify = isNative(native) ? native : undefined;
-  const cgroups =
-    root.cgroupMountPath === undefined
-      ? undefined
-      : cgroupWake(root.cgroupMountPath, node.layout, { onChurn, onThrottled }, inotify);
-  // The pressure of this machine says nothing about a fake node.
-  const pressure =
-    root.kind === 'host' && !root.isFake
-      ? pressureWake(native, '/proc/pressure/memory', readConfinement(root.files))
-      : undefined;
-  const [ofCgroups, ofPressure] = [cgroups?.start(wakeup.wake, signal), pressure?.start(wakeup.wake, signal)];
-  await reporter.reportFailure('native', [ofCgroups, ofPressure].filter(Boolean).join('; ') || undefined);
-  daemon.isPressureTriggerArmed = pressure !== undefined && ofPressure === undefined;
+  let watched: { readonly kubepods: string; readonly stop: AbortController } | undefined;
+  let problem: string | undefined;
+  await daemon.onEachLoad(({ node: { layout } }) => {
+    if (layout.kubepods === watched?.kubepods) return;
+    watched?.stop.abort();
+    watched = { kubepods: layout.kubepods, stop: childController(stopping.signal) };
+    const source = cgroupWake(mountPath, layout, { onChurn, onThrottled }, inotify);
+    problem = source.start(wakeup.wake, watched.stop.signal);
+  });
+  return problem;
 }

@@ -7,20 +7,18 @@ export interface EvictionMode {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or off; absent when they are on. */
   readonly because?: string;
-  /** Set if the configuration is unsafe: `run` refuses to start (status 78). */
-  readonly refusal?: string;
 }
 
 export interface EvictionModeInputs {
   readonly eviction: NodeQosSettings['eviction'];
   readonly mode: AgentMode;
-  /** How a running kubelet was detected; undefined if there is none. */
+  /** Why the node is a kubelet's; undefined if it is not. */
   readonly kubelet: string | undefined;
   readonly evictor: ChosenEvictor;
 }
 
 /**
- * Decides whether evictions are enforced. Alongside a kubelet they require an opt-in, such as `profile: protect`, because nodeqos
+ * Decides whether evictions are enforced. On a kubelet's node they require an opt-in, such as `profile: protect`, because nodeqos
  * and the kubelet would each evict a pod if they acted on the same threshold. They also require an evictor other than `cgroup`,
  * because the kubelet restarts containers that are killed through their cgroup.
  */
@@ -28,27 +26,8 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
   if (!eviction.enabled) {
     return { evictions: 'off', because: 'eviction.enabled is false' };
   }
-  const refusal = kubelet === undefined ? undefined : kubeletConflict(kubelet, eviction, evictor);
-  if (refusal !== undefined) {
-    return { evictions: 'dry', because: refusal, refusal };
-  }
   const because = dryRunReason({ eviction, mode, kubelet, evictor });
   return because === undefined ? { evictions: 'on' } : { evictions: 'dry', because };
-}
-
-function kubeletConflict(
-  kubelet: string,
-  { alongsideKubelet, actsByProfile, evictor: setting }: NodeQosSettings['eviction'],
-  evictor: ChosenEvictor,
-): string | undefined {
-  if (alongsideKubelet === 'observe' || actsByProfile === true) {
-    return undefined;
-  }
-  const asked = `${kubelet}, and eviction.alongsideKubelet is act`;
-  const remedy = setting === 'cgroup' ? 'set eviction.evictor: api' : 'set pods.source: api';
-  return evictor.name === 'cgroup'
-    ? `${asked}: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; ${remedy}`
-    : undefined;
 }
 
 function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs): string | undefined {
@@ -72,7 +51,11 @@ function apiRemedy(
   { name, reason }: ChosenEvictor,
 ): string | undefined {
   if (name === 'api') return reason;
-  return actsByProfile === true ? `delete eviction.evictor: ${setting}` : undefined;
+  if (actsByProfile === true) return `delete eviction.evictor: ${setting}`;
+  // A stated `act` is an error together with a stated `cgroup`, so this one follows from pods that are read from files.
+  return name === 'cgroup'
+    ? 'they are read from files now, so start the API server, or set pods.source: api'
+    : undefined;
 }
 
 /**
@@ -120,7 +103,7 @@ export function chooseEvictor(
   return {
     name,
     reason,
-    unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup`,
+    unavailable: `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only${name === 'cri' ? '; a host without a kubelet can use eviction.evictor: cgroup' : ''}`,
   };
 }
 
@@ -148,8 +131,12 @@ export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   return podSource.startsWith('cri:') ? 'cri' : 'cgroup';
 }
 
-/** The remedy for an agent without credentials. `ofKubelet` is the running kubelet's `--kubeconfig`. */
-export function kubeconfigRemedy(ofKubelet: string | undefined): string {
+/**
+ * The remedy for the evictor `api` without credentials. `ofKubelet` is the running kubelet's `--kubeconfig`. On a host without a
+ * kubelet, a kubeconfig would turn evictions off.
+ */
+export function missingApiRemedy(hasKubelet: boolean, ofKubelet: string | undefined): string {
+  if (!hasKubelet) return 'this host has no kubelet, so delete eviction.evictor: api';
   const example = ofKubelet === undefined ? '' : `, such as the kubelet's ${ofKubelet}`;
   return `name a valid kubeconfig in api.kubeconfig${example}`;
 }

@@ -39,7 +39,7 @@ const LAST_EVENTS_MS = 2000;
 
 export interface ClusterEventsDependencies {
   readonly client: ApiClient;
-  readonly nodeName: string;
+  readonly nodeName: () => string;
   readonly clock: Clock;
   /** Reports why Events cannot be sent; undefined on recovery. */
   readonly reportFailure: (message: string | undefined) => void;
@@ -84,7 +84,7 @@ class ClusterEvents implements ClosableSink {
   }
 
   event(event: TimedEvent): void {
-    const { nodeName } = this.#deps;
+    const nodeName = this.#deps.nodeName();
     this.#begun.push(...evictingEvents(event));
     const ended = evictionEvents(event);
     if (ended.length > 0) this.#addBegun();
@@ -99,7 +99,7 @@ class ClusterEvents implements ClosableSink {
   }
 
   tick(record: TickRecord): void {
-    const { events, reclaimed } = thresholdEvents(record, this.#deps.nodeName, this.#reclaimed);
+    const { events, reclaimed } = thresholdEvents(record, this.#deps.nodeName(), this.#reclaimed);
     this.#reclaimed = reclaimed;
     this.#addBegun();
     for (const content of events) this.#add(content);
@@ -174,7 +174,7 @@ class ClusterEvents implements ClosableSink {
     const namespace = eventNamespace(content.involved);
     const name = eventName(content, this.#serial);
     this.#serial = (this.#serial + 1) % 1000;
-    const document = eventDocument(content, name, this.#deps.nodeName);
+    const document = eventDocument(content, name, this.#deps.nodeName());
     const answer = await this.#request('POST', eventPath(namespace), document);
     if (typeof answer !== 'string' && isDone(answer)) this.#remember(content, { namespace, name, count: 1 });
     return this.#failureOf(answer, 'create');

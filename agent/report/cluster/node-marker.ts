@@ -53,8 +53,8 @@ export class NodeMarker implements ClosableSink {
   readonly name = 'node';
   readonly #deps: NodeMarkerDependencies;
   readonly #closing = new AbortController();
-  readonly #writer: NodeWriter;
   readonly #notices: NodeNotices;
+  #writer: NodeWriter;
   #history: ConditionHistory;
   #conditions = NO_CONDITIONS;
   #lastRequest: RoomRequest | undefined;
@@ -88,6 +88,7 @@ export class NodeMarker implements ClosableSink {
 
   /** It ignores the backoff, since a replacement can be scheduled within milliseconds. */
   readonly keepRoomFree: KeepRoomFree = (room) => {
+    this.#followNodeName();
     const earlier = this.#lastRequest;
     const isProlonged = this.#desired?.room !== undefined;
     this.#lastRequest = { ...room, requestedAtMs: this.#deps.clock.wallMs() };
@@ -107,6 +108,7 @@ export class NodeMarker implements ClosableSink {
 
   tick(record: TickRecord): void {
     const { usesApiServer, transitionPeriodMs } = this.#deps.settings();
+    this.#followNodeName();
     if (this.#closing.signal.aborted || !(usesApiServer || this.#mayBeMarked)) return;
     if (this.#publishesPressure) {
       const { desired, ...history } = desiredConditions(record, this.#history, transitionPeriodMs);
@@ -134,6 +136,15 @@ export class NodeMarker implements ClosableSink {
     await finishesWithin(Promise.all([mustUnmark && unmark(), store.idle()]), LAST_PATCH_MS, clock);
     this.#closing.abort();
     if (mustUnmark) await this.#notices.closed(this.#writer.node, failure);
+  }
+
+  /** The name can be learnt late, from the kubelet's certificate. Nothing that was known of the other Node applies to this one. */
+  #followNodeName(): void {
+    if (this.#deps.nodeName() === this.#writer.nodeName) return;
+    this.#writer = new NodeWriter(this.#deps, this.#closing.signal);
+    this.#attempted = undefined;
+    this.#nextAtMs = 0;
+    this.#failures = 0;
   }
 
   /** Whether the user has asked for conditions, or for their taints. */

@@ -6,7 +6,7 @@ import { hasOwnTaints, hasRoomTaint, marksText } from './node-patches.ts';
 import type { SyncFailure } from './node-writer.ts';
 
 export interface NodeNoticesDependencies {
-  readonly nodeName: string;
+  readonly nodeName: () => string;
   readonly report: (event: AgentEvent) => Promise<void> | void;
   /** Reports why the Node is out of date; undefined on recovery. */
   readonly reportFailure: (message: string | undefined) => Promise<void> | void;
@@ -36,7 +36,7 @@ export class NodeNotices {
 
   /** For an agent in dry-run. Returns whether the Node is known to have no marks. */
   async inspected(node: PlainRecord | undefined, failure: SyncFailure | undefined): Promise<boolean> {
-    const left = node && marksText(node, this.#deps.nodeName);
+    const left = node && marksText(node, this.#deps.nodeName());
     await this.#deps.reportFailure(left ?? failure?.message);
     return node !== undefined && left === undefined;
   }
@@ -80,7 +80,7 @@ export class NodeNotices {
   }
 
   #leftBehind(node: PlainRecord | undefined, { message }: SyncFailure): string | undefined {
-    const left = node && marksText(node, this.#deps.nodeName);
+    const left = node && marksText(node, this.#deps.nodeName());
     return left && `${left} (${message})`;
   }
 }

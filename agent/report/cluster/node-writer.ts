@@ -18,7 +18,7 @@ export interface SyncFailure {
 
 export interface NodeWriterDependencies {
   readonly client: ApiClient;
-  readonly nodeName: string;
+  readonly nodeName: () => string;
   /** Whether it manages the conditions too. */
   readonly conditions: boolean;
   readonly clock: Clock;
@@ -28,6 +28,8 @@ export interface NodeWriterDependencies {
 export class NodeWriter {
   /** The Node as it was last seen. */
   node: PlainRecord | undefined;
+  /** The name that it had when this writer was created. */
+  readonly nodeName: string;
   readonly #deps: NodeWriterDependencies;
   readonly #path: string;
   readonly #signal: AbortSignal;
@@ -35,7 +37,8 @@ export class NodeWriter {
 
   constructor(deps: NodeWriterDependencies, signal: AbortSignal) {
     this.#deps = deps;
-    this.#path = `/api/v1/nodes/${encodeURIComponent(deps.nodeName)}`;
+    this.nodeName = deps.nodeName();
+    this.#path = `/api/v1/nodes/${encodeURIComponent(this.nodeName)}`;
     this.#signal = signal;
   }
 
@@ -69,7 +72,7 @@ export class NodeWriter {
       return failure && { ...failure, isOfTaints: true };
     }
     return {
-      message: `the taints of the Node ${this.#deps.nodeName} keep conflicting with other updates; the patch is retried later`,
+      message: `the taints of the Node ${this.nodeName} keep conflicting with other updates; the patch is retried later`,
       isOfTaints: true,
     };
   }
@@ -95,7 +98,7 @@ export class NodeWriter {
       this.node = node;
       return undefined;
     }
-    const { client, nodeName, conditions } = this.#deps;
+    const { client, conditions } = this.#deps;
     const asking = { client, verb, resource, needs: conditions ? NEEDED_FOR_CONDITIONS : NEEDED_FOR_TAINTS };
     if (answer.status === 401 || answer.status === 403) {
       const denied = answer.status === 401 ? 'unauthorized' : 'forbidden';
@@ -103,7 +106,7 @@ export class NodeWriter {
     }
     const message =
       missingKind(answer) === 'nodes'
-        ? `${client.name} has no Node ${nodeName}; --node-name says which one this is`
+        ? `${client.name} has no Node ${this.nodeName}; --node-name says which one this is`
         : answerFailure(answer, asking).message;
     return { message };
   }

@@ -137,7 +137,7 @@ function addInputs(
   return parsed({
     kubeletConfig: kubelet.value.main,
     kubeletDropIns: kubelet.value.dropIns,
-    kubeletStartup: capturedStartup(texts.kubelet, nodeObject),
+    kubeletStartup: capturedStartup(node),
     nodeqosConfig: nodeqos.value.main,
     nodeqosDropIns: nodeqos.value.dropIns,
     ...addPods(captured, node, params.pods.source ?? earlier.pods?.file),
@@ -251,13 +251,15 @@ function withoutWrapper(main: TextFile): TextFile {
   return inner === undefined ? main : { file: main.file, text: jsonText(inner) };
 }
 
-/** undefined if there is nothing to record. A version that came from the Node is left out if that Node is captured too. */
-function capturedStartup(
-  { version, flags, hasDropInDirectory = false }: KubeletStartup,
-  node: NodeObject | undefined,
-): KubeletStartup | undefined {
-  const own = version?.source === 'node' && node !== undefined ? undefined : version;
-  if (own === undefined && flags === undefined && !hasDropInDirectory) return undefined;
+/**
+ * undefined if there is nothing to record. That it is there also shows a kubelet, even one that was seen only by its socket. A
+ * version that came from the Node is left out if that Node is captured too.
+ */
+function capturedStartup({ texts, nodeObject, root }: WithRoot<LoadedNode>): KubeletStartup | undefined {
+  const { version, flags, hasDropInDirectory = false } = texts.kubelet;
+  const own = version?.source === 'node' && nodeObject !== undefined ? undefined : version;
+  const isSeen = root.kubelet.hasRun || root.captured?.kubeletStartup !== undefined;
+  if (own === undefined && flags === undefined && !hasDropInDirectory && !isSeen) return undefined;
   return { version: own, flags: flags && redactedFlags(flags), hasDropInDirectory };
 }
 

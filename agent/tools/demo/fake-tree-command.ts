@@ -27,6 +27,7 @@ import { readDocuments } from '#config/text/document.ts';
 import { LIMIT_FILES } from './cgroup-files.ts';
 import { existingMachine, existingUsage } from './existing-node.ts';
 import { containerCgroups } from './fake-cgroups.ts';
+import { FAKE_KUBELET, startFakeProcess, stopFakeProcess } from './fake-kubelet.ts';
 import {
   type FakeNodeInputs,
   fakeNodeFiles,
@@ -77,6 +78,12 @@ export const fakeTreeCommand = defineCommand({
       describe: "The node's memory as a quantity [default: 16Gi]",
     },
     'kubelet-config': { type: 'string', requiresArg: true, describe: 'KubeletConfiguration to copy in' },
+    'kubelet-state': {
+      choices: ['running', 'stopped'],
+      requiresArg: true,
+      describe:
+        'Start or stop a pretend kubelet, which evicts nothing [default: as it is; a new node has none]',
+    },
     kernel: { type: 'string', requiresArg: true, describe: 'Kernel release to report [default: 6.1.0]' },
     grow: {
       type: 'string',
@@ -158,6 +165,7 @@ interface FakeTreeParams {
   readonly usage?: string;
   readonly memoryCapacityBytes?: bigint;
   readonly kubeletConfig?: string;
+  readonly kubeletState?: 'running' | 'stopped';
   readonly kernel?: string;
   readonly nodeName?: string;
 }
@@ -189,6 +197,8 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
   attempt(params.dir, () => {
     writeFakeNode(directory, fakeNodeFiles(inputs), kept);
+    if (params.kubeletState === 'running') startFakeProcess(directory, FAKE_KUBELET);
+    if (params.kubeletState === 'stopped') stopFakeProcess(directory, FAKE_KUBELET);
   });
   return inputs;
 }

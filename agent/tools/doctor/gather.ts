@@ -5,10 +5,9 @@ import { SYSTEM_BUS } from '#agent/assembly/limits/systemd-writer.ts';
 import { handOverSteps, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
 import { unenforcedReservation } from '#agent/decide/memory-qos/parent-limits.ts';
 import { Failure } from '#agent/exit.ts';
+import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
 import type { LoadContext, OnNodeParams } from '#agent/inputs/params.ts';
-import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
-import { kubeletKubeconfig } from '#agent/observe/node/running-kubelet.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import { currentClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { floorToPage } from '#cgroup/tree/memory-files.ts';
@@ -42,8 +41,9 @@ export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promis
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: { driver: context.driver, ...(await busOf(root)) },
     kubelet: {
+      evidence: kubeletOf({ ...context, namedSource: params.pods.source }),
       alive: runningKubelet(context),
-      kubeconfig: kubeletKubeconfig(context.root.files),
+      kubeconfig: root.kubelet.process?.kubeconfig,
       configuration: kubeletFacts,
       node: nodeFacts(context),
       hasEvictionHardFlag: context.hasEvictionHardFlag,
@@ -85,7 +85,7 @@ function kindOf({ kind, capture }: NodeRoot): DoctorFacts['root']['kind'] {
 
 /** null: no kubelet is running. undefined: unknown, since not all processes are visible. */
 function runningKubelet({ root, processes }: DoctorContext): string | null | undefined {
-  return liveKubelet(root) ?? (processes?.isWhole === true ? null : undefined);
+  return root.kubelet.running ?? (processes?.isWhole === true ? null : undefined);
 }
 
 async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus' | 'polkit'>> {

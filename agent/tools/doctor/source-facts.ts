@@ -1,7 +1,6 @@
 import { Failure } from '#agent/exit.ts';
 import { hostPath, kubeconfigPaths } from '#agent/inputs/root.ts';
 import { statsSource } from '#agent/inputs/stats-source.ts';
-import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { isSocket, runtimeSocket, socketPath } from '#agent/observe/node/runtime-socket.ts';
 import { isRemote, type PodSourceName, parseSourceName } from '#agent/observe/pods/source-name.ts';
@@ -210,7 +209,7 @@ function probeAuto(context: DoctorContext, listedFrom: string | undefined): Sour
 
 function localPeer({ root, nodeqos, kubelet }: DoctorContext): string | undefined {
   const isOpen = kubelet.readOnlyPort !== undefined;
-  if (liveKubelet(root) !== undefined && (isOpen || hasKubeletCredentials(nodeqos.kubelet))) {
+  if (root.kubelet.running !== undefined && (isOpen || hasKubeletCredentials(nodeqos.kubelet))) {
     const port = kubelet.readOnlyPort ?? kubelet.port ?? 10_250;
     return `kubelet:${isOpen ? 'http' : 'https'}://127.0.0.1:${port}`;
   }

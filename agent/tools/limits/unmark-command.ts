@@ -85,7 +85,7 @@ export async function unmarkNodes(
 ): Promise<readonly UnmarkedNode[]> {
   const unmark = async (node: PlainRecord): Promise<UnmarkedNode> => {
     const name = asString(asRecord(node['metadata'])?.['name']) ?? '';
-    const writer = new NodeWriter({ client, nodeName: name, conditions: true, clock }, signal);
+    const writer = new NodeWriter({ client, nodeName: () => name, conditions: true, clock }, signal);
     const error = (await writer.sync(NO_MARKS))?.message;
     return error === undefined ? { name } : { name, error };
   };

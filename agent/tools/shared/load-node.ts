@@ -142,8 +142,7 @@ async function readNode(
   const needsUids = (needs.cgroupPaths ?? setup.root ?? summary) !== undefined;
   const capacities = withSummaryCapacities(readCapacities(setup), summary);
   const possible = withPossibleAmounts(setup, capacities);
-  // The search for a kubelet goes through every process, and only the warnings about `protect` need it.
-  const facts = readNodeFacts(setup, setup.nodeqos.profile === 'protect' ? undefined : false);
+  const facts = readNodeFacts(setup);
   return {
     ...possible,
     podSnapshot,

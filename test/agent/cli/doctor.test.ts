@@ -146,7 +146,7 @@ describe('doctor', () => {
       'evictor-api',
     ];
     expect(ids.map((id) => told(all, id))).toEqual([
-      'ok: enforce: nodeqos run writes and evicts',
+      'ok: enforce: nodeqos run writes, but evicts no pod',
       'warning: port 10255 answers without credentials',
       'not-known: its gate is enabled in the KubeletConfiguration',
       'missing: /nowhere/token is not there',

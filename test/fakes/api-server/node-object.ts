@@ -36,7 +36,7 @@ export class NodeObject {
   attach(clock: Clock, reporter: EventReporter): NodeMarker {
     const marker = new NodeMarker({
       client: this.#client(clock),
-      nodeName: 'n',
+      nodeName: () => 'n',
       conditions: false,
       clock,
       settings: () => this.settings,

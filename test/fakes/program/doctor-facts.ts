@@ -102,10 +102,12 @@ function soundFacts(): DoctorFacts {
   };
 }
 
-/** The facts of a sound node with a change. */
+/** The facts of a sound node with a change. A running kubelet is also the evidence of one. */
 export function doctorFacts(change: FactsChange = {}): DoctorFacts {
+  const { alive } = change.kubelet ?? {};
+  const changed = { ...change, kubelet: { evidence: alive ?? undefined, ...change.kubelet } };
   const sections = Object.entries(soundFacts()).map(([name, section]) => {
-    const all = { ...(section as object), ...change[name as keyof DoctorFacts] };
+    const all = { ...(section as object), ...changed[name as keyof DoctorFacts] };
     return [name, Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))];
   });
   return Object.fromEntries(sections) as DoctorFacts;

@@ -35,7 +35,7 @@ export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined
 export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
   const { own, kubelet } = facts;
   return chooseEvictor(
-    evictorSetting(own.settings.eviction, typeof kubelet.alive === 'string'),
+    evictorSetting(own.settings.eviction, kubelet.evidence !== undefined),
     own.podsSource,
     {
       cri: whyNot(runtimeFeature(facts)),
@@ -50,7 +50,7 @@ export function enforcedMode(
   evictor: ChosenEvictor,
 ): ReturnType<typeof evictionMode> {
   const { eviction } = own.settings;
-  return evictionMode({ eviction, mode: 'enforce', kubelet: kubelet.alive ?? undefined, evictor });
+  return evictionMode({ eviction, mode: 'enforce', kubelet: kubelet.evidence, evictor });
 }
 
 function whyNot({ works, because }: DoctorFeature): string | undefined {
@@ -165,23 +165,22 @@ function apiFeature({ kubelet, own, root }: DoctorFacts): DoctorFeature {
 }
 
 function besideFeature(facts: DoctorFacts, evictor: ChosenEvictor): DoctorFeature {
-  const { kubelet, own } = facts;
+  const { kubelet, own, root } = facts;
   const { eviction } = own.settings;
-  if (kubelet.alive === undefined) {
+  if (kubelet.evidence === undefined && kubelet.alive === undefined && root.kind !== 'folder') {
     return partly(
       BESIDE,
       `whether a kubelet is running is not known; beside one, ${eviction.alongsideKubelet === 'act' ? 'nodeqos evicts through the API server' : 'evictions are dry-run only by default'}`,
     );
   }
   const mode = enforcedMode(facts, evictor);
-  if (mode.refusal !== undefined) return no(BESIDE, mode.refusal);
   switch (mode.evictions) {
     case 'on':
       return yes(
         BESIDE,
-        kubelet.alive === null
+        kubelet.evidence === undefined
           ? 'no kubelet is running, so nodeqos evicts pods itself'
-          : `${kubelet.alive}, and both evict`,
+          : `${kubelet.evidence}, and both evict`,
       );
     case 'dry':
       return partly(BESIDE, `Memory QoS runs and evictions are dry-run only: ${mode.because ?? ''}`);

@@ -151,6 +151,8 @@ export type ConfigurationFacts =
 export interface KubeletFacts {
   /** How to stop the kubelet from writing Memory QoS values; set if its configuration makes it write them. */
   readonly handOver?: string;
+  /** Why the node is a kubelet's, running or not; absent if nothing shows that. */
+  readonly evidence?: string;
   /** How a running kubelet was detected; null: none is running. */
   readonly alive?: string | null;
   /** The kubelet's `--kubeconfig`. */

@@ -38,7 +38,7 @@ function withoutFileText({ node }: KubeletFacts, policy: DoctorFacts['own']['pol
 
 function aliveCheck({ alive }: KubeletFacts, isHost: boolean): DoctorCheck {
   const consequence =
-    'beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise';
+    "on a kubelet's node, evictions are dry-run only unless eviction.alongsideKubelet says otherwise";
   return alive === undefined ? notObservable(ALIVE, isHost, consequence) : ok(ALIVE, alive ?? 'not running');
 }
 
@@ -77,7 +77,9 @@ function versionCheck(kubelet: KubeletFacts): DoctorCheck {
     : ok(VERSION, version);
 }
 
-function readOnlyPortCheck({ readOnlyPort }: KubeletFacts): DoctorCheck {
+function readOnlyPortCheck({ readOnlyPort, evidence, alive }: KubeletFacts): DoctorCheck {
+  if (readOnlyPort !== undefined && evidence === undefined && alive === null)
+    return ok(READ_ONLY_PORT, 'this host has no kubelet that would open it');
   return readOnlyPort === undefined
     ? ok(READ_ONLY_PORT, 'off')
     : problem(READ_ONLY_PORT, 'warning', `port ${readOnlyPort} answers without credentials`, {

@@ -1,5 +1,5 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
-import { kubeconfigRemedy } from '#agent/decide/node/eviction-mode.ts';
+import { missingApiRemedy } from '#agent/decide/node/eviction-mode.ts';
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
@@ -79,14 +79,14 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const evictor = chosenEvictor(facts);
   const { because } = enforcedMode(facts, evictor);
   if (because === undefined) return ok(EVICTOR, evictor.name);
-  const isWanted = enforcedMode(facts, { name: evictor.name }).evictions === 'on';
+  const { evidence, alive, kubeconfig } = facts.kubelet;
+  const hasKubelet = evidence !== undefined;
+  const lacksApiPods = evictor.name === 'cgroup' && facts.own.settings.eviction.evictor === 'auto';
+  const isWanted = enforcedMode(facts, { name: lacksApiPods ? 'api' : evictor.name }).evictions === 'on';
   if (!isWanted) return ok(EVICTOR, `none: ${because}`);
-  const { alive, kubeconfig } = facts.kubelet;
-  const remedy =
-    evictor.name === 'api'
-      ? kubeconfigRemedy(kubeconfig)
-      : 'name the socket of the runtime in runtime.endpoint';
-  if (typeof alive === 'string' && evictor.name === 'api')
+  const ofApi = lacksApiPods ? 'set pods.source: api' : missingApiRemedy(hasKubelet, kubeconfig);
+  const remedy = evictor.name === 'cri' ? 'name the socket of the runtime in runtime.endpoint' : ofApi;
+  if (hasKubelet && evictor.name !== 'cri')
     return problem(EVICTOR, 'warning', `none: ${because}`, {
       consequence: 'only the kubelet evicts pods',
       remedy,
@@ -94,7 +94,7 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
   return problem(EVICTOR, 'missing', because, {
     consequence: 'no pod is evicted, however low memory is',
     // A kubelet would restart what the cgroup evictor kills.
-    remedy: alive === null ? `${remedy}, or set eviction.evictor: cgroup` : remedy,
+    remedy: !hasKubelet && alive === null ? `${remedy}, or set eviction.evictor: cgroup` : remedy,
   });
 }
 

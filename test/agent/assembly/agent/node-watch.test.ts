@@ -27,23 +27,21 @@ it("reports only changes of the Node's allocatable memory, and keeps the last va
   const client = { name: 'the server', request: () => Promise.resolve(answers.shift()) };
   const inputs = {
     node: { root: {}, namedSource: 'api' },
+    nodeName: 'a',
     peers: { nodeName: 'a', api: () => Promise.resolve(client) },
   } as unknown as AgentInputs;
   const [io, clock, stop] = [new RecordingIo(), new FakeClock(), new AbortController()];
   const watch = new NodeWatch({ io, clock });
   const allocatableMib = () => Number(watch.published?.memory?.allocatableBytes) / 2 ** 20;
   const [held, changes]: [number[], number[]] = [[], []];
-  clock.sleep = () => {
+  while (answers.length > 0) {
+    watch.askIfDue(inputs, () => changes.push(allocatableMib()), stop.signal);
+    await clock.advance(60_000);
     held.push(allocatableMib());
-    if (answers.length === 0) stop.abort();
-    return Promise.resolve();
-  };
-  await watch.ask(inputs, stop.signal);
-  await watch.follow(
-    () => inputs,
-    () => changes.push(allocatableMib()),
-    stop.signal,
-  );
-  expect([held, changes]).toEqual([[1024, 1024, 1024, 1024, 1024, 1536], [1536]]);
+  }
+  expect([held, changes]).toEqual([
+    [1024, 1024, 1024, 1024, 1024, 1536],
+    [1024, 1536],
+  ]);
   expect(io.warnings).toEqual([]);
 });

@@ -44,9 +44,6 @@ function standing(parts: {
 
 const API_ONLY = `${KUBELET}, so pods can only be evicted through the API server`;
 const BY_PROFILE = { alongsideKubelet: 'act', actsByProfile: true } as const;
-const BY_CGROUP =
-  `${KUBELET}, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts ` +
-  'what is killed behind its back; set pods.source: api';
 
 describe('evictions', () => {
   it.each<[string, Parameters<typeof standing>[0], EvictionMode]>([
@@ -105,7 +102,7 @@ describe('evictions', () => {
       { evictions: 'on' },
     ],
     [
-      'are dry, without a configuration error, if the profile enables them beside a kubelet with the cgroup evictor',
+      'are dry if the profile enables them beside a kubelet with the cgroup evictor',
       { kubelet: KUBELET, eviction: { ...BY_PROFILE, evictor: 'cgroup' } },
       { evictions: 'dry', because: `${API_ONLY}; delete eviction.evictor: cgroup` },
     ],
@@ -120,17 +117,15 @@ describe('evictions', () => {
       { evictions: 'on' },
     ],
     [
-      'are a configuration error beside a kubelet with the cgroup evictor',
+      'are dry, with a remedy, if act is left with the cgroup evictor',
       { kubelet: KUBELET, eviction: { alongsideKubelet: 'act', thresholds: [] } },
-      { evictions: 'dry', because: BY_CGROUP, refusal: BY_CGROUP },
+      {
+        evictions: 'dry',
+        because: `${API_ONLY}; they are read from files now, so start the API server, or set pods.source: api`,
+      },
     ],
     [
-      'are a configuration error beside a kubelet with the cgroup evictor, even in dry-run',
-      { kubelet: KUBELET, eviction: { alongsideKubelet: 'act', thresholds: [] }, mode: 'dry-run' },
-      { evictions: 'dry', because: BY_CGROUP, refusal: BY_CGROUP },
-    ],
-    [
-      'are dry, without a configuration error, beside a kubelet with the dry evictor',
+      'are dry beside a kubelet with the dry evictor',
       {
         kubelet: KUBELET,
         eviction: { alongsideKubelet: 'act', thresholds: [] },
@@ -139,7 +134,7 @@ describe('evictions', () => {
       { evictions: 'dry', because: 'eviction.evictor is dry' },
     ],
     [
-      'are dry, without a configuration error, beside a kubelet if the evictor is unavailable',
+      'are dry beside a kubelet if the evictor is unavailable',
       {
         kubelet: KUBELET,
         eviction: { alongsideKubelet: 'act', thresholds: [] },
@@ -192,18 +187,8 @@ describe('the evictor', () => {
 
   function missing(name: string, from: string, reason: string): object {
     const unavailable =
-      `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only; ` +
-      'a host without a kubelet can use eviction.evictor: cgroup';
+      `the evictor ${name}${from} is unavailable (${reason}), so evictions are dry-run only` +
+      (name === 'cri' ? '; a host without a kubelet can use eviction.evictor: cgroup' : '');
     return { reason, unavailable };
   }
-});
-
-it('does not suggest another pod source if the evictor cgroup is set explicitly', () => {
-  const { refusal } = standing({
-    eviction: { alongsideKubelet: 'act', evictor: 'cgroup' },
-    kubelet: KUBELET,
-  });
-  expect(refusal).toMatch(/set eviction.evictor: api$/);
-  const eviction = { alongsideKubelet: 'act', evictor: 'api' } as const;
-  expect(standing({ eviction, kubelet: KUBELET, evictor: { name: 'api' } })).toEqual({ evictions: 'on' });
 });

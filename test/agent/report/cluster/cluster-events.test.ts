@@ -29,7 +29,7 @@ beforeEach(async () => {
   const own: typeof troubles = [];
   troubles = own;
   sink = clusterEvents({
-    ...{ client, nodeName: 'node-1', clock: new FastClock(50) },
+    ...{ client, nodeName: () => 'node-1', clock: new FastClock(50) },
     reportFailure: (sentence) => void own.push(sentence),
   });
 });

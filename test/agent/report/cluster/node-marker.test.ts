@@ -63,7 +63,7 @@ function sinkOf(more: Partial<NodeMarkerDependencies>): NodeMarker {
   const reportFailure = (sentence: string | undefined) => void own.push(sentence);
   return new NodeMarker({
     client,
-    nodeName: 'node-1',
+    nodeName: () => 'node-1',
     conditions: true,
     settings: () => settings,
     clock,

@@ -39,7 +39,7 @@ async function started({
   const events: object[] = [];
   const troubles: (string | undefined)[] = [];
   const sink = new NodeMarker({
-    ...{ client, nodeName: 'node-1', conditions, clock, store },
+    ...{ client, nodeName: () => 'node-1', conditions, clock, store },
     settings: () => ({ usesApiServer: true, taints, transitionPeriodMs: PERIOD_MS, roomTaintMs: PERIOD_MS }),
     report: (event) => void events.push(event),
     reportFailure: (message) => void troubles.push(message),

@@ -127,9 +127,9 @@ describe('a kubeconfig that other commands refuse', () => {
     expect(ofPods).not.toContain('secret');
     const ofEvictor = await told(
       'evictor',
-      `${api}pods: {source: "file:/srv/pods.yaml"}\neviction: {evictor: api}`,
+      `${api}pods: {source: "file:/srv/pods.yaml"}\neviction: {evictor: api, alongsideKubelet: act, thresholds: {hard: {memory.available: 1Gi}}}`,
     );
-    expect(ofEvictor).toMatch(/^69 missing: /);
+    expect(ofEvictor).toMatch(/ warning: none: /);
     expect(ofEvictor).toContain(refusal);
   });
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { executableMinor } from '#agent/observe/node/running-kubelet.ts';
+import { executableMinor } from '#agent/observe/kubelet/executable-version.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import { KUBELET_FIELDS } from '#config/kubelet/fields.ts';
 import { parseKubeletFlags } from '#config/kubelet/flags.ts';

@@ -217,13 +217,13 @@ describe('the report of which eviction features will work', () => {
         kubelet: { alive: ALIVE },
         own: { settings: settings(ACT.replace(', evictor: cri', '')), podsSource: 'dir:/manifests' },
       },
-      'no: process 812 is a kubelet, and eviction.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods.source: api',
+      'partly: Memory QoS runs and evictions are dry-run only: process 812 is a kubelet, so pods can only be evicted through the API server; they are read from files now, so start the API server, or set pods.source: api',
     ],
     [
-      'no kubelet, and pods from an API server without credentials',
+      'a kubelet that is stopped',
       'beside-kubelet',
-      { own: { podsSource: 'api' } },
-      'partly: Memory QoS runs and evictions are dry-run only: the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup',
+      { kubelet: { evidence: 'api.kubeconfig says that this node has a kubelet' } },
+      'partly: Memory QoS runs and evictions are dry-run only: api.kubeconfig says that this node has a kubelet, which evicts by itself (eviction.alongsideKubelet: observe)',
     ],
     [
       'without evictions',

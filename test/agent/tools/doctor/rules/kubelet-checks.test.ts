@@ -14,13 +14,13 @@ describe('the kubelet checks', () => {
       'processes that are not visible',
       'kubelet',
       { kubelet: { alive: undefined } },
-      'not-known: the processes of the node are not visible from here | beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise | run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)',
+      "not-known: the processes of the node are not visible from here | on a kubelet's node, evictions are dry-run only unless eviction.alongsideKubelet says otherwise | run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)",
     ],
     [
       'a directory as the root',
       'kubelet',
       { root: { kind: 'folder' }, kubelet: { alive: undefined } },
-      'not-known: can only be checked on the node | beside a running kubelet, evictions are dry-run only unless eviction.alongsideKubelet says otherwise | run nodeqos doctor on the node',
+      "not-known: can only be checked on the node | on a kubelet's node, evictions are dry-run only unless eviction.alongsideKubelet says otherwise | run nodeqos doctor on the node",
     ],
     ['a good configuration', 'kubelet-configuration', {}, 'ok: /var/lib/kubelet/config.yaml is valid'],
     [

@@ -5,7 +5,7 @@ import { doctorFacts, type FactsChange, settings, toldOf } from '#test/fakes/pro
 const LACKING = { kind: 'lacking', found: '/p is not there', remedy: 'put it there' } as const;
 const API: FactsChange = { own: { podsSource: 'api' } };
 const NO_API =
-  'the evictor api for pods from api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only; a host without a kubelet can use eviction.evictor: cgroup';
+  'the evictor api is unavailable (there are no credentials: no api.kubeconfig and no service account), so evictions are dry-run only';
 
 function whyUnavailable(change: FactsChange): string | undefined {
   return firstBlocker(doctorReport(doctorFacts(change)).checks)?.id;
@@ -41,10 +41,10 @@ describe('the checks of sources and the evictor', () => {
       'ok: none: eviction.enabled is false',
     ],
     [
-      'the api evictor without credentials',
+      'the api evictor on a host without a kubelet',
       'evictor',
-      API,
-      `missing: ${NO_API} | no pod is evicted, however low memory is | name a valid kubeconfig in api.kubeconfig, or set eviction.evictor: cgroup`,
+      { own: { settings: settings('eviction: {evictor: api}') } },
+      `missing: ${NO_API} | no pod is evicted, however low memory is | this host has no kubelet, so delete eviction.evictor: api, or set eviction.evictor: cgroup`,
     ],
     [
       'the api evictor without credentials, beside a kubelet that evicts',

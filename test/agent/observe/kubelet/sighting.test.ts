@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { liveKubelet } from '#agent/observe/node/kubelet-process.ts';
+import { lookForKubelet } from '#agent/observe/kubelet/sighting.ts';
 import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
 
 const HEAD = 'Num       RefCount Protocol Flags    Type St Inode Path\n';
@@ -76,14 +76,36 @@ describe('a live kubelet', () => {
     ['is not a process of a longer name', process(812, 'kubelet-proxy', OF_ROOT), undefined],
     ['is not a process that may not be read', process(812, '!EACCES', OF_ROOT), undefined],
   ])('%s', (_, files, expected) => {
-    expect(liveKubelet({ kind: 'host', files: new LiteralTree(files) })).toBe(expected);
+    expect(lookForKubelet(new LiteralTree(files)).running).toBe(expected);
+  });
+});
+
+describe("a kubelet's command line", () => {
+  const service = (pid: number, name: string, ...words: string[]) =>
+    new LiteralTree({ ...process(pid, name, OF_ROOT), [`proc/${pid}/cmdline`]: words.join('\0') });
+  const first = () => lookForKubelet(service(812, 'kubelet', 'kubelet', '--kubeconfig=/first'));
+
+  it('is kept while the kubelet is away', () => {
+    expect(lookForKubelet(new LiteralTree({}), first())).toMatchObject({
+      running: undefined,
+      hasRun: true,
+      process: { kubeconfig: '/first' },
+    });
   });
 
-  it.each(['folder', 'archive'] as const)('is never detected under a root of the kind %s', (kind) => {
-    const files = new LiteralTree({
-      ...process(812, 'kubelet', OF_ROOT),
-      ...unix('/var/lib/kubelet/device-plugins/kubelet.sock'),
-    });
-    expect(liveKubelet({ kind, files })).toBeUndefined();
+  it.each([812, 990])('is that of a restarted kubelet with the PID %i', (pid) => {
+    const restarted = service(pid, 'kubelet', 'kubelet', '--kubeconfig=/second');
+    expect(lookForKubelet(restarted, first()).process).toMatchObject({ pid, kubeconfig: '/second' });
+  });
+
+  it.each([
+    ['is kept while RKE2 restarts its kubelet', 'rke2', '/first'],
+    ['is forgotten once k3s runs, which embeds its kubelet', 'k3s', undefined],
+  ])('%s', (_, distribution, kubeconfig) => {
+    const { process: kept, rancher } = lookForKubelet(
+      service(5, distribution, `${distribution} agent`),
+      first(),
+    );
+    expect([rancher?.distribution, kept?.kubeconfig]).toEqual([distribution, kubeconfig]);
   });
 });

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { KubeletDetector } from '#agent/observe/node/kubelet-process.ts';
+import { NO_SIGHTING } from '#agent/observe/kubelet/sighting.ts';
+import { KubeletTracker } from '#agent/observe/kubelet/tracker.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { MI, memoryPod } from '#test/fakes/eviction/ranking.ts';
 import { ShortNode } from '#test/fakes/eviction/short-node.ts';
@@ -13,23 +14,24 @@ function node() {
   const clock = new FakeClock();
   return {
     clock,
-    detector: new KubeletDetector({ kind: 'host', files: new LiteralTree(files) }, clock),
+    tracker: new KubeletTracker({ files: new LiteralTree(files), kubelet: NO_SIGHTING }, clock),
     runKubelet: (isRunning: boolean) => {
       files['proc/net/unix'] = isRunning ? `0: 00000002 00000000 00010000 0001 01 12345 ${SOCKET}\n` : '';
     },
   };
 }
 
-it('counts a kubelet for 15 minutes after it was last seen', async () => {
-  const { clock, detector, runKubelet } = node();
-  expect(detector.scanProcesses()).toBeUndefined();
+it('knows for good that a kubelet has run, and for 15 minutes that it has run lately', async () => {
+  const { clock, tracker, runKubelet } = node();
+  const look = () => [tracker.look().running, tracker.sighting.hasRun, tracker.hasRunLately];
+  expect(look()).toEqual([undefined, false, false]);
   runKubelet(true);
-  expect(detector.scanProcesses()).toBe(`a kubelet listens on ${SOCKET}`);
+  expect(look()).toEqual([`a kubelet listens on ${SOCKET}`, true, true]);
   runKubelet(false);
   await clock.advance(14 * MINUTE_MS);
-  expect(detector.scanProcesses()).toBe('a kubelet ran here within the last 15 minutes');
+  expect(look()).toEqual([undefined, true, true]);
   await clock.advance(MINUTE_MS);
-  expect(detector.scanProcesses()).toBeUndefined();
+  expect(look()).toEqual([undefined, true, false]);
 });
 
 it.each([
@@ -38,15 +40,15 @@ it.each([
 ])(
   'checks for a newly started kubelet before an eviction, and evicts only if there is none; one has started: %s',
   async (isRunning, expected) => {
-    const { detector, runKubelet } = node();
+    const { tracker, runKubelet } = node();
     const short = new ShortNode(() => ({ name: 'cgroup', evict: () => new Promise(() => undefined) }));
     const { pod } = memoryPod('leaker', 500);
     short.pods = [pod];
     short.used = new Map([[pod.cgroupUid ?? '', 500n * MI]]);
-    short.newKubelet = () => detector.checkSockets();
+    short.newKubelet = () => tracker.checkSockets();
     runKubelet(isRunning);
     await short.look(0);
     expect(short.told).toEqual(expected);
-    expect(detector.isRemembered).toBe(isRunning);
+    expect(tracker.sighting.hasRun).toBe(isRunning);
   },
 );

@@ -1,0 +1,90 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { KUBELET_CONF, LivingNode, TOKEN_KUBECONFIG } from '#test/fakes/node/living-node.ts';
+import { DrivenAgent } from '#test/fakes/program/driven-agent.ts';
+import { playLife, SETUPS } from '#test/simulation/node-life/life.ts';
+
+const FLAGS = ['--config=/var/lib/kubelet/config.yaml', `--kubeconfig=${KUBELET_CONF}`];
+const NAME = 'anvil-2.example';
+
+async function agentOn(prepare: (node: LivingNode) => void, ...settings: readonly string[]) {
+  const node = new LivingNode(NAME, [{ name: 'shop', requestMib: 256, limitMib: 1024, anonMib: 300 }]);
+  await node.startApi();
+  node.publish(100);
+  node.writeKubeletFile('var/lib/kubelet/config.yaml', { memoryThrottlingFactor: 0.7 });
+  node.configure(
+    'mode: enforce',
+    `api: {kubeconfig: ${TOKEN_KUBECONFIG}}`,
+    'pods: {source: api}',
+    ...settings,
+  );
+  prepare(node);
+  const agent = await DrivenAgent.start(node);
+  onTestFinished(async () => {
+    await agent.stop();
+    await node.end();
+  });
+  return { node, agent };
+}
+
+function join(node: LivingNode): void {
+  node.issueCertificate();
+  node.startKubelet(...FLAGS);
+}
+
+it.each(SETUPS.map((setup, index) => ({ ...setup, seed: SETUPS.length + index })))(
+  'equals a fresh agent after a random life of the Node $name, with the credentials $credentials',
+  async ({ seed }) => {
+    const { story, differences } = await playLife(seed);
+    expect(differences, story.join('\n')).toEqual([]);
+  },
+);
+
+it('does not reload while nothing changes, nor for peers that are away or come back as they were', async () => {
+  const overrides = 'overrides: {rules: [{namespaces: [default], labels: {app: shop}, set: {evict: first}}]}';
+  const { node, agent } = await agentOn(join, overrides);
+  await agent.live(180, 30);
+  node.stopKubelet();
+  node.revokeCertificate();
+  await node.api.stop();
+  await agent.live(180, 30);
+  await node.startApi();
+  join(node);
+  await agent.live(180, 30);
+  expect(agent.log).toContain('pods: recovered');
+  expect(agent.log).not.toContain('configuration re');
+});
+
+it('rejects an invalid file once, and takes the corrected one without a signal', async () => {
+  const { node, agent } = await agentOn(join);
+  node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dryrun');
+  await agent.live(300, 30);
+  expect(agent.log.match(/configuration rejected/g)).toHaveLength(1);
+  expect(agent.daemon.agent.config.mode).toBe('enforce');
+  node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dry-run');
+  await agent.live(120, 30);
+  expect(agent.daemon.agent.config.mode).toBe('dry-run');
+});
+
+it.each([
+  ['a kubelet', join],
+  [
+    'k3s',
+    (node: LivingNode) => {
+      node.issueCertificate('/var/lib/rancher/k3s/agent/kubelet.kubeconfig');
+      node.startK3s();
+    },
+  ],
+])('taints the Node and posts Events under the name in the late certificate of %s', async (_, start) => {
+  const act = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 300Mi}}}';
+  const { node, agent } = await agentOn(() => undefined, act);
+  await agent.live(20);
+  start(node);
+  await agent.live(120, 10);
+  node.fill({ anonOf: 'shop' }, 100);
+  await agent.live(10, 1);
+  expect(node.lost).toEqual(['shop']);
+  expect(JSON.stringify(node.api.store.get('nodes', NAME))).toContain('nodeqos.dev/memory-pressure');
+  expect(node.api.requests.findLast(({ path }) => path.endsWith('/events'))?.body).toMatchObject({
+    reportingInstance: NAME,
+  });
+});
