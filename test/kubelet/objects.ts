@@ -23,6 +23,7 @@ export interface PodSpec {
   readonly overhead?: Amounts;
   readonly volumes?: readonly object[];
   readonly nodeName?: string;
+  readonly restartPolicy?: 'Never';
 }
 
 /** A pod to start: through the API server, or from the kubelet's manifest folder. */

@@ -8,9 +8,11 @@ import { readmeCommand, readmeSettings } from '../docs/readme.ts';
 import { INSTALL, PACKAGE, packageFiles, serviceLog, unpack, untilLogged } from './installed-service.ts';
 import { KubeletNode } from './kubelet-node.ts';
 import { MIB, type Workload } from './objects.ts';
+import { DATA, dropDataFromCache, expectJobsToComplete, FILE_MIB, writeDataFiles } from './ordinary-jobs.ts';
 import { readValues } from './read-values.ts';
-import { NODE_TIMEOUT_MS } from './scope.ts';
+import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 
+/** The README's. */
 const FACTOR = 0.8;
 const RESERVED_MIB = 300;
 const THRESHOLD_MIB = 150;
@@ -32,7 +34,6 @@ const NODE = {
       webhook: { enabled: false },
     },
     evictionHard: { 'memory.available': `${THRESHOLD_MIB}Mi` },
-    memoryThrottlingFactor: FACTOR,
   },
 } as const;
 
@@ -69,16 +70,18 @@ async function valuesOf(node: KubeletNode): Promise<Record<string, string>> {
   );
 }
 
-function expectedValues(capacityBytes: number) {
+/** `protection: safe` keeps a tenth of a Guaranteed container's limit free, and lets the protection of parents follow usage. */
+function expectedValues(capacityBytes: number, factor = FACTOR) {
   const allocatableMib = capacityBytes / MIB - RESERVED_MIB;
+  const inPages = (mib: number) => Math.floor((mib * MIB) / 4096) * 4096;
   const high = (requestMib: number, limitMib: number) =>
-    Math.floor(((requestMib + FACTOR * (limitMib - requestMib)) * MIB) / 4096) * 4096;
+    inPages(requestMib + factor * (limitMib - requestMib));
   const values = (minMib: number, lowMib: number, highBytes?: number) =>
-    `${minMib * MIB} ${lowMib * MIB} ${highBytes ?? 'max'}`;
+    `${inPages(minMib)} ${inPages(lowMib)} ${highBytes ?? 'max'}`;
   const known = {
     besteffort: values(0, 0),
-    db: values(128, 0),
-    'db/main': values(128, 0),
+    db: expect.stringMatching(/^[1-9]\d* 0 max$/),
+    'db/main': values(128 * 0.9, 0),
     batch: values(0, 0),
     'batch/main': values(0, 0, high(0, allocatableMib)),
   };
@@ -87,11 +90,11 @@ function expectedValues(capacityBytes: number) {
     values(0, 0),
   ]);
   return {
-    fromRuntime: { ...known, ...Object.fromEntries(untouched), kubepods: values(128, 0) },
+    fromRuntime: { ...known, ...Object.fromEntries(untouched), kubepods: expect.stringMatching(/^[1-9]/) },
     all: {
       ...known,
-      kubepods: values(128 + 90 + 32, 90 + 32),
-      burstable: values(0, 90 + 32),
+      kubepods: expect.stringMatching(/^[1-9]\d* [1-9]\d* max$/),
+      burstable: expect.stringMatching(/^0 [1-9]\d* max$/),
       web: values(0, 90),
       'web/main': values(0, 90, high(90, 100)),
       cache: values(0, 32),
@@ -128,7 +131,6 @@ async function expectAgreementWithConfigz(plane: ControlPlane, node: KubeletNode
     effective: {
       evictionThresholds: hasThreshold,
       systemReserved: configz.systemReserved,
-      memoryThrottlingFactor: configz.memoryThrottlingFactor,
     },
   });
   expect(await node.nodeqos('status')).toMatchObject({ thresholds: hasThreshold });
@@ -149,7 +151,7 @@ async function typeIn({ machine }: KubeletNode, script: string): Promise<void> {
   await machine.succeed(`cd ${PACKAGE}; PATH=/opt/guest:$PATH; sudo() { "$@"; }\n${script}`);
 }
 
-/** Returns once the dry run has logged a write. */
+/** Returns once the agent runs, in dry-run. */
 async function installAsInReadme(node: KubeletNode): Promise<void> {
   // A minute's timeout allows for a slow machine.
   await node.machine.succeed(`
@@ -157,7 +159,7 @@ async function installAsInReadme(node: KubeletNode): Promise<void> {
     echo 'api: {deadline: 60s}' >/etc/nodeqos/nodeqos.yaml.d/90-slow.yaml`);
   await typeIn(node, readmeCommand('install.js --kubeconfig'));
   await typeIn(node, readmeCommand('systemctl'));
-  await untilLogged(node, /would write memory\.high/);
+  await untilLogged(node, /starts \(dry-run/);
   await typeIn(node, `grep -q 'nodeqos\\[' <(timeout 30 ${readmeCommand('journalctl')})`);
 }
 
@@ -168,8 +170,57 @@ async function expectRanking(node: KubeletNode): Promise<void> {
   );
 }
 
+function servicesLow({ machine }: KubeletNode): Promise<number> {
+  return machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low').then(Number);
+}
+
+/** With the kubelet stopped and the agent restarted, the page cache of one pod meets the kubelet's threshold for kubepods. */
+async function expectNoEvictionWithoutKubelet(node: KubeletNode): Promise<void> {
+  const { machine } = node;
+  const { pods } = await readValues(node);
+  const reader = pods.find(({ pod }) => pod.metadata.name === 'cache')?.containers['main']?.path;
+  const processes = `cat ${pods.map(({ containers }) => `/sys/fs/cgroup/${containers['main']?.path}/cgroup.procs`).join(' ')}`;
+  const before = await machine.succeed(processes);
+  await dropDataFromCache(node);
+  // A smaller kubepods spares reading a file of more than a gigabyte.
+  await machine.succeed(`
+    systemctl stop kubelet
+    systemctl restart nodeqos
+    cd /sys/fs/cgroup
+    cp kubepods.slice/memory.max /run/pods-limit
+    echo $(($(cat kubepods.slice/memory.current) + ${(2 * FILE_MIB + THRESHOLD_MIB / 3) * MIB})) >kubepods.slice/memory.max
+    sh -c 'echo $$ >${reader}/cgroup.procs; for pass in 1 2 3; do cat ${DATA}/first ${DATA}/second; done >/dev/null'`);
+  const patiently = { timeout: 240_000, interval: 3000 };
+  await expect.poll(() => serviceLog(node), patiently).toMatch(/would evict default\/cache/);
+  await machine.succeed('sleep 10; cat /run/pods-limit >/sys/fs/cgroup/kubepods.slice/memory.max');
+  expect(await serviceLog(node)).toContain('api.kubeconfig says that this node has a kubelet');
+  expect(await serviceLog(node)).not.toContain('evicting');
+  expect((await node.pods()).filter(({ metadata }) => metadata.deletionTimestamp)).toEqual([]);
+  expect(await machine.succeed(processes)).toBe(before);
+}
+
+/** The service starts first, without a factor of its own. The kubelet comes later, with a drop-in directory that sets one. */
+async function expectToFollowLateKubelet(node: KubeletNode, capacityBytes: number): Promise<void> {
+  const dropIn = {
+    apiVersion: 'kubelet.config.k8s.io/v1beta1',
+    kind: 'KubeletConfiguration',
+    memoryThrottlingFactor: 0.6,
+  };
+  await node.machine.succeed(`
+    sed -i /throttlingFactor/d /etc/nodeqos/nodeqos.yaml
+    systemctl restart nodeqos
+    mkdir /etc/kubernetes/conf.d
+    echo '${JSON.stringify(dropIn)}' >/etc/kubernetes/conf.d/10-factor.conf
+    bash /app/guest/start-kubelet.sh ${NODE.flags.join(' ')} --config-dir=/etc/kubernetes/conf.d`);
+  const startMs = performance.now();
+  await untilValues(node, expectedValues(capacityBytes, dropIn.memoryThrottlingFactor).all);
+  console.log(
+    `every value was right ${Math.round((performance.now() - startMs) / 1000)} s after the kubelet's start`,
+  );
+}
+
 it(
-  'the service writes every value of the formula when set up as in the README, and none from an unknown request without a kubeconfig',
+  'the service, set up as in the README, writes every value and harms no pod, with the kubelet running or stopped',
   async () => {
     const plane = await ControlPlane.startWhole();
     onTestFinished(() => plane.stop());
@@ -177,10 +228,12 @@ it(
     await KubeletNode.use(plane, { ...NODE, files: packageFiles(plane) }, async (node) => {
       try {
         await node.startPods(PODS.map(workloadOf));
-        const expected = expectedValues(Number.parseInt((await node.facts()).capacity, 10) * 1024);
+        const capacityBytes = Number.parseInt((await node.facts()).capacity, 10) * 1024;
+        const expected = expectedValues(capacityBytes);
         const original = await valuesOf(node);
         await unpack(node);
         await writeKubeletConf(plane, node);
+        await writeDataFiles(node);
 
         await installAsInReadme(node);
         expect(await valuesOf(node)).toEqual(original);
@@ -188,7 +241,10 @@ it(
         await untilValues(node, expected.all);
         await expectRanking(node);
         await expectAgreementWithConfigz(plane, node);
+        expect(await servicesLow(node)).toBeGreaterThan(0);
+        await expectJobsToComplete(node);
         await typeIn(node, readmeCommand('install.js --remove'));
+        expect(await servicesLow(node)).toBe(0);
         expect(await valuesOf(node)).toEqual(original);
 
         await node.machine.succeed(`${INSTALL} && systemctl enable --now nodeqos`);
@@ -198,6 +254,9 @@ it(
         await node.machine.succeed(`${INSTALL} --kubeconfig ${KUBELET_CONF}`);
         await untilValues(node, expected.all);
         expect(await serviceLog(node)).not.toMatch(/ClusterRole|no manifest of a static pod|different name/);
+
+        await expectNoEvictionWithoutKubelet(node);
+        if (IS_LONG) await expectToFollowLateKubelet(node, capacityBytes);
       } finally {
         console.log(await serviceLog(node));
       }

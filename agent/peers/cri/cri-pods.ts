@@ -166,15 +166,11 @@ function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warn
   ];
   const unstated = pods.filter(({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0);
   if (unstated.length > 0) {
+    // On a host without a kubelet, credentials for an API server would turn evictions off.
     const effect = unstated.some(({ isOfKubelet }) => isOfKubelet)
-      ? 'so those of a Burstable pod are not known unless it has a manifest, and a ranking shows them as 0'
-      : 'so they count as 0 unless a pod is Guaranteed or has a manifest';
-    warnings.push(
-      warning(
-        'requests-not-known',
-        `${name} does not report memory requests, ${effect}; to get them, set api.kubeconfig, or set --pods or pods.source to a kubelet, the API server or a file`,
-      ),
-    );
+      ? 'so those of a Burstable pod are not known unless it has a manifest, and a ranking shows them as 0; to get them, set api.kubeconfig, or set --pods or pods.source to a kubelet, the API server or a file'
+      : 'so they count as 0 unless a pod is Guaranteed or has a manifest; to state them, set --pods or pods.source to a file';
+    warnings.push(warning('requests-not-known', `${name} does not report memory requests, ${effect}`));
   }
   return warnings;
 }

@@ -67,5 +67,4 @@ ctr -n k8s.io images import image.tar
 printf '%s\t: %s\n' processor 0 'cpu MHz' 2000.000 'physical id' 0 'core id' 0 >/run/cpuinfo
 mount --bind /run/cpuinfo /proc/cpuinfo
 cp /host/kubelet.json /var/lib/kubelet/config.yaml
-"${daemon[@]}" --unit=kubelet --property=StandardOutput=append:/run/kubelet.log \
-  /k8s/kubelet --config=/var/lib/kubelet/config.yaml --kubeconfig=/host/kubeconfig --node-ip=10.0.2.100 "$@"
+bash /app/guest/start-kubelet.sh "$@"

@@ -100,8 +100,14 @@ describe('the kubelet checks', () => {
     [
       'a read-only port',
       'kubelet-read-only-port',
-      { kubelet: { readOnlyPort: 10255 } },
+      { kubelet: { readOnlyPort: 10255, alive: 'process 812 is a kubelet' } },
       'warning: port 10255 answers without credentials | nodeqos can list pods there without credentials, and so can anyone who reaches the port | set readOnlyPort: 0 and give nodeqos credentials (api.kubeconfig or kubelet.tokenFile in nodeqos.yaml)',
+    ],
+    [
+      'a read-only port without a kubelet',
+      'kubelet-read-only-port',
+      { kubelet: { readOnlyPort: 10255 } },
+      'ok: this host has no kubelet that would open it',
     ],
     ['no credentials', 'kubelet-access', {}, 'ok: none configured'],
     [
