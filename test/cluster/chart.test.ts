@@ -201,6 +201,17 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   );
 
   it.each([
+    [[], true],
+    [['--set', 'config.memoryQos.reservationPolicy=TieredReservation'], true],
+    [['-f', 'examples/helm-values.yaml'], false],
+    [['--set', 'profile=protect'], false],
+    [['--set', 'config.memoryQos.reservationPolicy=None'], false],
+  ])('has notes that, with %j, name the recommended values: %s', async (values, areNamed) => {
+    const text = await helm(folder, 'install', 'nodeqos', CHART, '--dry-run=client', ...values);
+    expect(text.includes('The recommended values are in')).toBe(areNamed);
+  });
+
+  it.each([
     ['', /Taint +on/],
     ['config.api.taints=false', /Taint +off/],
     ['profile=kubelet,evict.enabled=true', /Taint +on.*after an eviction for memory/],

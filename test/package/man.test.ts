@@ -126,11 +126,16 @@ describe.skipIf(lacking('reading the man pages', { mandoc: 'mandoc', man: 'man-d
     }
   });
 
-  it('the configuration that it shows as an example is a good one', () => {
+  it('the configurations that it shows as examples are good ones', () => {
     const text = section(rendered('nodeqos.yaml.5'), 'EXAMPLES');
-    const [, example = ''] = /^( +apiVersion:.*)/ms.exec(text) ?? [];
-    const yaml = example.replaceAll(/^ {14}/gm, '');
-    expect(parse(yaml)).toMatchObject({ mode: 'enforce', memoryQos: { onStop: 'reset' } });
-    expect(readNodeQosConfiguration({ file: 'example.yaml', text: yaml }, [])).toMatchObject({ errors: [] });
+    const examples = text.match(/(?:^ {14}.*\n?)+/gm)?.map((one) => one.replaceAll(/^ {14}/gm, '')) ?? [];
+    expect(examples.map((yaml) => parse(yaml))).toMatchObject([
+      { mode: 'enforce', memoryQos: { protection: 'safe' } },
+      { mode: 'enforce', memoryQos: { onStop: 'reset' } },
+    ]);
+    for (const yaml of examples)
+      expect(readNodeQosConfiguration({ file: 'example.yaml', text: yaml }, [])).toMatchObject({
+        errors: [],
+      });
   });
 });

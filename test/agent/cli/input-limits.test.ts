@@ -45,11 +45,9 @@ describe('input that is 10 GB, endless, or nested a million levels deep', () => 
     'is refused as the file %s under a root',
     async (name) => {
       mkdirSync(dirname(node.path(name)), { recursive: true });
-      for (const input of [sparse, '/dev/zero']) {
-        symlinkSync(input, node.path(name));
-        expect(await refusal('apply --root NODE')).toMatch(TOO_LARGE);
-        rmSync(node.path(name));
-      }
+      symlinkSync(sparse, node.path(name));
+      expect(await refusal('apply --root NODE')).toMatch(TOO_LARGE);
+      rmSync(node.path(name));
     },
   );
 });

@@ -160,7 +160,7 @@ const API_HINTS: readonly Hint[] = [
   ["system's store or SSL_CERT_FILE", authority(), authority('api.crt'), trusting('api.crt')],
   ['provide one in PEM format', authority('token'), authority('api.crt')],
   ['use a token file or a client certificate', { user: { exec: { command: 'login' } } }, TOKEN, CLIENT],
-  ['to this user directly', { user: { token: 'valid', as: 'admin' } }, TOKEN],
+  ['impersonation; give it a token of its own', { user: { token: 'valid', as: 'admin' } }, TOKEN],
   ['add one of them', { user: {} }, TOKEN, CLIENT],
   ['must be set together', { user: { 'client-key': 'client.key' } }, CLIENT],
   ['provide a matching pair', { user: { ...CLIENT.user, 'client-key': 'stranger.pem' } }, CLIENT],
@@ -308,9 +308,9 @@ const DOCTOR_HINTS: readonly Hint[] = [
   ['set readOnlyPort: 0', kubeletHas('readOnlyPort: 10255'), kubeletHas('readOnlyPort: 0')],
   ['and remove cgroupDriver', kubeletHas('cgroupDriver: cgroupfs'), kubeletHas('cgroupDriver: systemd')],
   [
-    'TieredReservation turns it on',
+    'set memoryQos: {reservationPolicy: TieredReservation, protection: safe}',
     {},
-    { settings: { memoryQos: { reservationPolicy: 'TieredReservation' } } },
+    { settings: { memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe' } } },
   ],
 ];
 
