@@ -42,11 +42,7 @@ function isVictim(
 export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdvice[] {
   const { cause, rank } = eviction;
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
-  if ('signal' in cause)
-    return [
-      STORAGE_LIMIT_ADVICE[cause.signal],
-      cause.signal === 'emptydirfs.limit' ? VOLUME_ADVICE : USAGE_ADVICE.disk,
-    ];
+  if ('signal' in cause) return storageLimitAdvice(cause.signal);
   // A growing pod's usage says nothing of its needs, and ranking it later would only pass the eviction on to a pod that does not
   // grow.
   if (cause.expectedGrowthBytes !== undefined) return [USAGE_ADVICE.memory, PEAK_ADVICE];
@@ -71,6 +67,10 @@ export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdv
   if (victim.firstBy === 'growth' || growersOf(eviction).some((one) => isVictim(one, eviction)))
     return [...otherGrowerAdvice(eviction), USAGE_ADVICE.memory, EXPECTED_GROWTH_ADVICE, ...promotion];
   return [...otherGrowerAdvice(eviction), ...request, ...promotion, ...priorityAdvice(contest)];
+}
+
+function storageLimitAdvice(limit: StorageLimit): readonly EvictionAdvice[] {
+  return [STORAGE_LIMIT_ADVICE[limit], limit === 'emptydirfs.limit' ? VOLUME_ADVICE : USAGE_ADVICE.disk];
 }
 
 function roomAdvice(pod: string): EvictionAdvice {

@@ -171,7 +171,7 @@ describe('status of a node on which an agent runs', () => {
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);
     expect(other).toContain(
-      'Agent: it has rejected the configuration on disk, and keeps its earlier settings: nodeqos.yaml:1:1: no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
+      'Agent: it has rejected the configuration on disk, and keeps its earlier settings: nodeqos.yaml:1:1:\n  no\\u001b\nAgent: problem with audit: one\\u001b\nAgent: problem with lock: two\n',
     );
   });
 
