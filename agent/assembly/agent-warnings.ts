@@ -15,6 +15,7 @@ import { isPlainDirectory } from '#agent/observe/node/cgroup2.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { isMemoryQosOff, type MemoryQosPolicy, protectsRequests, statedThresholds } from '#config/policy.ts';
 import type { Daemon } from './agent/daemon.ts';
@@ -133,8 +134,7 @@ function noKubeletWarning(
 
 function noPolicyWarning(policy: MemoryQosPolicy): readonly Warning[] {
   if (!isMemoryQosOff(policy)) return [];
-  const message =
-    'Memory QoS neither throttles nor protects any pod: in the KubeletConfiguration, set memoryThrottlingFactor for memory.high, and memoryReservationPolicy for memory.min and memory.low; or set memoryQos.throttlingFactor and memoryQos.reservationPolicy in nodeqos.yaml';
+  const message = `Memory QoS neither throttles nor protects any pod; set ${recommendedSettings()} in nodeqos.yaml`;
   return [warning('memory-qos-unset', message)];
 }
 

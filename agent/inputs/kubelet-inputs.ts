@@ -107,7 +107,9 @@ function publishedFlags(
     flags.config !== undefined &&
     exists(tree, flags.config) &&
     !exists(tree, configDir);
-  return isOlderRelease ? flags : { file: flags.file, fields: flags.fields, configDir };
+  return isOlderRelease
+    ? flags
+    : { file: flags.file, fields: flags.fields, ...defined({ rootDir: flags.rootDir }), configDir };
 }
 
 /** Reads the files at `paths`. What the command line names takes their place. */

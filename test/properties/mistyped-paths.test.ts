@@ -150,7 +150,8 @@ describe('a mistyped path', () => {
         await daemon.agent.idle();
         expect([node.cgroupValue('memory.low'), daemon.agent.config.eviction.evictions]).toEqual([
           1124 * MI,
-          'on',
+          // A kubeconfig marks the node as a kubelet's.
+          key === 'api.kubeconfig' ? 'dry' : 'on',
         ]);
         expect(probesOf(daemon)).toEqual([{ ok: true }, { ok: true }]);
         daemon.reload.request();

@@ -230,6 +230,6 @@ describe('a host without a kubelet', () => {
     const answers = [await run('doctor', '--root', node.root), await run('rank', '--root', node.root)];
     const said = [log, ...answers.flatMap(({ stdout, stderr }) => [stdout, stderr])].join('\n');
     expect(said).toContain('does not report memory requests');
-    expect(said.replace('no api.kubeconfig and no service account', '')).not.toContain('api.kubeconfig');
+    expect(said).not.toMatch(/(?<!no\s+)api\.kubeconfig/);
   });
 });

@@ -124,7 +124,7 @@ export function fallbackEvictors(
 }
 
 /** What `eviction.evictor: auto` means for a pod source. */
-export function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
+function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (isClusterSource(podSource)) {
     return 'api';
   }

@@ -55,7 +55,8 @@ export const fakeTreeCommand = defineCommand({
       type: 'string',
       demandOption: true,
       requiresArg: true,
-      describe: 'An empty directory, or a fake node, which keeps its settings and, without --pods, its usage',
+      describe:
+        'An empty directory, or a fake node, which keeps its settings, and its usage unless new pods are given',
     },
     replicas: {
       type: 'boolean',

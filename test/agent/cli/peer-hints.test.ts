@@ -294,7 +294,11 @@ const DOCTOR_HINTS: readonly Hint[] = [
   ],
   ['name a kubeconfig that can be read', source('api', { api: {} }), source('api')],
   ['correct the kubeconfig', { ...source('api'), user: {} }, TOKEN],
-  ['name a valid kubeconfig in api.kubeconfig', source('api', { api: {} }), source('api')],
+  [
+    'name a valid kubeconfig in api.kubeconfig',
+    source('api', { profile: 'protect', api: {} }),
+    source('api', { profile: 'protect' }),
+  ],
   ['set pods.source in nodeqos.yaml to where it listens', source(`cri:${root}/none`), CRI],
   ['put it there, or set pods.source', source('/none.json'), source('/pods.json')],
   ['name a directory in pods.source', source('dir:/token'), source('dir:/proc')],

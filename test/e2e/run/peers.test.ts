@@ -66,9 +66,10 @@ function besideKubelet(
 }
 
 /** Settings for the kubelet of a test. */
+const KUBELET_ACCESS = 'kubelet: {tokenFile: /etc/nodeqos/token, caFile: /etc/nodeqos/ca.crt, deadline: 20s}';
+
 function askingKubelet(on: AgentOnNode, kubelet: KubeletServer, ...more: readonly string[]): void {
-  const access = 'kubelet: {tokenFile: /etc/nodeqos/token, caFile: /etc/nodeqos/ca.crt, deadline: 20s}';
-  on.configure(`pods: {source: "kubelet:https://127.0.0.1:${kubelet.port}"}`, access, QOS, ...more);
+  on.configure(`pods: {source: "kubelet:https://127.0.0.1:${kubelet.port}"}`, KUBELET_ACCESS, QOS, ...more);
 }
 
 describe.concurrent('run with the pods of a kubelet', () => {
@@ -139,12 +140,7 @@ describe.concurrent('run with the pods of a kubelet', () => {
   it(
     'takes statistics of the kubelet, and evicts by them',
     besideKubelet(async (on, kubelet) => {
-      askingKubelet(
-        on,
-        kubelet,
-        `stats: {source: "kubelet:https://127.0.0.1:${kubelet.port}"}`,
-        HARD_ONLY.replace('{pressure', '{evictor: cgroup, pressure'),
-      );
+      on.configure(KUBELET_ACCESS, `stats: {source: "kubelet:https://127.0.0.1:${kubelet.port}"}`, HARD_ONLY);
       kubelet.summary = summaryOf(1500);
       const agent = await on.started(['--enforce']);
       await on.state(
@@ -272,7 +268,8 @@ describe.concurrent('run with the pods of an API server', () => {
   it(
     'evicts through it, with an Event, and nobody whose budget refuses',
     besideApi(async (on, server, evictions) => {
-      on.configure(...FROM_API, QOS, HARD_ONLY);
+      const act = 'alongsideKubelet: act, availability: kubelet';
+      on.configure(...FROM_API, QOS, HARD_ONLY.replace('{', `{${act}, `));
       const name = 'bakery/flour-report-28841760-kk8dp';
       evictions.budgets.push({ name: 'reports', needed: 1, healthy: 1, pods: [name] });
       const agent = await on.started(['--enforce', '--node-name', 'mill-1']);

@@ -203,14 +203,13 @@ describe.skipIf(!isRoot)('run beside a live kubelet', () => {
     return nodeqos(['run', '--once', '--enforce', '--listen', 'none', ...files, ...kubeletConfig, ...root]);
   }
 
-  it('exit status 78: told to act where all that it has is the cgroups, behind the back of the kubelet', () => {
+  it('starts with dry evictions and a warning if it is told to act and has only the cgroup evictor', () => {
     const { status, stdout, stderr } = beside(
       'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 300Mi}}}',
     );
-    expect([status, stdout]).toEqual([78, '']);
-    expect(stderr).toMatch(
-      /nodeqos: .*kubelet.*, and eviction\.alongsideKubelet is act: that needs an evictor other than cgroup, since the kubelet restarts what is killed behind its back; set pods\.source: api\n$/,
-    );
+    expect(status).toBe(0);
+    expect(`${stdout}${stderr}`).toMatch(/warning: evictions: dry-run only.*set pods\.source: api/);
+    expect(on.kernel.killed).toEqual([]);
   });
 
   it('starts under the profile without an API server, and says once why evictions stay dry', () => {

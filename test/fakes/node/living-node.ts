@@ -1,5 +1,5 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
-import { relative } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { LIMIT_FILES } from '#agent/tools/demo/cgroup-files.ts';
 import { type FakeProcess, startFakeProcess, stopFakeProcess } from '#agent/tools/demo/fake-kubelet.ts';
@@ -18,7 +18,7 @@ import { FakeCriServer } from '../peers/cri-server.ts';
 import { NodeFolder } from './node-folder.ts';
 
 const MIB = 2 ** 20;
-export const CAPACITY_MIB = 8192;
+const CAPACITY_MIB = 8192;
 export const KUBELET_CONF = '/etc/kubernetes/kubelet.conf';
 export const TOKEN_KUBECONFIG = '/etc/nodeqos/kubeconfig';
 const CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem';
@@ -38,7 +38,7 @@ export class LivingNode extends NodeFolder {
   readonly name: string;
   readonly api = new ApiServer();
   readonly evictions = new Evictions(this.api);
-  readonly runtime = new FakeCriServer();
+  readonly runtime = new FakeCriServer(this.path('run/crio/crio.sock'));
   /** The pods that were killed through their cgroups, or stopped through the runtime. */
   readonly killed: string[] = [];
   readonly #pods: Map<string, LivingPod>;
@@ -57,6 +57,7 @@ export class LivingNode extends NodeFolder {
     const memoryCapacityBytes = BigInt(CAPACITY_MIB * MIB);
     this.#inputs = buildFakeTree({ dir: this.root, pods: list, memoryCapacityBytes }, { warn: () => {} });
     this.#render();
+    mkdirSync(dirname(this.runtime.socket), { recursive: true });
     for (const item of items) this.api.store.put('pods', item);
     this.api.tokens.set(SECRET_TOKEN, AGENT);
     this.evictions.kubeletMs = undefined;
@@ -153,15 +154,6 @@ export class LivingNode extends NodeFolder {
       const sandbox = { name, namespace, uid, annotations, qosClass: qosClassInForce(pod) };
       this.#sandboxes.set(name, this.runtime.pod(sandbox, { name: 'app', memoryLimitBytes: limitMib * MIB }));
     }
-  }
-
-  /** Lets the agent find the runtime's socket in the usual place, whenever the runtime runs. */
-  linkRuntime(): void {
-    mkdirSync(this.path('run/containerd'), { recursive: true });
-    symlinkSync(
-      relative(this.path('run/containerd'), this.runtime.socket),
-      this.path('run/containerd/containerd.sock'),
-    );
   }
 
   /** Builds kubepods anew, as a kubelet does that comes up with this driver. */

@@ -60,7 +60,7 @@ type Request = Readonly<Record<string, unknown>>;
 /** A container runtime that speaks CRI runtime.v1 on a socket in a folder of its own, and runs nothing. */
 export class FakeCriServer {
   readonly folder = mkdtempSync(join(tmpdir(), 'cri-'));
-  readonly socket = join(this.folder, 'runtime.sock');
+  readonly socket: string;
   /** Each call with what it was about, in the order they came. */
   readonly asked: string[] = [];
   readonly troubles = new Map<CriCall, Trouble>();
@@ -75,6 +75,10 @@ export class FakeCriServer {
   readonly #waiting: (() => void)[] = [];
   #server: grpc.Server | undefined;
   #made = 0;
+
+  constructor(socket?: string) {
+    this.socket = socket ?? join(this.folder, 'runtime.sock');
+  }
 
   static async started(): Promise<FakeCriServer> {
     const server = new FakeCriServer();

@@ -40,7 +40,6 @@ export class ChangingNode {
     await scene.node.startApi();
     await scene.node.api.stop();
     scene.node.fillRuntime('kubelet');
-    scene.node.linkRuntime();
     scene.#configure();
     return scene;
   }

@@ -190,7 +190,7 @@ describe('facts that a runtime does not report', () => {
     server.pod({ name: 'till', uid: 'u-1', qosClass: 'Guaranteed' }, { name: 'app' });
     const name = `the container runtime at ${server.socket}`;
     const priority = `${name} does not report priorities or owners, so pods without a manifest are ranked with priority 0; those that a kubelet created or that are in kube-system are not evicted, since they may be critical`;
-    const requests = `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to get them, set api.kubeconfig, or set --pods or pods.source to a kubelet, the API server or a file`;
+    const requests = `${name} does not report memory requests, so they count as 0 unless a pod is Guaranteed or has a manifest; to state them, set --pods or pods.source to a file`;
     expect((await feed.list(never)).warnings.map(({ message }) => message)).toEqual([priority]);
     for (const uid of ['u-2', 'u-3']) {
       server.pod({ name: 'cart', uid, qosClass: 'Burstable' }, { name: 'app' });
