@@ -2,7 +2,7 @@
 
 import { expect } from 'vitest';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
-import type { Workload } from './objects.ts';
+import { isReady, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 import { IS_LONG } from './scope.ts';
 
@@ -89,6 +89,8 @@ async function runJob(node: KubeletNode, job: Job): Promise<string> {
   const { name, scripts, isGuaranteed } = job;
   await dropDataFromCache(node);
   await node.create(workloadOf(job));
+  const podOfJob = async () => (await node.pods()).filter(({ metadata }) => metadata.name === name);
+  await node.until(`${name} is ready`, async () => (await podOfJob()).some(isReady));
   await node.until(`${name} is protected`, async () => {
     const found = (await readValues(node)).pods.find(({ pod }) => pod.metadata.name === name);
     const file = isGuaranteed ? 'memory.min' : 'memory.low';
@@ -96,11 +98,10 @@ async function runJob(node: KubeletNode, job: Job): Promise<string> {
   });
   await node.machine.succeed(`touch ${DATA}/${name}.go`);
   const { status } = await node.until(`${name} has ended`, async () =>
-    (await node.pods()).find(
-      (pod) => pod.metadata.name === name && /Succeeded|Failed/.test(pod.status.phase),
-    ),
+    (await podOfJob()).find((pod) => /Succeeded|Failed/.test(pod.status.phase)),
   );
   await node.api.send('DELETE', `${PODS}/${name}`, {});
+  await node.until(`${name} is gone`, async () => (await podOfJob()).length === 0);
   return status.phase === 'Succeeded' ? status.phase : JSON.stringify(status.containerStatuses);
 }
 

@@ -178,8 +178,11 @@ function servicesLow({ machine }: KubeletNode): Promise<number> {
 async function expectNoEvictionWithoutKubelet(node: KubeletNode): Promise<void> {
   const { machine } = node;
   const { pods } = await readValues(node);
-  const reader = pods.find(({ pod }) => pod.metadata.name === 'cache')?.containers['main']?.path;
-  const processes = `cat ${pods.map(({ containers }) => `/sys/fs/cgroup/${containers['main']?.path}/cgroup.procs`).join(' ')}`;
+  const procsOf = (name: string) => {
+    const { cgroup, containers } = pods.find(({ pod }) => pod.metadata.name === name) ?? {};
+    return `/sys/fs/cgroup/${cgroup?.path}/${containers?.['main']?.path}/cgroup.procs`;
+  };
+  const processes = `cat ${PODS.map(({ name }) => procsOf(name)).join(' ')}`;
   const before = await machine.succeed(processes);
   await dropDataFromCache(node);
   // A smaller kubepods spares reading a file of more than a gigabyte.
@@ -189,7 +192,7 @@ async function expectNoEvictionWithoutKubelet(node: KubeletNode): Promise<void> 
     cd /sys/fs/cgroup
     cp kubepods.slice/memory.max /run/pods-limit
     echo $(($(cat kubepods.slice/memory.current) + ${(2 * FILE_MIB + THRESHOLD_MIB / 3) * MIB})) >kubepods.slice/memory.max
-    sh -c 'echo $$ >${reader}/cgroup.procs; for pass in 1 2 3; do cat ${DATA}/first ${DATA}/second; done >/dev/null'`);
+    sh -c 'echo $$ >${procsOf('cache')}; for pass in 1 2 3; do cat ${DATA}/first ${DATA}/second; done >/dev/null'`);
   const patiently = { timeout: 240_000, interval: 3000 };
   await expect.poll(() => serviceLog(node), patiently).toMatch(/would evict default\/cache/);
   await machine.succeed('sleep 10; cat /run/pods-limit >/sys/fs/cgroup/kubepods.slice/memory.max');
