@@ -79,6 +79,10 @@ export function kubeletInputs(
   const flags = running?.flags ?? rancherArguments;
   if (files.areMounted === true)
     return { ...configured, ...mountedFiles(files, flags), flags, version, hasKubelet };
+  const last = files.lastKubeletFiles;
+  // Files that only the kubelet's process could show disappear with it.
+  if (last !== undefined && root?.kubelet.running === undefined && areBehindProcess(last.paths))
+    return { ...last, notes: [], flags, version, hasKubelet };
   const location = isNamed ? configured : locate(root, configured.paths, flags);
   return {
     ...location,
@@ -88,6 +92,10 @@ export function kubeletInputs(
     hasKubelet,
     isRedacted: captured !== undefined && !isNamed,
   };
+}
+
+function areBehindProcess({ file, dropInDir }: KubeletFilePaths): boolean {
+  return [file, dropInDir].some((path) => path?.startsWith('/proc/'));
 }
 
 /** The flags that k3s or RKE2 passes to its embedded kubelet, which only the Node shows. */

@@ -6,6 +6,7 @@ import { type WhatIf } from '#config/policy.ts';
 import type { Failure } from '../exit.ts';
 import { type Io } from '../io.ts';
 import type { PublishedKubelet } from '../model/node.ts';
+import type { KubeletFilePaths, KubeletFiles } from '../observe/files/configuration-files.ts';
 import { type RootOptions } from '../observe/node/root.ts';
 import { type StatsSource } from './stats-source.ts';
 
@@ -77,6 +78,8 @@ export interface ConfigurationFiles {
   readonly kubeletMinor?: number;
   /** What the API server's Node shows of the kubelet, or why it could not be fetched. Absent if it was not requested. */
   readonly published?: PublishedKubelet | Failure;
+  /** The kubelet's files as a running agent has last read them. */
+  readonly lastKubeletFiles?: Pick<KubeletFiles, 'main' | 'dropIns'> & { readonly paths: KubeletFilePaths };
 }
 
 /** Each overrides what is detected, and what a capture was made with. */

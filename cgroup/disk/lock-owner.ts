@@ -41,10 +41,14 @@ const OWNER = IDENTITY.extend({
       })
       .partial(),
   ),
+  /** A kubelet has run since the agent started, which a command that starts later cannot see. */
+  hasSeenKubelet: lenient(z.boolean()),
 });
 
-/** What other commands need to know about how the agent was started. */
-export type AgentOptions = Partial<Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy'>>;
+/** What other commands need to know about the agent. */
+export type AgentOptions = Partial<
+  Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy' | 'hasSeenKubelet'>
+>;
 
 /** The lock's file in a state directory. */
 export function lockPath(stateDirectory: string): string {
@@ -67,8 +71,8 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'missing') return { kind: 'free' };
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
-  const { pid, command, since, listen, profile, files, policy } = current;
-  return { kind: 'taken', pid, command, since, listen, profile, files, policy };
+  const { pid, command, since, listen, profile, files, policy, hasSeenKubelet } = current;
+  return { kind: 'taken', pid, command, since, listen, profile, files, policy, hasSeenKubelet };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */

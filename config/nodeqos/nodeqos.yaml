@@ -107,7 +107,7 @@ kind: NodeQosConfiguration
 #    duration: 5s
 #  # With honest: evict a leaking pod this long before it would cross a hard memory threshold. It might have stopped in time.
 #  lookahead: 0s
-#  # With a live kubelet on the node: observe keeps evictions dry-run only, act evicts. Profile protect: act, if it can
+#  # Beside a kubelet, even a stopped one: observe keeps evictions dry-run only, act evicts. Profile protect: act, if it can
 #  # evict through the API server; outside a pod, that takes api.kubeconfig.
 #  alongsideKubelet: observe
 #  # api, cri, cgroup, or dry, which only reports. auto: api for pods from the API server or a kubelet, cri for pods from the
@@ -190,7 +190,7 @@ kind: NodeQosConfiguration
 
 #taints:
 #  # For a node without a cluster: evict pods that do not tolerate its NoExecute taints, after their tolerationSeconds.
-#  # Alongside a live kubelet this is dry-run only, since a cluster has a controller for it.
+#  # On a kubelet's node this is dry-run only, since a cluster has a controller for it.
 #  evict: false
 #  # The v1 Node, whose taints apply; reloaded on change. While it is unreadable, the last known taints apply for pods.maxAge.
 #  # node: /etc/nodeqos/node.yaml

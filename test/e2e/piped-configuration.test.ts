@@ -68,10 +68,14 @@ describe.each([...Object.keys(SHELL_LINES), 'a named pipe'])('a configuration fr
     expect(readFileSync(`${pod}/cgroup.freeze`, 'utf8').trim()).toBe('0');
   });
 
-  it.each(['--config', '--kubelet-config'])('outlasts a reload, as %s', async (option) => {
+  it.each(['--config', '--kubelet-config', '--node'])('outlasts a reload, as %s', async (option) => {
     const { node, fifo, start } = pipedNode();
     const log = node.path('audit.jsonl');
-    const text = option === '--config' ? SETTINGS : node.read('var/lib/kubelet/config.yaml');
+    const text = {
+      '--config': SETTINGS,
+      '--kubelet-config': node.read('var/lib/kubelet/config.yaml'),
+      '--node': 'kind: Node\nmetadata: {name: mill-1}\n',
+    }[option];
     const agent = start(['run', '--listen', 'none', '--audit-log', log, ...argumentsFor(node)], text, option);
     const reloads = () =>
       readFileSync(log, 'utf8')

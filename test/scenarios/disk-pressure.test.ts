@@ -181,7 +181,7 @@ describe('the verdict for a met disk threshold', () => {
       'little, apart from one that may not be evicted',
       'nodefs.available',
       { disks: single(8), cache: { logs: 40 * GI }, request: '50Gi', settings: NEVER },
-      /\(10Gi\); default\/cache holds more, but is skipped: eviction.withinRequests is never$/,
+      /\(10Gi\); default\/cache holds the most of the other pods, but is skipped: eviction.withinRequests is never$/,
     ],
   ])('names none if the pods hold %s', async (_, signal, scene, why) => {
     const verdict = await (await built(scene)).verdict(signal);

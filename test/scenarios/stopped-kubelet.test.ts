@@ -102,6 +102,26 @@ describe("a kubelet's node", () => {
     expect(node.lost).toEqual([]);
   });
 
+  it('stays one for the commands, as long as the agent runs that has seen the kubelet', async () => {
+    const { node, start } = await nodeWith('listen: none', 'profile: protect');
+    // Under protect, the thresholds for disks are nodeqos' only where no kubelet acts on them.
+    const answers = async () => [
+      ...(
+        await Promise.all(
+          ['status', 'check'].map((command) => run(command, '--root', node.root, '-o', 'json')),
+        )
+      ).map(({ stdout }) => !stdout.includes('"nodefs.available"')),
+      (await run('doctor', '--root', node.root, '-o', 'json')).stdout.includes('has seen a kubelet'),
+    ];
+    const agent = await start();
+    node.startKubelet();
+    await agent.live(30, 30);
+    node.stopKubelet();
+    expect(await answers()).toEqual([true, true, true]);
+    await start();
+    expect(await answers()).toEqual([false, false, false]);
+  });
+
   it('is recognised before the first eviction if its kubelet starts between two looks', async () => {
     const { node, start } = await nodeWith();
     const agent = await start();
@@ -225,7 +245,7 @@ describe('a host without a kubelet', () => {
     ['a stated api evictor', 'eviction: {evictor: api}'],
     ['its defaults', ''],
   ])('is never advised to set api.kubeconfig, with %s', async (_, setting) => {
-    const { node, start } = await withRuntime('other', setting);
+    const { node, start } = await withRuntime('other', 'listen: none', setting);
     const { log } = await start();
     const answers = [await run('doctor', '--root', node.root), await run('rank', '--root', node.root)];
     const said = [log, ...answers.flatMap(({ stdout, stderr }) => [stdout, stderr])].join('\n');

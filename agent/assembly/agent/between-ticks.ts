@@ -47,6 +47,7 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
     prepared = evictor;
     await modeReporter.report(agent.config);
     await access.ensure(agent.config.mode);
+    if (daemon.env.kubelet.sighting.hasRun) access.noteKubelet();
     await updateMitigations();
     return isReloaded;
   };

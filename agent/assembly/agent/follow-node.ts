@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Failure, orFailure } from '#agent/exit.ts';
 import { isMissing } from '#agent/inputs/named-files.ts';
-import type { NodeSetup } from '#agent/inputs/node-setup.ts';
+import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import { interruptibly } from '#agent/io.ts';
 import type { Daemon } from './daemon.ts';
 import { readSettings } from './inputs.ts';
@@ -42,11 +42,16 @@ export function nodeFollower(daemon: Daemon): () => Promise<boolean> {
     );
     const isChanged = !isDeepStrictEqual(describeNode(read), daemon.description);
     if (isChanged) reload.request();
-    if (read instanceof Failure) return true;
-    if (isChanged || !isSameMachine(daemon.inputs.node.machine, read.node.machine))
-      await useMachine(daemon, read.node);
+    const now = read instanceof Failure ? await withSettingsInForce(daemon) : read.node;
+    if (isChanged || !isSameMachine(daemon.inputs.node.machine, now.machine)) await useMachine(daemon, now);
     return true;
   };
+}
+
+/** An invalid configuration must not keep the agent from following its machine. */
+async function withSettingsInForce({ env, inputs: { node } }: Daemon): Promise<NodeSetup> {
+  const read = await orFailure(() => Promise.resolve(loadSetup(env.params, node.root, () => node)));
+  return read instanceof Failure ? node : read;
 }
 
 /** Computes anew what depends on the machine, such as on memory or swap that was added or taken. That needs no reload. */
@@ -54,5 +59,8 @@ async function useMachine(daemon: Daemon, read: NodeSetup): Promise<void> {
   const { node } = daemon.inputs;
   const changes = machineChanges(node, read);
   daemon.agent.use(daemon.use({ ...daemon.inputs, node: { ...node, machine: read.machine } }));
-  if (changes.length > 0) await daemon.reporter.event({ kind: 'machine', changes });
+  if (changes.length === 0) return;
+  await daemon.reporter.event({ kind: 'machine', changes });
+  // An amount that was rejected as too large may fit now.
+  if (!daemon.reload.status.configurationValid) daemon.reload.request();
 }

@@ -13,7 +13,7 @@ import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
 import { awaitedFiles, type MissingFile } from '#agent/inputs/named-files.ts';
 import { readCertifiedName, readNodeName } from '#agent/inputs/node-name.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
-import type { RunParams } from '#agent/inputs/params.ts';
+import type { ConfigurationFiles, RunParams } from '#agent/inputs/params.ts';
 import { createClients } from '#agent/inputs/pods.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
@@ -92,6 +92,7 @@ export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
 export interface LastKnown {
   readonly published?: PublishedKubelet;
   readonly certifiedName?: string;
+  readonly kubeletFiles?: ConfigurationFiles['lastKubeletFiles'];
 }
 
 /**
@@ -104,7 +105,8 @@ export function readSettings(
 ): AgentSettings {
   const { params, io } = env;
   const root = { ...env.root, kubelet: env.kubelet.look() };
-  const withNode = { ...params, files: { ...params.files, published: known.published } };
+  const files = { ...params.files, published: known.published, lastKubeletFiles: known.kubeletFiles };
+  const withNode = { ...params, files };
   const node = loadSetup(params, root, (object) => loadRunConfiguration(withNode, root, io, object));
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);

@@ -11,7 +11,7 @@ import type { Clock } from '#agent/ports.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
-import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
+import { acquireLock, amendLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
 import { closeMount, type Mount } from '#cgroup/disk/mount.ts';
 import { isPermission } from '#cgroup/disk/system-error.ts';
@@ -57,9 +57,11 @@ export class NodeWriteAccess {
   #isNotPermitted = false;
   #isLockedByOther = false;
   #lockFailure: string | undefined;
+  #options: AgentOptions;
 
   constructor(deps: WriteAccessDependencies) {
     this.#deps = deps;
+    this.#options = deps.options ?? {};
   }
 
   /** The control files of pods; undefined where the mount cannot be opened. Nothing is opened for writing before it is used. */
@@ -118,6 +120,14 @@ export class NodeWriteAccess {
     if (needsLimits && this.#lock !== undefined) await this.#openLimits();
   }
 
+  /** Tells other commands, through the lock, that the node is a kubelet's for as long as this agent runs. */
+  noteKubelet(): void {
+    if (this.#options.hasSeenKubelet === true) return;
+    this.#options = { ...this.#options, hasSeenKubelet: true };
+    if (this.#lock !== undefined && isStillOurs(this.#lock))
+      amendLock(this.#deps.paths.stateDirectory, this.#options);
+  }
+
   /** Writes back a journal that was removed, without waiting for the next check. */
   async secureJournal(): Promise<void> {
     if (this.#journal === undefined) return;
@@ -163,8 +173,8 @@ export class NodeWriteAccess {
   }
 
   #acquireLock(): Lock {
-    const { paths, clock, options } = this.#deps;
-    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), options);
+    const { paths, clock } = this.#deps;
+    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), this.#options);
   }
 
   async #retryLock(): Promise<void> {

@@ -104,7 +104,6 @@ export function kubeletCaveat(
   { readings, node }: Observation,
   { isLastResort, thresholds }: EvictionPolicy,
 ): string | null {
-  // Without an agent, the search for a kubelet runs only if thresholds are derived.
   const isDerived = thresholds.some(isProtectThreshold);
   if (node?.hasKubelet === false || (isDerived && isLastResort === true)) return null;
   for (const { threshold, type, amount, severity } of outlooks.toSorted(

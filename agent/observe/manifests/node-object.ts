@@ -15,13 +15,13 @@ import { defined } from '#config/text/defined.ts';
 import { readObjectDocuments } from '#config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
 import { Fields, InvalidFieldError } from '../files/fields.ts';
-import { readInputFile } from '../files/input-file.ts';
+import { CONFIGURATION_PATHS, readInputFile } from '../files/input-file.ts';
 import { listType, requiredName } from '../files/manifest-objects.ts';
 
 /** Reads a file given as --node. Throws Failure 65, 66 or 77 that names it. */
 export function readNodeFile(path: string, name?: string): NodeObject {
   try {
-    return readNodeText(readInputFile(path), name);
+    return readNodeText(readInputFile(path, CONFIGURATION_PATHS), name);
   } catch (error) {
     const isName = isDnsSubdomain(path) && !/\.(?:json|ya?ml)$/.test(path);
     if (!isName || !(error instanceof Failure) || error.status !== EXIT.noInput) throw error;

@@ -24,18 +24,19 @@ function modeText(evictions: ReportedEvictionMode['evictions'], because: string 
   return because === undefined ? mode : `${mode} (${because})`;
 }
 
-const NO_DISK_USAGE = "the pods' disk usage is not measured (stats.source: kubelet:URL has it)";
+const NO_DISK_USAGE = "the pods' disk usage is not measured";
 
 function setupTexts({ thresholds, isWithoutStorage, evictor, hasKubelet }: EvictionSetup): readonly string[] {
   const stated = thresholds.filter(({ derived }) => !derived);
   const unmeasured = stated.filter(({ signal }) => isWithoutStorage === true && isDiskSignal(signal));
   const evicting = stated.filter((one) => !unmeasured.includes(one));
+  const remedy = hasKubelet ? ' (stats.source: kubelet:URL has it)' : '';
   const signals = [...new Set(unmeasured.map(({ signal }) => signal))];
   return [
     `thresholds: ${evicting.map(thresholdText).join(', ') || 'none'}`,
     ...(signals.length === 0
       ? []
-      : [`no pod is evicted for ${signals.join(' or ')}, since ${NO_DISK_USAGE}`]),
+      : [`no pod is evicted for ${signals.join(' or ')}, since ${NO_DISK_USAGE}${remedy}`]),
     `evictor: ${evictor}`,
     ...(hasKubelet || evictor === 'api' ? [] : ['no kubelet runs here, so nodeqos kills pods itself']),
   ];

@@ -43,6 +43,7 @@ import {
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
+import { withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { checkInputs } from './inputs.ts';
 import { nodeDiagnostics } from './node-diagnostics.ts';
@@ -132,7 +133,7 @@ async function checkFiles(
   if (missingFileDiagnostics.length === 0 && assumesDefaults(kubelet)) context.warn(NO_KUBELET_CONFIGURATION);
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
-  const node = unlessWorkstation(root, driver !== undefined);
+  const node = unlessWorkstation(withAgentsKubelet(root, nodeqos), driver !== undefined);
   const missing = missingCgroups(kubelet.settings, driver, node);
   const sources = {
     root: node,

@@ -1,32 +1,36 @@
-// The kubelet of a fake node: a process in its proc directory, which is all that nodeqos sees of a real one.
+// The kubelet of a fake node: a process and a listening socket in its proc directory, which is all that nodeqos sees of a real one.
 
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Below those of the fake pods. */
-const KUBELET_PID = 700;
-
-export interface FakeProcess {
+export interface FakeKubelet {
   readonly pid: number;
+  /** Its comm, which is another where a distribution embeds the kubelet. */
   readonly name: string;
   readonly commandLine: readonly string[];
 }
 
 /** Without flags, so that the KubeletConfiguration is read from the usual place. */
-export const FAKE_KUBELET: FakeProcess = { pid: KUBELET_PID, name: 'kubelet', commandLine: ['kubelet'] };
+const PLAIN_KUBELET: FakeKubelet = { pid: 700, name: 'kubelet', commandLine: ['kubelet'] };
+const STATUS = 'State:\tS (sleeping)\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\n';
+const SOCKETS =
+  '0000000000000000: 00000002 00000000 00010000 0001 01 7000 /var/lib/kubelet/device-plugins/kubelet.sock\n';
 
-/** Starts a process of root. It appears whole, since an agent may be looking. Throws system errors. */
-export function startFakeProcess(directory: string, process: FakeProcess): void {
-  const { pid, name, commandLine } = process;
+/** Its process appears whole, since an agent may be looking. Throws system errors. */
+export function startFakeKubelet(directory: string, kubelet: FakeKubelet = PLAIN_KUBELET): void {
+  const { pid, name, commandLine } = kubelet;
   const staged = join(directory, `.process-${pid}`);
   mkdirSync(staged, { recursive: true });
   writeFileSync(join(staged, 'comm'), `${name}\n`);
   writeFileSync(join(staged, 'cmdline'), commandLine.map((word) => `${word}\0`).join(''));
-  writeFileSync(join(staged, 'status'), 'State:\tS (sleeping)\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\n');
-  stopFakeProcess(directory, process);
+  writeFileSync(join(staged, 'status'), STATUS);
+  stopFakeKubelet(directory, kubelet);
   renameSync(staged, join(directory, 'proc', String(pid)));
+  mkdirSync(join(directory, 'proc/net'), { recursive: true });
+  writeFileSync(join(directory, 'proc/net/unix'), SOCKETS);
 }
 
-export function stopFakeProcess(directory: string, { pid }: Pick<FakeProcess, 'pid'>): void {
-  rmSync(join(directory, 'proc', String(pid)), { recursive: true, force: true });
+export function stopFakeKubelet(directory: string, { pid }: FakeKubelet = PLAIN_KUBELET): void {
+  for (const path of ['net/unix', String(pid)])
+    rmSync(join(directory, 'proc', path), { recursive: true, force: true });
 }

@@ -27,7 +27,7 @@ import { readDocuments } from '#config/text/document.ts';
 import { LIMIT_FILES } from './cgroup-files.ts';
 import { existingMachine, existingUsage } from './existing-node.ts';
 import { containerCgroups } from './fake-cgroups.ts';
-import { FAKE_KUBELET, startFakeProcess, stopFakeProcess } from './fake-kubelet.ts';
+import { startFakeKubelet, stopFakeKubelet } from './fake-kubelet.ts';
 import {
   type FakeNodeInputs,
   fakeNodeFiles,
@@ -198,8 +198,8 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
   attempt(params.dir, () => {
     writeFakeNode(directory, fakeNodeFiles(inputs), kept);
-    if (params.kubeletState === 'running') startFakeProcess(directory, FAKE_KUBELET);
-    if (params.kubeletState === 'stopped') stopFakeProcess(directory, FAKE_KUBELET);
+    if (params.kubeletState === 'running') startFakeKubelet(directory);
+    if (params.kubeletState === 'stopped') stopFakeKubelet(directory);
   });
   return inputs;
 }

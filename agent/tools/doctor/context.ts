@@ -26,7 +26,7 @@ import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { adoptableOptions, agentOptionWarnings } from '../shared/agent-options.ts';
+import { adoptableOptions, agentOptionWarnings, withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { readOwnUser } from './probes/access.ts';
 import { listProcesses, type ProcessList } from './probes/processes.ts';
@@ -104,7 +104,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const user = readOwnUser(diskTree('/'));
   return {
     params,
-    root,
+    root: withAgentsKubelet(root, nodeqos),
     nodeObject,
     nodeName: readNodeName({ root, nodeqos, nodeName: params.pods.nodeName ?? nodeObject?.name, env }),
     nodeqos,

@@ -25,7 +25,7 @@ import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/diagnostic.ts';
-import { adoptableOptions, agentOptionWarnings } from './agent-options.ts';
+import { adoptableOptions, agentOptionWarnings, withAgentsKubelet } from './agent-options.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 import { withOwnNode } from './with-own-node.ts';
 
@@ -100,10 +100,11 @@ type SetupOnce = NodeSetup & Pick<PodSetup, 'nodeFailure'>;
 /** Loads the setup as the agent does, with the Node from the API server if that is reachable. Throws Failure. */
 export async function loadSetupOnce(
   params: NodeParams,
-  root: InputRoot | undefined,
+  opened: InputRoot | undefined,
   context: LoadContext,
 ): Promise<SetupOnce> {
-  const own = loadOwnConfiguration(params.files, root, context);
+  const own = loadOwnConfiguration(params.files, opened, context);
+  const root = withAgentsKubelet(opened, own.nodeqos);
   const { files } = await withOwnNode(params, { root, nodeqos: own.nodeqos }, context);
   const setup = loadSetup(params, root, (node) => loadConfiguration(files, root, context, node, own));
   return files.published instanceof Failure ? { ...setup, nodeFailure: files.published } : setup;

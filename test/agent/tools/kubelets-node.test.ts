@@ -32,7 +32,7 @@ describe("the evidence of a kubelet's node", () => {
 
 it('follows the kubelet of a fake node in check, status, doctor, the agent and a capture', async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '64Mi')] });
-  node.write('etc/nodeqos/nodeqos.yaml.d/profile.yaml', 'profile: protect');
+  node.write('etc/nodeqos/nodeqos.yaml.d/profile.yaml', 'profile: protect\nlisten: none');
   // Under protect, the thresholds for disks are nodeqos' only where no kubelet acts on them.
   const leavesDisks = (answer: unknown) => !JSON.stringify(answer).includes('"nodefs.available"');
   const answers = async () => [

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { LIMIT_FILES } from '#agent/tools/demo/cgroup-files.ts';
-import { type FakeProcess, startFakeProcess, stopFakeProcess } from '#agent/tools/demo/fake-kubelet.ts';
+import { type FakeKubelet, startFakeKubelet, stopFakeKubelet } from '#agent/tools/demo/fake-kubelet.ts';
 import { type FakeNodeInputs, fakeNodeFiles, writeFakeNode } from '#agent/tools/demo/fake-node.ts';
 import { buildFakeTree } from '#agent/tools/demo/fake-tree-command.ts';
 import { usageOf } from '#agent/tools/demo/memory-usage.ts';
@@ -45,7 +45,7 @@ export class LivingNode extends NodeFolder {
   readonly #sandboxes = new Map<string, string>();
   #inputs: FakeNodeInputs;
   #outsideMib = 0;
-  #process: FakeProcess | undefined;
+  #process: FakeKubelet | undefined;
   #lastPid = 900;
 
   constructor(name: string, pods: readonly LivingPod[]) {
@@ -89,9 +89,10 @@ export class LivingNode extends NodeFolder {
     rmSync(this.path(path), { recursive: true, force: true });
   }
 
-  /** Starts or restarts the kubelet, with a new PID. */
-  startKubelet(...flags: readonly string[]): void {
+  /** Starts or restarts the kubelet, and gives its new PID. */
+  startKubelet(...flags: readonly string[]): number {
     this.#start('kubelet', ['kubelet', ...flags]);
+    return this.#lastPid;
   }
 
   /** k3s embeds its kubelet, which shows only by its socket. */
@@ -100,9 +101,8 @@ export class LivingNode extends NodeFolder {
   }
 
   stopKubelet(): void {
-    if (this.#process !== undefined) stopFakeProcess(this.root, this.#process);
+    if (this.#process !== undefined) stopFakeKubelet(this.root, this.#process);
     this.#process = undefined;
-    this.delete('proc/net/unix');
   }
 
   /** Starts the API server, and writes a kubeconfig with a token for it. */
@@ -216,9 +216,7 @@ export class LivingNode extends NodeFolder {
     this.stopKubelet();
     this.#lastPid += 1;
     this.#process = { pid: this.#lastPid, name, commandLine };
-    startFakeProcess(this.root, this.#process);
-    const socket = '/var/lib/kubelet/device-plugins/kubelet.sock';
-    this.write('proc/net/unix', `0000: 00000002 00000000 00010000 0001 01 77 ${socket}\n`);
+    startFakeKubelet(this.root, this.#process);
   }
 
   #manifestOf({ name, priority = 0, requestMib, limitMib }: LivingPod) {

@@ -350,7 +350,7 @@ function diskShareText({ signal, held, needed }: SkipReasonOf<'pods-hold-little'
 function diskHolderText(holder: DiskHolder): string {
   switch (holder.kind) {
     case 'skipped-pod':
-      return `${holder.pod} holds more, but is skipped: ${skipText(holder.behind)}`;
+      return `${holder.pod} holds the most of the other pods, but is skipped: ${skipText(holder.behind)}`;
     case 'unmeasured-pods':
       return `${counted(BigInt(holder.count), 'pod is', 'pods are')} not measured, and may hold more`;
     case 'images':

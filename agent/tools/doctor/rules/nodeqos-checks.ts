@@ -54,6 +54,17 @@ export function runningAgent({ agent, lock }: NodeqosFacts): AgentView | undefin
 /** A running agent's own word counts, since its settings need not be those on disk. */
 function modeCheck(facts: DoctorFacts): DoctorCheck {
   const { agent, settings } = facts.own;
+  if (agent === undefined && runningAgent(facts.own) !== undefined) {
+    return problem(
+      MODE,
+      'not-known',
+      `${settings.mode} in the files, but the running agent does not answer`,
+      {
+        consequence: 'it keeps its earlier mode if it has rejected those files',
+        remedy: "look for a rejected configuration in the agent's log",
+      },
+    );
+  }
   if ((agent?.mode ?? settings.mode) === 'dry-run')
     return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
   const evicts = (agent ?? enforcedMode(facts, chosenEvictor(facts))).evictions === 'on';

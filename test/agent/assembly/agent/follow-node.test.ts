@@ -88,3 +88,39 @@ it.each([
     reportingInstance: NAME,
   });
 });
+
+it('keeps the files in the mount namespace of a kubelet while that is stopped', async () => {
+  const { node, agent } = await agentOn((own) => {
+    own.issueCertificate();
+    const pid = own.startKubelet(...FLAGS, '--config-dir=/etc/private.d');
+    own.writeKubeletFile(`proc/${pid}/root/etc/private.d/10.conf`, { memoryThrottlingFactor: 0.55 });
+  });
+  node.stopKubelet();
+  await agent.live(120, 30);
+  expect(agent.daemon.inputs.node.kubelet.memoryThrottlingFactor).toBe(0.55);
+  expect(agent.log).not.toContain('configuration re');
+  join(node);
+  await agent.live(120, 30);
+  expect(agent.daemon.inputs.node.kubelet.memoryThrottlingFactor).toBe(0.7);
+});
+
+it('follows its machine while a file is invalid', async () => {
+  const { node, agent } = await agentOn(join);
+  node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dryrun');
+  node.resize(12_288);
+  await agent.live(120, 30);
+  expect(agent.log.match(/it has 12Gi of memory, and had 8Gi/g)).toHaveLength(1);
+});
+
+it('takes a rejected threshold once the machine has grown enough for it', async () => {
+  const { node, agent } = await agentOn(join);
+  node.write(
+    'etc/nodeqos/nodeqos.yaml.d/50.yaml',
+    'mode: dry-run\neviction: {thresholds: {hard: {memory.available: 9Gi}}}',
+  );
+  await agent.live(60, 30);
+  expect(agent.daemon.agent.config.mode).toBe('enforce');
+  node.resize(65_536);
+  await agent.live(120, 30);
+  expect(agent.daemon.agent.config.mode).toBe('dry-run');
+});
