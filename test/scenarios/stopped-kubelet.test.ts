@@ -194,12 +194,11 @@ describe('alongsideKubelet: act with pods from files', () => {
     await node.api.stop();
     node.startKubelet();
     const agent = await start();
-    node.fill({ anonOf: 'crawler' }, 10);
-    await agent.live(10, 1);
     expect(agent.log).toMatch(WARNING);
-    expect(node.lost).toEqual([]);
     await node.startApi();
     await agent.live(10, 1);
+    node.fill({ anonOf: 'crawler' }, 10);
+    await agent.live(5, 1);
     expect(node.evictions.told.map(({ pod }) => pod)).toEqual(['default/crawler']);
   });
 

@@ -265,12 +265,11 @@ const AGENT_HINTS: readonly Hint[] = [
     { options: '--page 127.0.0.1:0' },
   ],
   [
-    'in the KubeletConfiguration, set memoryThrottlingFactor for memory.high, and memoryReservationPolicy',
+    'protects any pod; set memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}',
     source('/pods.json'),
-    kubeletHas('memoryThrottlingFactor: 0.9'),
-    kubeletHas('memoryReservationPolicy: TieredReservation'),
-    source('/pods.json', { memoryQos: { throttlingFactor: 0.9 } }),
-    source('/pods.json', { memoryQos: { reservationPolicy: 'TieredReservation' } }),
+    source('/pods.json', {
+      memoryQos: { reservationPolicy: 'TieredReservation', throttlingFactor: 0.8, protection: 'safe' },
+    }),
   ],
   [
     'choose a path outside the mount',

@@ -39,7 +39,7 @@ it('follows the kubelet of a fake node in check, status, doctor, the agent and a
     leavesDisks((await node.ask('check')).effective),
     leavesDisks((await node.ask('status')).thresholds),
     leavesDisks((await node.askCapture('status')).thresholds),
-    (await node.run('doctor')).stdout.includes('is a kubelet'),
+    (await node.run('doctor')).stdout.includes('a kubelet listens'),
     !JSON.stringify(await node.tick()).includes('nodefs.available hard'),
   ];
   for (const [state, hasKubelet] of [
