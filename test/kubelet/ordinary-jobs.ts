@@ -100,7 +100,7 @@ async function runJob(node: KubeletNode, job: Job): Promise<string> {
   const { status } = await node.until(`${name} has ended`, async () =>
     (await podOfJob()).find((pod) => /Succeeded|Failed/.test(pod.status.phase)),
   );
-  await node.api.send('DELETE', `${PODS}/${name}`, {});
+  await node.api.send('DELETE', `${PODS}/${name}`);
   await node.until(`${name} is gone`, async () => (await podOfJob()).length === 0);
   return status.phase === 'Succeeded' ? status.phase : JSON.stringify(status.containerStatuses);
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { KUBELET_CONF, LivingNode, type LivingPod, TOKEN_KUBECONFIG } from '#test/fakes/node/living-node.ts';
 import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 
@@ -77,7 +78,7 @@ export class ChangingNode {
     const { node, random } = this;
     this.#isUp.kubelet = true;
     if (this.#isK3s) {
-      this.#writeKubeletFile();
+      this.#requireFile(this.#anyKubeletFile());
       node.startK3s();
       this.story.push('k3s starts');
       return;
@@ -90,7 +91,7 @@ export class ChangingNode {
       ...(random.chance(0.3) ? [`--eviction-hard=memory.available<${random.pick([200, 400])}Mi`] : []),
       ...(random.chance(0.3) ? [`--system-reserved=memory=${random.pick([256, 512])}Mi`] : []),
     ];
-    this.#writeKubeletFile(file);
+    this.#requireFile(file);
     node.startKubelet(...flags);
     this.story.push(`the kubelet starts with ${flags.join(' ')}`);
   }
@@ -100,6 +101,11 @@ export class ChangingNode {
     this.#isUp.kubelet = false;
     this.node.stopKubelet();
     this.story.push('the kubelet stops');
+  }
+
+  /** A file that is there stays as it is, so that only the flags tell of a restart. */
+  #requireFile(path: string): void {
+    if (!existsSync(this.node.path(path))) this.#writeKubeletFile(path);
   }
 
   #writeKubeletFile(path = this.#anyKubeletFile()): void {
