@@ -194,7 +194,7 @@ async function expectNoEvictionWithoutKubelet(node: KubeletNode): Promise<void> 
     echo $(($(cat kubepods.slice/memory.current) + ${(2 * FILE_MIB + THRESHOLD_MIB / 3) * MIB})) >kubepods.slice/memory.max
     sh -c 'echo $$ >${procsOf('cache')}; for pass in 1 2 3; do cat ${DATA}/first ${DATA}/second; done >/dev/null'`);
   const patiently = { timeout: 240_000, interval: 3000 };
-  await expect.poll(() => serviceLog(node), patiently).toMatch(/would evict default\/cache/);
+  await expect.poll(() => serviceLog(node), patiently).toMatch(/would evict .*allocatableMemory/);
   await machine.succeed('sleep 10; cat /run/pods-limit >/sys/fs/cgroup/kubepods.slice/memory.max');
   expect(await serviceLog(node)).toContain('api.kubeconfig says that this node has a kubelet');
   expect(await serviceLog(node)).not.toContain('evicting');
@@ -214,7 +214,7 @@ async function expectToFollowLateKubelet(node: KubeletNode, capacityBytes: numbe
     systemctl restart nodeqos
     mkdir /etc/kubernetes/conf.d
     echo '${JSON.stringify(dropIn)}' >/etc/kubernetes/conf.d/10-factor.conf
-    bash /app/guest/start-kubelet.sh ${NODE.flags.join(' ')} --config-dir=/etc/kubernetes/conf.d`);
+    UNIT=late-kubelet bash /app/guest/start-kubelet.sh ${NODE.flags.join(' ')} --config-dir=/etc/kubernetes/conf.d`);
   const startMs = performance.now();
   await untilValues(node, expectedValues(capacityBytes, dropIn.memoryThrottlingFactor).all);
   console.log(

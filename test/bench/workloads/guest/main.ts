@@ -16,6 +16,7 @@ const SAMPLE_MS = 100;
 const COARSE_SAMPLE_MS = 1000;
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
+/** For a container that relief holds on a node without room, which includes a leaker that nobody evicts. */
 const HELD_TOO_LONG_MS = 20_000;
 /** For any other hang. */
 const LONGEST_MS = 500_000;
@@ -35,7 +36,7 @@ async function watch(
   const hangs = ({ plan, throttledMs }: Container): boolean =>
     !plan.isExtra &&
     throttledMs.reduce((sum, ms) => sum + ms, 0) >
-      (aim === 'held' || aim === 'saws' ? HELD_TOO_LONG_MS : HUNG_MS);
+      (aim === 'held' || aim === 'saws' || plan.isGrowingPod ? HELD_TOO_LONG_MS : HUNG_MS);
   const stallsBefore = allocationStalls();
   let lowestMib = Number.POSITIVE_INFINITY;
   for (;;) {
