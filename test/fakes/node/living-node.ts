@@ -33,6 +33,10 @@ export interface LivingPod {
   readonly cacheMib?: number;
 }
 
+function containerIdOf(pod: string): string {
+  return Buffer.from(pod).toString('hex').padEnd(64, '0');
+}
+
 /** A fake node of 8Gi whose kubelet, container runtime and API server start and stop. At first, none of them runs. */
 export class LivingNode extends NodeFolder {
   readonly name: string;
@@ -152,7 +156,10 @@ export class LivingNode extends NodeFolder {
       const { name, namespace, uid } = pod;
       const { limitMib = 0 } = this.#pods.get(name) ?? {};
       const sandbox = { name, namespace, uid, annotations, qosClass: qosClassInForce(pod) };
-      this.#sandboxes.set(name, this.runtime.pod(sandbox, { name: 'app', memoryLimitBytes: limitMib * MIB }));
+      this.#sandboxes.set(
+        name,
+        this.runtime.pod(sandbox, { id: containerIdOf(name), name: 'app', memoryLimitBytes: limitMib * MIB }),
+      );
     }
   }
 
@@ -222,7 +229,7 @@ export class LivingNode extends NodeFolder {
   #manifestOf({ name, priority = 0, requestMib, limitMib }: LivingPod) {
     const amounts = (mib?: number) => (mib === undefined ? {} : { cpu: '100m', memory: `${mib}Mi` });
     const resources = { requests: amounts(requestMib), limits: amounts(limitMib) };
-    const containerID = `containerd://${Buffer.from(name).toString('hex').padEnd(64, '0')}`;
+    const containerID = `containerd://${containerIdOf(name)}`;
     return {
       apiVersion: 'v1',
       kind: 'Pod',

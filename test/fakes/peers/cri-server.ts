@@ -25,6 +25,8 @@ export interface FakePodSpec {
 
 /** A container as whoever makes it tells a runtime. */
 export interface FakeContainerSpec {
+  /** By default, the runtime makes one up. */
+  readonly id?: string;
   readonly name: string;
   readonly attempt?: number;
   readonly annotations?: Texts;
@@ -122,7 +124,7 @@ export class FakeCriServer {
 
   /** Makes a container that runs; gives its ID. */
   container(sandboxId: string, wish: FakeContainerSpec, state: FakeContainer['state'] = 1): string {
-    const id = this.#id('c');
+    const id = wish.id ?? this.#id('c');
     this.#containers.set(id, { id, sandboxId, wish, createdAt: this.#made, state });
     return id;
   }

@@ -43,6 +43,8 @@ export async function playLife(seed: number): Promise<Life> {
     await agent.live(CATCH_UP_SECONDS);
     const [running, { log }] = [stateOf(agent, scene), agent];
     await agent.stop();
+    // A stop under `protect` removes values, also those that no agent would plan now. Only the fresh agent's writes may differ.
+    node.writeCgroups(running.limits);
     agent = await DrivenAgent.start(node);
     await agent.live(START_SECONDS);
     const fresh = stateOf(agent, scene);
@@ -54,7 +56,7 @@ export async function playLife(seed: number): Promise<Life> {
 }
 
 /** What the agent works with, and what it has made of the node and its Node object. */
-function stateOf({ daemon }: DrivenAgent, { node }: ChangingNode): object {
+function stateOf({ daemon }: DrivenAgent, { node }: ChangingNode) {
   const { inputs, agent } = daemon;
   const { podSource, evictor, fallbacks } = inputs.resolvedMode;
   const { evictions, policy } = agent.config.eviction;
@@ -78,6 +80,6 @@ function stateOf({ daemon }: DrivenAgent, { node }: ChangingNode): object {
     pods: agent.last?.podCount,
     evictions: { evictions, evictor, fallbacks, thresholds: policy.thresholds },
     plannedValues: agent.last?.memoryQos && agent.last.memoryQos.keep + agent.last.memoryQos.write,
-    limits: Object.fromEntries(limits.map(([file, text]) => [file, text.trim()])),
+    limits: Object.fromEntries(limits),
   };
 }
