@@ -23,6 +23,7 @@ import {
 import type { KubeletInputs } from './kubelet-inputs.ts';
 import { missingKubeletFiles } from './named-files.ts';
 import { type ConfigurationFiles, type LoadContext, type NodeParams } from './params.ts';
+import { rememberingLast } from './remembered.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
 
@@ -43,6 +44,8 @@ export interface OwnConfiguration {
   readonly warnings: readonly Diagnostic[];
 }
 
+const parseOwnConfiguration = rememberingLast(readNodeQosConfiguration);
+
 /** Throws Failure 65 for a configuration that `check` rejects, 66 and 77 for missing or unreadable files. */
 export function loadOwnConfiguration(
   files: ConfigurationFiles,
@@ -50,7 +53,7 @@ export function loadOwnConfiguration(
   { env }: Pick<LoadContext, 'env'>,
 ): OwnConfiguration {
   const texts = nodeqosConfigurationTexts(files, root);
-  const { settings, errors, warnings } = readNodeQosConfiguration(texts.main, [
+  const { settings, errors, warnings } = parseOwnConfiguration(texts.main, [
     ...texts.dropIns,
     ...(files.optionDropIns ?? []),
   ]);

@@ -25,6 +25,7 @@ import type { RunningKubelet } from '../observe/kubelet/running-kubelet.ts';
 import type { RunningRancher } from '../observe/kubelet/running-rancher.ts';
 import { kubeletOf } from './kubelet-signs.ts';
 import type { ConfigurationFiles } from './params.ts';
+import { rememberingLast } from './remembered.ts';
 import { type InputRoot } from './root.ts';
 
 /** Everything that a kubelet's settings follow from. */
@@ -296,10 +297,12 @@ function exists(tree: FileTree, path: string): boolean {
   return tree.inodeOf(rootRelative(path)) !== undefined;
 }
 
+const parseKubeletConfiguration = rememberingLast(readKubeletConfiguration);
+
 /** `strict` asks whether the kubelet would start; `lenient` whether nodeqos can work with its settings. */
 export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenient'): KubeletReading {
   const { main, dropIns, version, skipped = [], leftOut } = inputs;
-  const reading = readKubeletConfiguration(main, dropIns, { ...inputs, isLenient: mode === 'lenient' });
+  const reading = parseKubeletConfiguration(main, dropIns, { ...inputs, isLenient: mode === 'lenient' });
   const minor = rulesMinor(version);
   const unmodelled =
     version === undefined || version.minor === minor

@@ -144,6 +144,20 @@ describe('a feed of several sources', () => {
     await following;
   });
 
+  it('stays with the source that has pods while a better one lists none', async () => {
+    const kubelet = new SaidSource('kubelet:k', undefined);
+    const { clock, told, follow, stop } = feedOf(kubelet, new SaidSource('cri:r', read('web')));
+    void follow();
+    await clock.advance(1000);
+    kubelet.answer = read();
+    await clock.advance(90_000);
+    expect(told).toEqual(['cri:r: web']);
+    kubelet.answer = read('web');
+    await clock.advance(30_000);
+    expect(told).toEqual(['cri:r: web', 'kubelet:k: web']);
+    stop.abort();
+  });
+
   it('reports that the current source is gone, then that there is none, and recovers when it returns', async () => {
     const runtime = new SaidSource('cri:r', read('web'));
     const { clock, told, follow, stop } = feedOf(runtime);
