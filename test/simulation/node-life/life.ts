@@ -3,6 +3,7 @@
 
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
+import { Failure } from '#agent/exit.ts';
 import { settingsDiff } from '#agent/run/settings-diff.ts';
 import { DrivenAgent } from '#test/fakes/program/driven-agent.ts';
 import { ChangingNode, type Credentials } from './changing-node.ts';
@@ -32,9 +33,7 @@ export async function playLife(seed: number): Promise<Life> {
   try {
     for (let left = random.whole(0, 5); left > 0; left -= 1) await scene.change();
     story.push('the agent starts');
-    const started = await DrivenAgent.start(node).catch((error: unknown) => String(error));
-    if (typeof started === 'string') return { story, differences: [`it did not start: ${started}`], log: '' };
-    agent = started;
+    agent = await DrivenAgent.start(node);
     for (let left = random.whole(1, 6); left > 0; left -= 1) {
       await agent.live(random.pick([0, 5, 20, 40, 70]), 10);
       await scene.change();
@@ -49,6 +48,9 @@ export async function playLife(seed: number): Promise<Life> {
     await agent.live(START_SECONDS);
     const fresh = stateOf(agent, scene);
     return { story, log, differences: isDeepStrictEqual(running, fresh) ? [] : settingsDiff(running, fresh) };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return { story, log: '', differences: [`an agent did not start: ${error.message}`] };
   } finally {
     await agent?.stop();
     await node.end();
