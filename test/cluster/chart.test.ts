@@ -137,7 +137,8 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   });
 
   it('takes the documented values, in any namespace', async () => {
-    const [, example = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
+    const [, example = ''] =
+      /## With Helm.*?```yaml\n(.*?)```/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
     writeFileSync(join(folder, 'values.yaml'), example);
     const text = await template('kubeletRoot=/data', '-f', join(folder, 'values.yaml'), '-n', 'tools');
     expect(new Set(text.match(/ namespace: .*/g))).toEqual(new Set([' namespace: "tools"']));

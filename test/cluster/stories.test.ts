@@ -19,7 +19,7 @@ const BATCHES = SEEDS.flatMap((_, index) =>
   index % SIDE_BY_SIDE === 0 ? [SEEDS.slice(index, index + SIDE_BY_SIDE)] : [],
 );
 
-/** Without the fallback of `auto`, which a slow machine would set off in a story that is not about it. */
+/** With `auto`, the agent would also freeze and kill the hog, which these stories are not about. */
 const API_ONLY = { evictor: 'api' };
 /** Long enough for the agent to run through all tries of one eviction, and for its watch to back off. */
 const OUTAGE_MS = 16_000;
@@ -203,19 +203,6 @@ describe.each(BATCHES.map((seeds) => [seeds.join(' '), seeds] as const))('seeds 
         await sleep(HANG_MS);
       });
       await each((story) => story.hogReplaced());
-    }));
-
-  it('with evictor: auto the hog is ended through its cgroup while the API server hangs', () =>
-    play(cluster, seeds, async (each) => {
-      await each((story) => story.start());
-      await cluster.plane.whileHanging(() =>
-        each(async (story) => {
-          await story.beginShortage();
-          await story.until('the hog is killed', () => story.node.tree.killed.includes(story.hog));
-          await story.shortageOver();
-          expect(story.node.records('evicting')[0]).toMatchObject({ evictor: 'api' });
-        }),
-      );
     }));
 
   it('an API server that is down when the shortage begins costs no pod but the hog', () =>

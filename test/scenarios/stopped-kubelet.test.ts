@@ -140,6 +140,16 @@ describe("a kubelet's node", () => {
     expect(node.evictions.told.map(({ pod }) => pod)).toEqual(['default/crawler']);
   });
 
+  it('never has a pod killed through its cgroup because the API server is away', async () => {
+    const { node, start } = await nodeWith(KUBECONFIG, 'pods: {source: api}', ACT);
+    const agent = await start();
+    await node.api.stop();
+    node.fill({ anonOf: 'crawler' }, 10);
+    await agent.live(45, 1);
+    expect(agent.log).toContain('the request to evict default/crawler failed');
+    expect(node.lost).toEqual([]);
+  });
+
   it.each([
     ['taints.evict', [FROM_FILE, 'taints: {evict: true, extra: ["repairs=now:NoExecute"]}']],
     ['a stated cgroup evictor', ['pods: {source: api}', 'eviction: {evictor: cgroup}']],

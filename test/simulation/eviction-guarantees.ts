@@ -208,9 +208,13 @@ export class EvictionGuarantees {
   #refusalsOnRecord({ decision }: TickRecord): void {
     const said = new Set<string>(decision.withheld.map(({ signal }) => signal));
     for (const one of decision.withheld) {
-      // Routine waiting is recorded once, even if the awaited pod changes.
+      // Routine waiting is recorded once, even if the awaited pod changes. So is the pods' share of a disk, whose amount changes.
       const recorded = this.#noEviction.get(topicOf(one));
-      const isOnRecord = one.waitsFor === undefined ? recorded === one.why : recorded !== undefined;
+      const isSame =
+        one.reason === 'pods-hold-little'
+          ? recorded?.startsWith('the evictable pods hold')
+          : recorded === one.why;
+      const isOnRecord = one.waitsFor === undefined ? isSame : recorded !== undefined;
       if (!isOnRecord) this.#break(`no record says of ${one.signal}: ${one.why}`);
     }
     // If a recheck cancelled one eviction, the others follow with the next tick.
