@@ -74,16 +74,12 @@ export function kubeletInputs(
     const flags = captured.kubeletStartup?.flags ?? rancherArguments;
     return { ...configured, ...texts, ...captured.kubeletStartup, flags, version, isRedacted: true };
   }
-  // Offline files may be a draft that no kubelet has accepted yet.
-  const hasKubelet =
-    root === undefined ? isClusterSource(nodeqos.pods.source) : kubeletOf({ root, nodeqos }) !== undefined;
+  const hasKubelet = isReadByKubelet(root, nodeqos);
   const flags = running?.flags ?? rancherArguments;
   if (files.areMounted === true)
     return { ...configured, ...mountedFiles(files, flags), flags, version, hasKubelet };
-  const last = files.lastKubeletFiles;
-  // Files that only the kubelet's process could show disappear with it.
-  if (last !== undefined && root?.kubelet.running === undefined && areBehindProcess(last.paths))
-    return { ...last, notes: [], flags, version, hasKubelet };
+  const kept = keptFiles(files, root);
+  if (kept !== undefined) return { ...kept, notes: [], flags, version, hasKubelet };
   const location = isNamed ? configured : locate(root, configured.paths, flags);
   return {
     ...location,
@@ -95,8 +91,22 @@ export function kubeletInputs(
   };
 }
 
-function areBehindProcess({ file, dropInDir }: KubeletFilePaths): boolean {
-  return [file, dropInDir].some((path) => path?.startsWith('/proc/'));
+/** Whether a kubelet has accepted the files. Offline, they may be a draft, unless the pods come from a cluster. */
+function isReadByKubelet(root: InputRoot | undefined, nodeqos: NodeQosSettings): boolean {
+  return root === undefined
+    ? isClusterSource(nodeqos.pods.source)
+    : kubeletOf({ root, nodeqos }) !== undefined;
+}
+
+/** Files that only the kubelet's process could show disappear with it, so the last ones hold while it is away. */
+function keptFiles(
+  { lastKubeletFiles: last }: ConfigurationFiles,
+  root: InputRoot | undefined,
+): ConfigurationFiles['lastKubeletFiles'] {
+  if (last === undefined || root?.kubelet.running !== undefined) return undefined;
+  return [last.paths.file, last.paths.dropInDir].some((path) => path?.startsWith('/proc/'))
+    ? last
+    : undefined;
 }
 
 /** The flags that k3s or RKE2 passes to its embedded kubelet, which only the Node shows. */
