@@ -137,10 +137,9 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   });
 
   it('takes the documented values, in any namespace', async () => {
-    const [, example = ''] =
-      /## With Helm.*?```yaml\n(.*?)```/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
-    writeFileSync(join(folder, 'values.yaml'), example);
-    const text = await template('kubeletRoot=/data', '-f', join(folder, 'values.yaml'), '-n', 'tools');
+    const values =
+      'mode=enforce,evict.enabled=true,image.repository=registry.example/nodeqos,kubeletRoot=/data';
+    const text = await template(values, '-f', 'examples/helm-values.yaml', '-n', 'tools');
     expect(new Set(text.match(/ namespace: .*/g))).toEqual(new Set([' namespace: "tools"']));
     expect(text).toContain('image: "registry.example/nodeqos:');
     expect(text).toContain('path: "/data/plugins/nodeqos.dev"');

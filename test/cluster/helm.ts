@@ -34,6 +34,13 @@ export function shellWithHelm(home: string): NodeJS.ProcessEnv {
   };
 }
 
+/** Runs a script of the documentation in a shell that finds helm and kubectl, with the kubeconfig in `home`. Returns its output. */
+export async function runScript(home: string, script: string): Promise<string> {
+  const shell = shellWithHelm(home);
+  const env = { ...shell, PATH: `${dirname(binary('kubectl'))}:${shell['PATH'] ?? ''}` };
+  return (await promisify(execFile)('sh', ['-ec', script], { env })).stdout;
+}
+
 /** Runs helm with the kubeconfig in `home` and no other. Throws if it fails. */
 export async function helm(home: string, ...args: readonly string[]): Promise<string> {
   if (HELM === undefined) throw new Error(MISSING);

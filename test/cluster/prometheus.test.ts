@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { commandIn } from '../docs/readme.ts';
 import { beside } from '../e2e/support/agent-on-node.ts';
 import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
 import { lacking } from '../package/support/tools.ts';
@@ -235,7 +236,10 @@ it.skipIf(isLacking)(
     expect(advice['worker']?.suggested).toMatchObject({ requestBytes: 352 * MIB });
     expect(advice['worker']?.suggested).toEqual((await ownEntries(a))['worker']?.suggested);
 
-    expect((await nodeqos('trial', ...from)).replace(/\s+/g, ' ')).toMatch(
+    const [, ...trial] = commandIn('docs/guide/install.md', 'trial --prometheus')
+      .replace('http://localhost:9090', prometheus.url)
+      .split(' ');
+    expect((await nodeqos(...trial)).replace(/\s+/g, ' ')).toMatch(
       new RegExp(
         `^Deployment shop/worker Once for memory.available: .*exceeded.* On ${a.name}; .* on 4 nodes, pods of 1 workload`,
       ),

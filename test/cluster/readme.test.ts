@@ -1,30 +1,62 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
+// The Helm commands of the README and of the rollout, against an API server without nodes.
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import { readmeCommand } from '../docs/readme.ts';
+import { rolloutScripts } from '../docs/rollout.ts';
 import { ControlPlane } from './control-plane.ts';
-import { lacksHelm, shellWithHelm } from './helm.ts';
+import { lacksHelm, runScript } from './helm.ts';
 
-it.skipIf(lacksHelm())(
-  "the README's Helm commands start a dry run, and then enforce with the same image and values",
-  async () => {
-    const plane = await ControlPlane.start();
-    onTestFinished(() => plane.stop());
-    const get = async (...args: readonly string[]) =>
-      JSON.parse((await plane.kubectl('get', '-n', 'nodeqos', '-o', 'json', ...args)).stdout);
-    const agentsAfter = async (command: string) => {
-      await promisify(execFile)('sh', ['-c', readmeCommand(command)], { env: shellWithHelm(plane.folder) });
-      const { containers, volumes } = (await get('daemonset', 'nodeqos')).spec.template.spec;
-      const { data } = await get('configmap', volumes.find(({ configMap }) => configMap).configMap.name);
-      return {
-        image: containers[0].image,
-        memoryQos: JSON.parse(data['80-own.yaml']).memoryQos,
-        enforces: /^mode: "?enforce/m.test(Object.values(data).join('\n')),
-      };
-    };
-    const image = expect.stringMatching(/^registry\.example\/nodeqos:/);
-    expect(await agentsAfter('helm install')).toEqual({ image, memoryQos: RECOMMENDED, enforces: false });
-    expect(await agentsAfter('helm upgrade')).toEqual({ image, memoryQos: RECOMMENDED, enforces: true });
-  },
-);
+const MAIN = { file: 'nodeqos.yaml', text: readFileSync('config/nodeqos/nodeqos.yaml', 'utf8') };
+
+describe.skipIf(lacksHelm())('the documented Helm commands', () => {
+  let plane: ControlPlane;
+  beforeAll(async () => {
+    plane = await ControlPlane.start();
+  });
+  afterAll(() => plane.stop());
+
+  const get = async (...args: readonly string[]) =>
+    JSON.parse((await plane.kubectl('get', '-n', 'nodeqos', '-o', 'json', ...args)).stdout);
+
+  /** Runs only the script's calls of helm, and without hooks: the rest needs a node. */
+  async function runHelmOf(script: string): Promise<void> {
+    for (const [line] of script.matchAll(/^helm .*/gm)) await runScript(plane.folder, `${line} --no-hooks`);
+  }
+
+  /** What the agents of a DaemonSet do after a script. They always have the image and the recommended values. */
+  async function agentsAfter(script: string, name = 'nodeqos'): Promise<string> {
+    await runHelmOf(script);
+    const { containers, volumes } = (await get('daemonset', name)).spec.template.spec;
+    const { data } = await get('configmap', volumes.find(({ configMap }) => configMap).configMap.name);
+    const dropIns = Object.entries<string>(data).map(([file, text]) => ({ file, text }));
+    const { settings, errors } = readNodeQosConfiguration(MAIN, dropIns);
+    expect(errors).toEqual([]);
+    const { mode, memoryQos, eviction } = settings;
+    expect(containers[0].image).toMatch(/^registry\.example\/nodeqos:/);
+    expect(memoryQos).toMatchObject(RECOMMENDED);
+    return `${mode}, ${eviction.alongsideKubelet} with evictor ${eviction.evictor}`;
+  }
+
+  it('of the README start a dry run, and then enforce', async () => {
+    expect(await agentsAfter(readmeCommand('helm install'))).toBe('dry-run, observe with evictor auto');
+    expect(await agentsAfter(readmeCommand('helm upgrade'))).toBe('enforce, observe with evictor dry');
+    await runHelmOf(rolloutScripts('Helm').uninstall);
+  });
+
+  it('of the rollout enforce step by step, evict only at the end, and go back', async () => {
+    const scripts = rolloutScripts('Helm');
+    expect(await agentsAfter(scripts['dry-run'])).toBe('dry-run, observe with evictor auto');
+    expect(await agentsAfter(scripts['enforce on a few'], 'nodeqos-enforce')).toBe(
+      'enforce, observe with evictor dry',
+    );
+    expect(await agentsAfter(scripts['enforce everywhere'])).toBe('enforce, observe with evictor dry');
+    expect(await agentsAfter(scripts['trial of evictions'])).toBe('enforce, act with evictor dry');
+    expect(await agentsAfter(scripts['evictions on'])).toBe('enforce, act with evictor auto');
+    expect(await agentsAfter(scripts['evictions off'])).toBe('enforce, observe with evictor dry');
+    expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor auto');
+    await runHelmOf(scripts.uninstall);
+    expect((await get('daemonsets')).items).toEqual([]);
+  });
+});

@@ -2,17 +2,19 @@
 import { readFileSync } from 'node:fs';
 import { captures, codeSnippets } from './markdown.ts';
 
-const README = readFileSync('README.md', 'utf8');
-
-/** The README's one command that contains `part`. */
-export function readmeCommand(part: string): string {
-  const [command, ...others] = codeSnippets(README).filter((line) => line.includes(part));
+/** A page's one command that contains `part`. */
+export function commandIn(page: string, part: string): string {
+  const [command, ...others] = codeSnippets(readFileSync(page, 'utf8')).filter((line) => line.includes(part));
   if (command === undefined || others.length > 0)
-    throw new Error(`README.md does not have exactly one command with "${part}"`);
+    throw new Error(`${page} does not have exactly one command with "${part}"`);
   return command;
+}
+
+export function readmeCommand(part: string): string {
+  return commandIn('README.md', part);
 }
 
 /** The README's nodeqos.yaml. */
 export function readmeSettings(): string {
-  return captures(README, /```yaml\n(.*?)```/gs).join('');
+  return captures(readFileSync('README.md', 'utf8'), /```yaml\n(.*?)```/gs).join('');
 }

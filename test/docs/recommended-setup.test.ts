@@ -2,11 +2,12 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import { RECOMMENDED, recommendedSettings } from '#config/nodeqos/recommended.ts';
+import { RECOMMENDED, recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { captures } from './markdown.ts';
 import { readmeCommand, readmeSettings } from './readme.ts';
+import { fileWrittenBy, rolloutScripts } from './rollout.ts';
 
 const textOf = (path: string): string => readFileSync(path, 'utf8');
 
@@ -18,9 +19,18 @@ describe('the recommended setup', () => {
     expect(parse(textOf(values))).toEqual({ config: { memoryQos: RECOMMENDED } });
   });
 
+  it('is what the rollout checks and tries in dry-run, before it is enforced', () => {
+    const [service, chart] = [rolloutScripts('systemd'), rolloutScripts('Helm')];
+
+    expect(parse(fileWrittenBy(service['dry-run']))).toEqual({ ...parse(readmeSettings()), mode: 'dry-run' });
+    expect(chart.check).toContain(recommendedOptions());
+    expect(chart['dry-run']).toContain(
+      `${readmeCommand('npm run image')}\n${readmeCommand('helm install')}\n`,
+    );
+  });
+
   it.each([
     ['docs/guide/memory-qos.md', /```yaml\n(.*?)```/gs],
-    ['docs/guide/first-steps.md', /```yaml\n(.*?)```/gs],
     ['systemd/man/nodeqos.yaml.5.in', /\.nf\n(.*?)\.fi/gs],
   ])('is the first example in %s', (path, block) => {
     expect(parse(captures(textOf(path), block)[0] ?? '').memoryQos).toEqual(RECOMMENDED);

@@ -20,6 +20,12 @@ it.each(['what-if'])('the examples in the guide to %s print what it shows, and n
   expect(expectSession(sessions.join(''), '.', [0, 1])).toEqual([]);
 });
 
+it('the example of a disk and a PID shortage prints what it shows, and no warning', () => {
+  const [session = 'missing'] = sessionsIn('docs/reference/signals.md');
+  expect(session).toMatch(/nodefs.available.*MET.*pid.available.*MET/s);
+  expect(expectSession(session)).toEqual([]);
+});
+
 it('the recipe for a tree made by hand gives a complete tree, its values and a ranking', () => {
   const page = 'docs/reference/inputs.md';
   const place = new TempFolder();
@@ -46,13 +52,10 @@ $ cat /dev/shm/node/sys/fs/cgroup/*/*/*pod*/cgroup.kill | grep -o 1 | wc -l
   expectSession(session);
 });
 
-it.each(['README.md', 'docs/guide/eviction.md', 'docs/guide/first-steps.md'])(
-  'the nodeqos.yaml in %s is complete and valid',
-  (page) => {
-    const [text = ''] = captures(readFileSync(page, 'utf8'), /```yaml\n(.*?)```/gs);
-    expect(readNodeQosConfiguration({ file: page, text }, [])).toMatchObject({
-      errors: [],
-      settings: { mode: 'enforce' },
-    });
-  },
-);
+it.each(['README.md', 'docs/guide/install.md'])('the nodeqos.yaml in %s is complete and valid', (page) => {
+  const [text = ''] = captures(readFileSync(page, 'utf8'), /```yaml\n(.*?)```/gs);
+  expect(readNodeQosConfiguration({ file: page, text }, [])).toMatchObject({
+    errors: [],
+    settings: { mode: 'enforce' },
+  });
+});

@@ -3,7 +3,7 @@ import type { ControlPlane } from '../cluster/control-plane.ts';
 import { npmFiles } from '../kernel/machine/app-disk.ts';
 import type { KubeletNode } from './kubelet-node.ts';
 
-export const PACKAGE = '/root/node_modules/nodeqos';
+const PACKAGE = '/root/node_modules/nodeqos';
 export const INSTALL = `/opt/guest/node ${PACKAGE}/systemd/install.js`;
 
 /** What the machine needs for `unpack`. */
@@ -18,6 +18,18 @@ export async function unpack({ machine }: KubeletNode): Promise<void> {
     cp -r /app/yaml /root/node_modules/yaml
     cp -r /app/npm-package ${PACKAGE}
     ln -s /app ${PACKAGE}/dist`);
+}
+
+/** Gives the service's calls of the API server a minute. */
+export async function allowForSlowMachine({ machine }: KubeletNode): Promise<void> {
+  await machine.succeed(`
+    mkdir -p /etc/nodeqos/nodeqos.yaml.d
+    echo 'api: {deadline: 60s}' >/etc/nodeqos/nodeqos.yaml.d/90-slow.yaml`);
+}
+
+/** Runs a script as root in the package's directory, with a stand-in for sudo, which the machine lacks. */
+export function typeIn({ machine }: KubeletNode, script: string): Promise<string> {
+  return machine.succeed(`cd ${PACKAGE}; PATH=/opt/guest:$PATH; sudo() { "$@"; }\n${script}`);
 }
 
 export function serviceLog({ machine }: KubeletNode): Promise<string> {

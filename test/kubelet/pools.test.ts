@@ -1,13 +1,9 @@
-import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Api } from '../cluster/api.ts';
-import { binary } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
-import { CHART, helm, releasedChart } from '../cluster/helm.ts';
+import { CHART, helm, releasedChart, runScript } from '../cluster/helm.ts';
+import { rolloutScripts } from '../docs/rollout.ts';
 import { VERSION } from '../package/support/built.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod } from './objects.ts';
@@ -32,7 +28,7 @@ type Agent = Pod & { readonly spec: { readonly nodeName?: string; readonly servi
 async function joinStandIn(api: Api): Promise<void> {
   const amounts = { cpu: '2', memory: '2Gi', pods: '10' };
   await api.send('POST', '/api/v1/nodes', {
-    metadata: { name: STAND_IN, labels: { 'kubernetes.io/os': 'linux', tier: 'work', pool: 'web' } },
+    metadata: { name: STAND_IN, labels: { 'kubernetes.io/os': 'linux', tier: 'work' } },
     status: { capacity: amounts, allocatable: amounts },
   });
   const sync = async (): Promise<void> => {
@@ -48,20 +44,6 @@ async function joinStandIn(api: Api): Promise<void> {
   onTestFinished(() => {
     clearInterval(timer);
   });
-}
-
-/** The blocks of commands in the guide's section, each ready to run. */
-function guideSteps({ folder }: ControlPlane): readonly (() => Promise<unknown>)[] {
-  const [, section = ''] =
-    /### Pool by pool\n(.*?)\n#/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
-  const env = {
-    PATH: `${dirname(binary('kubectl'))}:${process.env['PATH']}`,
-    HOME: folder,
-    KUBECONFIG: join(folder, 'kubeconfig'),
-  };
-  return (section.match(/(?:^ {4}.*\n)+/gm) ?? []).map(
-    (block) => () => promisify(execFile)('sh', ['-ec', block], { env }),
-  );
 }
 
 /** Waits for one ready agent on each node, of these accounts. */
@@ -141,7 +123,7 @@ it.runIf(IS_LONG)(
     await useWholeCluster(plane, 2048, async (node) => {
       const { api } = node;
       await api.send('PATCH', `/api/v1/nodes/${node.name}`, {
-        metadata: { labels: { tier: 'work', pool: 'batch' } },
+        metadata: { labels: { tier: 'work' } },
       });
       await joinStandIn(api);
       const main = { name: 'main', resources: { requests: { memory: '16Mi' } } };
@@ -153,10 +135,10 @@ it.runIf(IS_LONG)(
       };
       await api.send('POST', PODS, { metadata: { name: 'there' }, spec: elsewhere });
       await expectUpgradeToKeepAll(plane, node);
-      const [enforce, back] = guideSteps(plane);
+      const scripts = rolloutScripts('Helm');
       const denied: unknown = expect.stringMatching(/^403 .*cannot create resource "pods\/eviction"/);
 
-      await enforce?.();
+      await runScript(plane.folder, scripts['enforce on a few']);
       const [enforcing, onTrial] = await agentsOf(node, 'nodeqos-enforce', 'nodeqos');
       await node.until('the pod is protected', async () => (await protectedMib(node)) === 16);
       expect(await eviction(api, enforcing, 'here')).toBe('allowed');
@@ -172,7 +154,7 @@ it.runIf(IS_LONG)(
         `The agent was restarted ${enforcing?.status.containerStatuses?.[0]?.restartCount} times, and holds\n${usage}`,
       );
 
-      await back?.();
+      await runScript(plane.folder, scripts.restore);
       const [again] = await agentsOf(node, 'nodeqos', 'nodeqos');
       expect([await protectedMib(node), await eviction(api, again, 'here')]).toEqual([0, denied]);
       const left = await plane.kubectl(

@@ -1,13 +1,10 @@
-// The systemd service under `profile: protect` beside a kubelet, set up as docs/guide/install.md says.
-import { execFile } from 'node:child_process';
+// The systemd service under `profile: protect` beside a kubelet, set up as docs/reference/service.md says.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { binary } from '../cluster/binaries.ts';
 import { ControlPlane, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
-import { shellWithHelm } from '../cluster/helm.ts';
+import { runScript } from '../cluster/helm.ts';
 import { INSTALL, packageFiles, serviceLog, unpack, untilLogged } from './installed-service.ts';
 import { KubeletNode, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod } from './objects.ts';
@@ -138,15 +135,13 @@ async function evictLeaker(node: KubeletNode, name: string): Promise<void> {
   await node.until(`${name} is gone`, async () => (await podNamed(node, name)) === undefined);
 }
 
-/** Runs the guide's commands, the last of which prints the token. */
+/** Runs the documented commands, the last of which prints the token. */
 async function tokenFromGuide({ folder }: ControlPlane): Promise<string> {
-  const [, section = ''] = readFileSync('docs/guide/install.md', 'utf8').split(
+  const [, section = ''] = readFileSync('docs/reference/service.md', 'utf8').split(
     '### A token for the service\n',
   );
   const [commands = 'false'] = /(?:^ {4}.*\n)+/m.exec(section) ?? [];
-  const shell = shellWithHelm(folder);
-  const env = { ...shell, PATH: `${dirname(binary('kubectl'))}:${shell['PATH']}`, NODE: NODE.name };
-  const { stdout } = await promisify(execFile)('sh', ['-ec', commands], { env });
+  const stdout = await runScript(folder, `NODE=${NODE.name}\n${commands}`);
   return stdout.trimEnd().split('\n').at(-1) ?? '';
 }
 

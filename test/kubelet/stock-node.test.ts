@@ -1,119 +1,33 @@
 // The main job as a user sets it up: the systemd service with the default profile, on a node as kubeadm leaves it.
 
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { ControlPlane, WHOLE_CLUSTER_NODE } from '../cluster/control-plane.ts';
+import { ControlPlane } from '../cluster/control-plane.ts';
 import { readmeCommand, readmeSettings } from '../docs/readme.ts';
-import { INSTALL, PACKAGE, packageFiles, serviceLog, unpack, untilLogged } from './installed-service.ts';
+import {
+  allowForSlowMachine,
+  INSTALL,
+  packageFiles,
+  serviceLog,
+  typeIn,
+  unpack,
+  untilLogged,
+} from './installed-service.ts';
 import { KubeletNode } from './kubelet-node.ts';
-import { MIB, type Workload } from './objects.ts';
+import { MIB } from './objects.ts';
 import { DATA, dropDataFromCache, expectJobsToComplete, FILE_MIB, writeDataFiles } from './ordinary-jobs.ts';
 import { readValues } from './read-values.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
-
-/** The README's. */
-const FACTOR = 0.8;
-const RESERVED_MIB = 300;
-const THRESHOLD_MIB = 150;
-const KUBELET_CONF = '/etc/kubernetes/kubelet.conf';
-
-const NODE = {
-  name: WHOLE_CLUSTER_NODE,
-  hostname: 'rack-4-slot-2',
-  linux: '6.1',
-  memoryMib: 2048,
-  driver: 'systemd',
-  runtime: 'runc',
-  flags: [`--hostname-override=${WHOLE_CLUSTER_NODE}`, `--system-reserved=memory=${RESERVED_MIB}Mi`],
-  configuration: {
-    readOnlyPort: 0,
-    authentication: {
-      anonymous: { enabled: false },
-      x509: { clientCAFile: '/host/ca.crt' },
-      webhook: { enabled: false },
-    },
-    evictionHard: { 'memory.available': `${THRESHOLD_MIB}Mi` },
-  },
-} as const;
-
-const PODS = [
-  { name: 'db', requestMib: 128, limitMib: 128, priority: 1000 },
-  { name: 'web', requestMib: 90, limitMib: 100, priority: 0 },
-  { name: 'cache', requestMib: 32, priority: 1000 },
-  { name: 'batch', requestMib: 0, priority: 0 },
-] as const;
-
-function workloadOf({ name, requestMib, limitMib, priority }: (typeof PODS)[number]): Workload {
-  const amounts = (mib?: number) => (mib ? { cpu: '100m', memory: `${mib}Mi` } : undefined);
-  const containers = [
-    { name: 'main', resources: { requests: amounts(requestMib), limits: amounts(limitMib) } },
-  ];
-  return { name, spec: { containers, priorityClassName: priority === 0 ? undefined : 'important' } };
-}
-
-/** memory.min, memory.low and memory.high of kubepods, its tiers, and each pod and container. */
-async function valuesOf(node: KubeletNode): Promise<Record<string, string>> {
-  const { tiers, pods } = await readValues(node);
-  const cgroups = [
-    ...tiers.map((tier) => [/(\w+)\.slice$/.exec(tier.path)?.[1], tier] as const),
-    ...pods.flatMap(({ pod: { metadata }, cgroup, containers }) => [
-      [metadata.name, cgroup] as const,
-      [`${metadata.name}/main`, containers['main']] as const,
-    ]),
-  ];
-  return Object.fromEntries(
-    cgroups.map(([name, cgroup]) => [
-      name,
-      ['min', 'low', 'high'].map((file) => cgroup?.files[`memory.${file}`]).join(' '),
-    ]),
-  );
-}
-
-/** `protection: safe` keeps a tenth of a Guaranteed container's limit free, and lets the protection of parents follow usage. */
-function expectedValues(capacityBytes: number, factor = FACTOR) {
-  const allocatableMib = capacityBytes / MIB - RESERVED_MIB;
-  const inPages = (mib: number) => Math.floor((mib * MIB) / 4096) * 4096;
-  const high = (requestMib: number, limitMib: number) =>
-    inPages(requestMib + factor * (limitMib - requestMib));
-  const values = (minMib: number, lowMib: number, highBytes?: number) =>
-    `${inPages(minMib)} ${inPages(lowMib)} ${highBytes ?? 'max'}`;
-  const known = {
-    besteffort: values(0, 0),
-    db: expect.stringMatching(/^[1-9]\d* 0 max$/),
-    'db/main': values(128 * 0.9, 0),
-    batch: values(0, 0),
-    'batch/main': values(0, 0, high(0, allocatableMib)),
-  };
-  const untouched = ['burstable', 'web', 'web/main', 'cache', 'cache/main'].map((name) => [
-    name,
-    values(0, 0),
-  ]);
-  return {
-    fromRuntime: { ...known, ...Object.fromEntries(untouched), kubepods: expect.stringMatching(/^[1-9]/) },
-    all: {
-      ...known,
-      kubepods: expect.stringMatching(/^[1-9]\d* [1-9]\d* max$/),
-      burstable: expect.stringMatching(/^0 [1-9]\d* max$/),
-      web: values(0, 90),
-      'web/main': values(0, 90, high(90, 100)),
-      cache: values(0, 32),
-      'cache/main': values(0, 32, high(32, allocatableMib)),
-    },
-  };
-}
-
-async function untilValues(node: KubeletNode, expected: object): Promise<void> {
-  await expect.poll(() => valuesOf(node), { timeout: 240_000, interval: 3000 }).toEqual(expected);
-}
-
-/** Gives the kubelet's kubeconfig a client certificate, which is where its Node's name is. */
-async function writeKubeletConf(plane: ControlPlane, { machine }: KubeletNode): Promise<void> {
-  const reachable = JSON.parse(readFileSync(join(machine.shared, 'kubeconfig'), 'utf8'));
-  const { users } = JSON.parse(plane.kubeletKubeconfig(NODE.name));
-  writeFileSync(join(machine.shared, 'kubelet.conf'), JSON.stringify({ ...reachable, users }));
-  await machine.succeed(`install -m 600 /host/kubelet.conf ${KUBELET_CONF}`);
-}
+import {
+  expectedValues,
+  KUBELET_CONF,
+  NODE,
+  PODS,
+  THRESHOLD_MIB,
+  untilValues,
+  valuesOf,
+  workloadOf,
+  writeKubeletConf,
+} from './stock-node.ts';
 
 async function expectAgreementWithConfigz(plane: ControlPlane, node: KubeletNode): Promise<void> {
   const { stdout } = await plane.kubectl('get', '--raw', `/api/v1/nodes/${NODE.name}/proxy/configz`);
@@ -146,17 +60,9 @@ async function findingsOf(node: KubeletNode): Promise<Record<string, string>> {
   return Object.fromEntries(checks.map(({ id, state, found }) => [id, `${state}: ${found}`]));
 }
 
-/** Runs a script as root in the package's directory, with a stand-in for sudo, which the machine lacks. */
-async function typeIn({ machine }: KubeletNode, script: string): Promise<void> {
-  await machine.succeed(`cd ${PACKAGE}; PATH=/opt/guest:$PATH; sudo() { "$@"; }\n${script}`);
-}
-
 /** Returns once the agent runs, in dry-run. */
 async function installAsInReadme(node: KubeletNode): Promise<void> {
-  // A minute's timeout allows for a slow machine.
-  await node.machine.succeed(`
-    mkdir -p /etc/nodeqos/nodeqos.yaml.d
-    echo 'api: {deadline: 60s}' >/etc/nodeqos/nodeqos.yaml.d/90-slow.yaml`);
+  await allowForSlowMachine(node);
   await typeIn(node, readmeCommand('install.js --kubeconfig'));
   await typeIn(node, readmeCommand('systemctl'));
   await untilLogged(node, /starts \(dry-run/);

@@ -8,21 +8,17 @@ export async function useWholeCluster<Result>(
   plane: ControlPlane,
   memoryMib: number,
   act: (node: KubeletNode) => Promise<Result>,
-  {
-    configuration,
-    kernelArgs,
-    driver = 'systemd',
-  }: Partial<Pick<NodeOptions, 'driver' | 'configuration' | 'kernelArgs'>> = {},
+  { configuration, ...differences }: Partial<Omit<NodeOptions, 'files'>> = {},
 ): Promise<Result> {
   const image = builtImage();
   const options = {
     name: WHOLE_CLUSTER_NODE,
     linux: '6.1',
     memoryMib,
-    driver,
+    driver: 'systemd',
     runtime: 'runc',
+    ...differences,
     configuration: { featureGates: { MemoryQoS: false }, ...configuration },
-    kernelArgs,
     files: [image],
   } as const;
   return await KubeletNode.use(plane, options, async (node) => {

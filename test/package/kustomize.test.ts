@@ -319,7 +319,9 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
   });
 
   it('are removed completely by the documented steps: reset first, then the deletion of what was applied', () => {
-    const removal = /\n## Removal\n(.*)/s.exec(readFileSync('docs/guide/install.md', 'utf8'))?.[1];
+    const removal = /\n### Removing the overlays\n(.*)/s.exec(
+      readFileSync('docs/reference/deployment.md', 'utf8'),
+    )?.[1];
     expect(removal).toMatch(
       /apply `overlays\/reset`.*`kubectl delete -k` the kustomization that you had applied/s,
     );
@@ -352,7 +354,7 @@ describe.skipIf(lacksKubectl())('the manifests for a cluster', () => {
     const above = mkdtempSync(join(folder, 'above-'));
     const own = join(above, 'own');
     const [, example = ''] =
-      /```yaml\n(resources:.*?)```/s.exec(readFileSync('docs/guide/install.md', 'utf8')) ?? [];
+      /```yaml\n(resources:.*?)```/s.exec(readFileSync('docs/reference/deployment.md', 'utf8')) ?? [];
     mkdirSync(own);
     writeFileSync(
       join(own, 'kustomization.yaml'),

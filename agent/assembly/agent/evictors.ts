@@ -13,7 +13,7 @@ const FAKE_KILL_TIMEOUT_MS = 2000;
 
 const MOUNT_NOT_OPEN = 'the cgroup mount cannot be opened';
 const NO_KERNEL =
-  'a fake node has no kernel, so an evicted pod exits only while nodeqos fake-tree --grow POD runs';
+  'a fake node has no kernel, so an evicted pod gets neither SIGTERM nor its grace period, and exits only while nodeqos fake-tree --grow POD runs';
 
 /** The parts of the daemon that evictors are built from. */
 interface Parts {

@@ -88,7 +88,7 @@ async function state(isMet: (state: AgentState) => boolean, what: string): Promi
   }
 }
 
-/** The steps of docs/guide/install.md, from a project that has installed the npm package. */
+/** The steps of docs/reference/service.md, from a project that has installed the npm package. */
 async function withoutPackage(): Promise<void> {
   const modules = '/root/node_modules';
   const installer = (...args: readonly string[]) =>

@@ -1,0 +1,171 @@
+// The rollout of the install guide, typed in as it stands, beside a real kubelet.
+import { expect, it, onTestFinished } from 'vitest';
+import { ControlPlane } from '../cluster/control-plane.ts';
+import { runScript } from '../cluster/helm.ts';
+import { readmeCommand } from '../docs/readme.ts';
+import { rolloutScripts, type Step } from '../docs/rollout.ts';
+import { VERSION } from '../package/support/built.ts';
+import { allowForSlowMachine, packageFiles, serviceLog, typeIn, unpack } from './installed-service.ts';
+import { KubeletNode } from './kubelet-node.ts';
+import { MIB } from './objects.ts';
+import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
+import {
+  expectedValues,
+  NODE,
+  PODS,
+  untilValues,
+  valuesOf,
+  workloadOf,
+  writeKubeletConf,
+} from './stock-node.ts';
+import { useWholeCluster } from './whole-cluster.ts';
+
+const KUBEPODS = '/sys/fs/cgroup/kubepods.slice';
+/** Below the guide's threshold of 300Mi, and far above the kubelet's. */
+const LEFT_MIB = 270;
+const PATIENTLY = { timeout: 240_000, interval: 3000 };
+
+interface Operator {
+  /** Runs a step's commands, and returns their output. */
+  take(step: Step): Promise<string>;
+  /** The log of the node's agent. */
+  log(): Promise<string>;
+  /** The output of `nodeqos plan` on the node. */
+  plan(): Promise<string>;
+}
+
+/** Lowers the limit of kubepods until `act` is done. */
+async function duringShortage({ machine }: KubeletNode, act: () => Promise<unknown>): Promise<void> {
+  const setLimit = (bytes: string) =>
+    machine.succeed(`systemctl set-property --runtime kubepods.slice MemoryMax=${bytes}`);
+  const limit = (await machine.succeed(`cat ${KUBEPODS}/memory.max`)).trim();
+  const cache = `$(awk '/^(in)?active_file / { sum += $2 } END { print sum }' ${KUBEPODS}/memory.stat)`;
+  await setLimit(`$(($(<${KUBEPODS}/memory.current) - ${cache} + ${LEFT_MIB * MIB}))`);
+  await act();
+  await setLimit(limit);
+}
+
+async function livePods(node: KubeletNode): Promise<readonly string[]> {
+  return (await node.pods())
+    .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && status.phase === 'Running')
+    .map(({ metadata }) => metadata.name);
+}
+
+async function expectUntouched(node: KubeletNode): Promise<void> {
+  expect(new Set(Object.values(await valuesOf(node)))).toEqual(new Set(['0 0 max']));
+  expect(await node.machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low')).toBe('0\n');
+}
+
+/** Takes all steps. The first one has to print `checked`. */
+async function followRollout(
+  node: KubeletNode,
+  { take, log, plan }: Operator,
+  checked: RegExp,
+): Promise<void> {
+  const untilLogged = (line: RegExp) => expect.poll(log, PATIENTLY).toMatch(line);
+  await node.startPods(PODS.map(workloadOf));
+  const recommended = expectedValues(Number.parseInt((await node.facts()).capacity, 10) * 1024).all;
+
+  expect(await take('check')).toMatch(checked);
+  await take('dry-run');
+  await untilLogged(/would write memory.low of default\/web/);
+  expect(await take('read')).toMatch(
+    /would write .* 0 missing.* [1-9]\d* values to write.*No container would be throttled/s,
+  );
+  await expectUntouched(node);
+
+  for (const step of ['enforce on a few', 'enforce everywhere'] as const) {
+    await take(step);
+    await untilValues(node, recommended);
+    await expect.poll(plan, PATIENTLY).toMatch(/^0 values to write/m);
+  }
+
+  await take('trial of evictions');
+  await duringShortage(node, () => untilLogged(/would evict default\/batch/));
+  expect(await livePods(node)).toEqual(['batch', 'cache', 'db', 'web']);
+  await untilValues(node, recommended);
+
+  await take('evictions on');
+  await untilLogged(/evictions: enabled; thresholds: memory.available < 300Mi/);
+  await duringShortage(node, () => untilLogged(/evicted default\/batch/));
+  await expect.poll(async () => (await node.pods()).length, PATIENTLY).toBe(3);
+
+  await take('evictions off');
+  await expect
+    .poll(async () => (await log()).match(/evictions: .*/g)?.at(-1), PATIENTLY)
+    .toMatch(/^evictions: dry-run/);
+  expect(await node.taints()).toEqual([]);
+  await take('restore');
+  await expectUntouched(node);
+  await take('uninstall');
+  await expect
+    .poll(async () => (await node.machine.run("pgrep -f '[n]odeqos.* run'")).status, PATIENTLY)
+    .toBe(1);
+  await expectUntouched(node);
+  expect(await livePods(node)).toEqual(['cache', 'db', 'web']);
+}
+
+async function startPlane(): Promise<ControlPlane> {
+  const plane = await ControlPlane.startWhole();
+  onTestFinished(() => plane.stop());
+  await plane.kubectl('create', 'priorityclass', 'important', '--value=1000');
+  return plane;
+}
+
+it.runIf(IS_LONG)(
+  'the rollout with systemd writes the recommended values, evicts only after its last step, and is undone',
+  async () => {
+    const plane = await startPlane();
+    const scripts = rolloutScripts('systemd');
+    await KubeletNode.use(plane, { ...NODE, files: packageFiles(plane) }, async (node) => {
+      await unpack(node);
+      await writeKubeletConf(plane, node);
+      await allowForSlowMachine(node);
+      const operator = {
+        take: (step: Step) => typeIn(node, scripts[step]),
+        log: () => serviceLog(node),
+        plan: () => typeIn(node, 'nodeqos plan'),
+      };
+      try {
+        await followRollout(node, operator, / 0 missing/);
+      } finally {
+        console.log(await serviceLog(node));
+      }
+    });
+  },
+  NODE_TIMEOUT_MS,
+);
+
+it.runIf(IS_LONG)(
+  'the rollout with Helm writes the recommended values, evicts only after its last step, and is undone',
+  async () => {
+    const plane = await startPlane();
+    const scripts = rolloutScripts('Helm');
+    const kubectl = async (...args: readonly string[]) =>
+      (await plane.kubectl('-n', 'nodeqos', ...args)).stdout;
+    const agent = async () =>
+      (
+        await kubectl(
+          'get',
+          'pods',
+          '-l',
+          'app.kubernetes.io/name in (nodeqos,nodeqos-enforce)',
+          '-o',
+          'name',
+        )
+      ).trim();
+    const operator = {
+      // platforms.test.ts pushes the image. This node has it already.
+      take: (step: Step) =>
+        runScript(plane.folder, scripts[step].replace(readmeCommand('npm run image'), '')),
+      log: async () => await kubectl('logs', await agent()),
+      plan: async () => await kubectl('exec', await agent(), '--', 'nodeqos', 'plan'),
+    };
+    const follow = async (node: KubeletNode) => {
+      await node.machine.succeed(`ctr -n k8s.io images tag {localhost,registry.example}/nodeqos:${VERSION}`);
+      await followRollout(node, operator, /^default\/web +Burstable.*No container would be throttled/ms);
+    };
+    await useWholeCluster(plane, NODE.memoryMib, follow, NODE);
+  },
+  NODE_TIMEOUT_MS,
+);
