@@ -1,7 +1,8 @@
-// The agent as the overlay `protect` ships it: on the packaged Node.js, with pods from an API server.
+// The agent with the recommended setup, as the chart ships it: on the packaged Node.js, with pods from an API server.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { QosClass } from '#cgroup/tree/layout.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { nodeRuntime } from '#systemd/deb/runtime.ts';
 import { AGENT, kubeconfigOf, SECRET_TOKEN } from '../fakes/api-server/agent-client.ts';
 import { ApiServer } from '../fakes/api-server/api-server.ts';
@@ -16,7 +17,7 @@ execFileSync('sync', [binary]);
 execFileSync('dd', [`if=${binary}`, 'iflag=nocache', 'count=0', 'status=none']);
 
 const SETTINGS = `
-profile: protect
+${recommendedSettings()}
 pods: {source: api}
 api: {kubeconfig: /kubeconfig}
 page: {listen: "127.0.0.1:0"}

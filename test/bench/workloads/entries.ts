@@ -1,6 +1,9 @@
 import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import { type StoryName, THROTTLING_FACTOR } from './stories.ts';
 
+/** Beside a kubelet, the default profile only logs its evictions. */
+const ONLY_LOGGED = { evictor: 'dry' } as const;
+
 /** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
 export const VARIANTS = {
   alone: undefined,
@@ -8,13 +11,9 @@ export const VARIANTS = {
   kubelet: {
     mode: 'enforce',
     memoryQos: { throttlingFactor: THROTTLING_FACTOR, reservationPolicy: 'TieredReservation' },
+    eviction: ONLY_LOGGED,
   },
-  // The README's setup. Beside a kubelet, its evictions would only be logged.
-  recommended: {
-    mode: 'enforce',
-    memoryQos: RECOMMENDED,
-    eviction: { evictor: 'dry' },
-  },
+  recommended: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
   protect: { mode: 'enforce', profile: 'protect' },
   throttled: { mode: 'enforce', profile: 'protect', memoryQos: { throttlingFactor: THROTTLING_FACTOR } },
 } as const;
