@@ -139,14 +139,14 @@ it(
 
       const restoreFloor = await chart.raiseFloor();
       await chart.install('profile=protect,mode=enforce,conditions=true');
-      await chart.expectPageCacheHarmless();
+      if (IS_FULL) await chart.expectPageCacheHarmless();
       await expectResetsRepaired(node, 'report');
       const areServicesProtected = async (): Promise<boolean> =>
         Number(await node.machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low')) > 0;
       await node.machine.succeed('systemctl daemon-reload');
       await node.until('the services are protected after a daemon-reload', areServicesProtected);
       await chart.expectCommandsToSeeTheNode();
-      await chart.expectNoStandInForBudget();
+      if (IS_FULL) await chart.expectNoStandInForBudget();
       await chart.expectJobEvicted();
       await chart.expectCleanRemoval();
       await restoreFloor();

@@ -4,7 +4,7 @@ import { checkSeed } from './check-seed.ts';
 import { simulate } from './simulation.ts';
 
 /** many-seeds.test.ts has the next ones. */
-const SEEDS = Array.from({ length: 4 }, (_, index) => index + 1);
+const SEEDS = Array.from({ length: sized(2, 4) }, (_, index) => index + 1);
 const TICKS = numberFrom('NODEQOS_SIM_TICKS') ?? 2000;
 const ONE_SEED = numberFrom('NODEQOS_SIM_SEED');
 
@@ -24,7 +24,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
     timeout: 600_000,
   }, async () => {
     const ticks = sized(600, TICKS);
-    for (const seed of SEEDS.slice(0, sized(2, 4))) {
+    for (const seed of SEEDS) {
       const [first, second, reversed] = [
         await simulate({ seed, ticks }),
         await simulate({ seed, ticks }),
@@ -41,7 +41,7 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
   });
 
   it('touches nothing in dry-run', { timeout: 600_000 }, async () => {
-    for (const seed of SEEDS.slice(0, sized(2, 4))) {
+    for (const seed of SEEDS) {
       const { counts } = await checkSeed({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);
       expect(counts['touches'] ?? 0).toBe(0);

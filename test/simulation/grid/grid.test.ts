@@ -13,8 +13,8 @@ function inBatches(scenes: readonly Scene[]) {
 }
 
 it.each([
-  ['sample', 'grid', 4, 200],
-  ['sample', 'varied', 9, 150],
+  ['sample', 'grid', 4, 100],
+  ['sample', 'varied', 4, 100],
   ['full size', 'grid', 2072, 23_296],
   ['full size', 'varied', 228, 4000],
 ] as const)(

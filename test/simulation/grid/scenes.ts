@@ -161,8 +161,8 @@ export function scenesOf(isFull: boolean): {
   const drawn = (count: number, isVaried: boolean) =>
     Array.from({ length: count }, (_, at) => sceneOf(at + 1, isVaried));
   return {
-    grid: isFull ? GRID.flatMap(withEachTaint) : drawn(200, false),
-    varied: drawn(isFull ? 4000 : 150, true),
+    grid: isFull ? GRID.flatMap(withEachTaint) : drawn(100, false),
+    varied: drawn(isFull ? 4000 : 100, true),
   };
 }
 

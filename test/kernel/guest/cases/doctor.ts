@@ -74,6 +74,7 @@ export const DOCTOR_CASES: readonly KernelCase[] = [
   },
   {
     name: 'doctor tells values of nodeqos from those of others',
+    isFullOnly: true,
     run: () => onNode(valuesToldApart),
   },
 ];

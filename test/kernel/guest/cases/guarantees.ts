@@ -182,10 +182,12 @@ export const GUARANTEE_CASES: readonly KernelCase[] = [
   },
   {
     name: 'safety: a number that could not be read is not zero: a blind agent says so and evicts nobody',
+    isFullOnly: true,
     run: () => onNode(blindWaits),
   },
   {
     name: 'safety: the same node gives the same answer, in whatever order its pods are listed',
+    isFullOnly: true,
     run: () => onNode(sameAnswers),
   },
 ];

@@ -150,6 +150,7 @@ async function slowLeakIsAnnounced(node: TestNode, notes: Notes): Promise<void> 
 export const HONEST_CASES: readonly KernelCase[] = [
   {
     name: 'lookahead: a leaking pod is evicted before the threshold',
+    isFullOnly: true,
     run: (notes) => onNode((node) => leakIsEvictedEarly(node, notes)),
   },
   {

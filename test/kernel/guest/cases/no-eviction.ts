@@ -116,30 +116,20 @@ async function slowReadsAreTold(node: TestNode, notes: Notes): Promise<void> {
   }
 }
 
-type Test = (node: TestNode, notes: Notes) => Promise<void>;
-
-const CASES: readonly (readonly [name: string, test: Test, kernels?: KernelCase['kernels']])[] = [
-  [
-    'a node that swings around a threshold within its grace evicts nobody, and its condition stays',
-    swingsAround,
-  ],
-  [
-    'reads that take seconds: no sign of life while one hangs, one after each look, and evictions go on',
-    slowReadsAreTold,
-    FULL_KERNEL,
-  ],
-];
-
 export const NO_EVICTION_CASES: readonly KernelCase[] = [
-  ...CASES.map(
-    ([name, test, kernels]): KernelCase => ({
-      name,
-      kernels,
-      run: (notes) => onNode((node) => test(node, notes)),
-    }),
-  ),
+  {
+    name: 'a node that swings around a threshold within its grace evicts nobody, and its condition stays',
+    run: (notes) => onNode((node) => swingsAround(node, notes)),
+  },
+  {
+    name: 'reads that take seconds: no sign of life while one hangs, one after each look, and evictions go on',
+    kernels: FULL_KERNEL,
+    isFullOnly: true,
+    run: (notes) => onNode((node) => slowReadsAreTold(node, notes)),
+  },
   {
     name: "a pod that only reads is shown with the kubelet's number and the kernel's in record, line, ranking and explanation",
+    isFullOnly: true,
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsShown(node, notes))),
   },
 ];

@@ -142,7 +142,6 @@ async function pidIsReusedInGrace(node: TestNode): Promise<void> {
 type Test = (node: TestNode, notes: Notes) => Promise<void>;
 
 const CASES: readonly (readonly [name: string, test: Test])[] = [
-  ['memory that is there again at the second look, right before the eviction, saves the pod', calledOff],
   [
     'safety: a pod whose cgroup is made anew after it was chosen and before it is held is not touched',
     remadeBeforeHeld,
@@ -151,7 +150,11 @@ const CASES: readonly (readonly [name: string, test: Test])[] = [
   ['a process that gets the PID of one that has ended during the grace is not signalled', pidIsReusedInGrace],
 ];
 
-export const SECOND_LOOK_CASES: readonly KernelCase[] = CASES.map(([name, test]) => ({
-  name,
-  run: (notes) => onNode((node) => test(node, notes)),
-}));
+export const SECOND_LOOK_CASES: readonly KernelCase[] = [
+  {
+    name: 'memory that is there again at the second look, right before the eviction, saves the pod',
+    isFullOnly: true,
+    run: (notes) => onNode((node) => calledOff(node, notes)),
+  },
+  ...CASES.map(([name, test]): KernelCase => ({ name, run: (notes) => onNode((node) => test(node, notes)) })),
+];

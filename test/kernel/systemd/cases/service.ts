@@ -242,11 +242,14 @@ export const SERVICE_CASES: readonly KernelCase[] = [
     running,
     watchdogBringsItBack,
   ),
-  serviceCase(
-    'killed, is started again and adopts; stopped, leaves or restores as onStop says',
-    running,
-    restartsAndStops,
-  ),
+  {
+    ...serviceCase(
+      'killed, is started again and adopts; stopped, leaves or restores as onStop says',
+      running,
+      restartsAndStops,
+    ),
+    isFullOnly: true,
+  },
   serviceCase(
     'keeps the pages of its program while the whole machine is reclaimed, for its slice does',
     stopped,

@@ -285,6 +285,7 @@ export const WRITER_CASES: readonly KernelCase[] = [
   },
   {
     name: "the service's own user sets limits through systemd by the polkit rule of the package, across a daemon-reload",
+    isFullOnly: true,
     run: withTheRule,
   },
   {
