@@ -65,6 +65,7 @@ const RELEASES = [
   '0.9.0',
   '0.10.0',
   '0.11.0',
+  '0.12.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -157,6 +158,7 @@ describe.each([
   ['0.9.0', 9289],
   ['0.10.0', 9534],
   ['0.11.0', 9838],
+  ['0.12.0', 9815],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);
