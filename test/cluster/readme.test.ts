@@ -55,7 +55,7 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
     expect(await agentsAfter(scripts['trial of evictions'])).toBe('enforce, act with evictor dry');
     expect(await agentsAfter(scripts['evictions on'])).toBe('enforce, act with evictor auto');
     expect(await agentsAfter(scripts['evictions off'])).toBe('enforce, observe with evictor dry');
-    expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor auto');
+    expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor dry');
     await runHelmOf(scripts.uninstall);
     expect((await get('daemonsets')).items).toEqual([]);
   });

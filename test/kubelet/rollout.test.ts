@@ -70,7 +70,7 @@ async function followRollout(
   await take('dry-run');
   await untilLogged(/would write memory.low of default\/web/);
   expect(await take('read')).toMatch(
-    /would write .* 0 missing.* [1-9]\d* values to write.*No container would be throttled/s,
+    /would write .* yes +Throttling .* yes +Protection .*\n[1-9]\d* values to write.*No container would be throttled/s,
   );
   await expectUntouched(node);
 
@@ -127,7 +127,7 @@ it.runIf(IS_LONG)(
         plan: () => typeIn(node, 'nodeqos plan'),
       };
       try {
-        await followRollout(node, operator, / 0 missing/);
+        await followRollout(node, operator, /^ +yes +Memory QoS: plan .*\n +yes +Memory QoS: writes /m);
       } finally {
         console.log(await serviceLog(node));
       }
