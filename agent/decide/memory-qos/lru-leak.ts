@@ -37,7 +37,7 @@ export function lruConsequence(kernel: Kernel): string {
 export function lruRemedy(areServicesProtected: boolean): string {
   return areServicesProtected
     ? 'if your databases depend on page cache, have the node boot with the classic LRU, as "The two LRUs" in the guide describes; never switch a node with running pods, in either direction, because that gets pods OOM-killed'
-    : `keep this LRU while the system's services have no memory.low; in enforce mode, they get one with ${recommendedSettings()}, unless memoryQos.protectServices is false`;
+    : `keep this LRU until the system's services have a memory.low, and then run nodeqos doctor again; they get one once the agent enforces ${recommendedSettings()}, unless memoryQos.protectServices is false`;
 }
 
 /** Warns of the multi-generational LRU, but only if memory.low is the pods' only protection. */

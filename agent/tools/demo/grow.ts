@@ -70,5 +70,5 @@ export async function growUntilEviction(
 function whyNotEvicted(isOwnLimit: boolean, availableBytes: bigint): string {
   return isOwnLimit
     ? `It reached its memory limit with ${humanBytes(availableBytes)} still available. For a shortage, grow a pod without a limit, or add a smaller --memory-capacity.`
-    : 'Memory ran out. An agent evicts only with --enforce; its log says what it decided.';
+    : 'Memory ran out. An agent in dry-run evicts nothing, and by default neither does one beside a kubelet; its log says what it decided.';
 }
