@@ -70,7 +70,7 @@ describe.concurrent('run --enforce when memory runs short', () => {
       );
       expect(agent.stderr).not.toContain('--grow');
       on.kernel.use(FLOUR.leaf, SHORT_MIB);
-      await agent.says('an evicted pod exits only while nodeqos fake-tree --grow POD runs');
+      await agent.says('its grace period, and exits only while nodeqos fake-tree --grow POD runs');
     }),
   );
 
