@@ -11,7 +11,9 @@ const REMEDY = /are left as they are; set api\.kubeconfig/;
 /** A Burstable pod that requests 90Mi of its limit of 100Mi, and a Guaranteed one of 200Mi, in a runtime and in the node's pod list. */
 async function startNode(annotations: Record<string, string> = OF_KUBELET) {
   const runtime = await FakeCriServer.started();
-  onTestFinished(() => runtime.remove());
+  onTestFinished(() => {
+    runtime.remove();
+  });
   const pod = (name: string, uid: string, requestMib: number, limitMib: number) => {
     const qosClass = requestMib === limitMib ? 'Guaranteed' : 'Burstable';
     const sandbox = runtime.pod({ name, namespace: 'default', uid, qosClass, annotations });
@@ -81,7 +83,9 @@ describe.each([
 /** A Guaranteed pod with containers of 300Mi and 40Mi, and 24Mi of overhead. The larger container is between two restarts. */
 async function restartingPod() {
   const runtime = await FakeCriServer.started();
-  onTestFinished(() => runtime.remove());
+  onTestFinished(() => {
+    runtime.remove();
+  });
   const metadata = { name: 'queue', namespace: 'default', uid: 'c1' };
   const sandbox = runtime.pod({ ...metadata, qosClass: 'Guaranteed', annotations: OF_KUBELET });
   const parts = Object.entries({ broker: 300, exporter: 40 }).map(([name, mib]) => ({

@@ -27,11 +27,11 @@ const PATIENTLY = { timeout: 240_000, interval: 3000 };
 
 interface Operator {
   /** Runs a step's commands, and returns their output. */
-  take(step: Step): Promise<string>;
+  readonly take: (step: Step) => Promise<string>;
   /** The log of the node's agent. */
-  log(): Promise<string>;
+  readonly log: () => Promise<string>;
   /** The output of `nodeqos plan` on the node. */
-  plan(): Promise<string>;
+  readonly plan: () => Promise<string>;
 }
 
 /** Lowers the limit of kubepods until `act` is done. */

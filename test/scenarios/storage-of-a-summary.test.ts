@@ -95,7 +95,7 @@ describe.each(['kubelet', 'protect'])('with profile %s, status, rank and explain
   ])('name the pod that the agent evicts for %s', async (limit, ofPod) => {
     const { said, eviction } = await answers(await built(), ofPod);
     expect(eviction).toMatchObject({ name: 'build', signal: limit });
-    const message = String(eviction?.['message']);
+    const message = eviction?.['message'] as string;
     for (const { text, overStorageLimit } of said) {
       expect(overStorageLimit).toEqual([{ pod: 'default/build', limit, message, reason: null, why: null }]);
       expect(text).toContain(

@@ -295,7 +295,9 @@ describe('fake-tree refuses', () => {
 
 it('gives a container with only current and inactiveFile their difference as its working set', async () => {
   const inputs = new CommandInputs();
-  onTestFinished(() => inputs.remove());
+  onTestFinished(() => {
+    inputs.remove();
+  });
   const root = `${inputs.folder}/node`;
   const pod = { kind: 'Pod', metadata: { name: 'web' }, spec: { containers: [{ name: 'app' }] } };
   const usage = inputs.write('usage.yaml', 'default/web/app: {current: 700Mi, inactiveFile: 450Mi}');

@@ -214,7 +214,10 @@ describe('a source that can be watched', () => {
       for (const listener of listeners)
         listener({ kind: 'pods', snapshot: { ...read(...names), source: 'api' } });
     };
-    const watch = async (listener: (update: PodUpdate) => void) => void listeners.push(listener);
+    const watch = (listener: (update: PodUpdate) => void) => {
+      listeners.push(listener);
+      return Promise.resolve();
+    };
     return { api: Object.assign(source, { watch }), listeners, send };
   }
 

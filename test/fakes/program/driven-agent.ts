@@ -28,7 +28,9 @@ export class DrivenAgent {
   static async start(node: LivingNode): Promise<DrivenAgent> {
     const [io, clock] = [new RecordingIo(), new PatientClock()];
     io.err = io.out.bind(io);
-    io.warn = (message) => io.out(`warning: ${message}\n`);
+    io.warn = (message) => {
+      io.out(`warning: ${message}\n`);
+    };
     const unset = { mode: undefined, intervalMs: undefined, auditLog: undefined, page: undefined };
     const params = { ...onNodeParams({ root: node.root }), ...unset, listen: 'none', once: false };
     const agent = new DrivenAgent(node, await createDaemon(params, io, clock), io, clock);

@@ -38,7 +38,7 @@ export function readerOf(node: SceneNode, { accounting }: EvictionPolicy): NodeR
     },
     memAvailableBytes: () => inUnits('memory', node.shown('memory')),
     pods: () => {
-      const key = node.listed.map((pod) => `${pod.name} ${isDeleted(pod)}`).join();
+      const key = node.listed.map((pod) => `${pod.name} ${String(isDeleted(pod))}`).join();
       if (key !== list.key) list = { key, pods: node.listed.map((pod) => listedPod(pod, isDeleted(pod))) };
       return { pods: list.pods, ageMs: 0 };
     },

@@ -46,17 +46,19 @@ export class ChangingNode {
   }
 
   async change(): Promise<void> {
-    const changes = [
-      () => this.#startKubelet(),
-      () => this.#startKubelet(),
-      () => this.#stopKubelet(),
+    const changes: readonly (() => Promise<void> | void)[] = [
+      this.#startKubelet.bind(this),
+      this.#startKubelet.bind(this),
+      this.#stopKubelet.bind(this),
       () => this.#setApi(this.#isUp.api !== true),
       () => this.#setRuntime(this.#isUp.runtime !== true),
-      () => this.#setCertificate(this.#isUp.certificate !== true || this.random.chance(0.5)),
-      () => this.#writeKubeletFile(),
-      () => this.#publish(),
-      () => this.#configure(),
-      () => this.#changeMachine(),
+      () => {
+        this.#setCertificate(this.#isUp.certificate !== true || this.random.chance(0.5));
+      },
+      this.#writeKubeletFile.bind(this),
+      this.#publish.bind(this),
+      this.#configure.bind(this),
+      this.#changeMachine.bind(this),
     ];
     await this.random.pick(changes)?.();
   }
@@ -64,14 +66,11 @@ export class ChangingNode {
   /** An agent keeps what it last knew of a peer that is away, so the two are compared while the peers answer. */
   async bringPeersBack(): Promise<void> {
     const hasCluster = this.#credentials !== 'none';
-    const steps = [
-      async () => (this.#isUp.api !== true && hasCluster ? this.#setApi(true) : undefined),
-      async () => (this.#isUp.runtime === true ? undefined : this.#setRuntime(true)),
-      async () => (this.#isUp.kubelet ?? !hasCluster) || this.#startKubelet(),
-      async () => (this.#isUp.certificate ?? !hasCluster) || this.#setCertificate(true),
-      async () => this.node.api.store.get('nodes', this.node.name) ?? this.#publish(),
-    ];
-    for (const step of steps) await step();
+    if (hasCluster && this.#isUp.api !== true) await this.#setApi(true);
+    if (this.#isUp.runtime !== true) await this.#setRuntime(true);
+    if (!(this.#isUp.kubelet ?? !hasCluster)) this.#startKubelet();
+    if (!(this.#isUp.certificate ?? !hasCluster)) this.#setCertificate(true);
+    if (this.node.api.store.get('nodes', this.node.name) === undefined) this.#publish();
   }
 
   #startKubelet(): void {
