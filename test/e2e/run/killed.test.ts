@@ -109,7 +109,12 @@ async function expectRestored(node: ChurningNode): Promise<void> {
   expect(node.changed()).toEqual([]);
   const journal = readJournalFile(node.state, node.liveCgroups);
   expect(journal.kind === 'read' ? journal.reading.journal.records.size : -1).toBe(0);
-  expect(readdirSync(node.state).filter((name) => name.startsWith('lock'))).toEqual([]);
+  // A run that is killed as it creates its owner file leaves it empty. That file stays, since a live process could be about to fill it.
+  const isEmptyOwnerFile = (name: string) =>
+    /^lock\.[0-9a-f]{36}$/.test(name) && readFileSync(join(node.state, name), 'utf8') === '';
+  expect(
+    readdirSync(node.state).filter((name) => name.startsWith('lock') && !isEmptyOwnerFile(name)),
+  ).toEqual([]);
 }
 
 /** Not waited for in a way that would stop the node's kernel. */
