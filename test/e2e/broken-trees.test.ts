@@ -236,9 +236,7 @@ describe('a node that is none of cgroup v2', () => {
       ]) {
         const { status, stdout, stderr } = await runCommand(args);
         expect([status, stdout]).toEqual([69, '']);
-        const sentences = stderr
-          .split('\n')
-          .filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
+        const sentences = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
         expect(sentences).toEqual([
           expect.stringMatching(/^nodeqos: this node is a cgroup v1 or hybrid host: /),
         ]);

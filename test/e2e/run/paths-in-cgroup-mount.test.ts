@@ -22,7 +22,7 @@ async function refusal(status: number, ...args: readonly string[]): Promise<stri
   const run = await runCommand([...args, '--root', on.node.root]);
   expect([run.status, run.stdout], run.stderr).toEqual([status, '']);
   expect(on.node.traces()).toEqual(before);
-  const sentences = run.stderr.split('\n').filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
+  const sentences = run.stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
   expect(sentences).toHaveLength(1);
   return (sentences[0] ?? '').replaceAll(on.node.root, 'NODE');
 }

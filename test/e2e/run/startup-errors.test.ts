@@ -28,7 +28,7 @@ async function refusal(status: number, ...args: readonly string[]): Promise<stri
   expect([run.status, run.stdout], run.stderr).toEqual([status, '']);
   expect(run.stderr).not.toMatch(/^\s+at /m);
   expect(on.node.traces()).toEqual(before);
-  const sentences = run.stderr.split('\n').filter((line) => line !== '' && !/^(\S+Z )?warning: /.test(line));
+  const sentences = run.stderr.split('\n').filter((line) => line !== '' && !line.startsWith('warning: '));
   expect(sentences).toHaveLength(1);
   return (sentences[0] ?? '').replaceAll(on.node.root, 'NODE');
 }

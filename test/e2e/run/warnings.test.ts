@@ -18,9 +18,7 @@ afterEach(async () => {
 async function warnings(...args: readonly string[]): Promise<readonly string[]> {
   const run = await runCommand(['run', '--once', '--listen', 'none', '--root', on.node.root, ...args]);
   expect(run.status, run.stderr).toBe(0);
-  // The bundle begins each line with the time.
   return run.stderr
-    .replace(/^\S+Z /gm, '')
     .split('\n')
     .filter((line) => line.startsWith('warning: '))
     .map((line) => line.replaceAll(on.node.root, 'NODE').slice('warning: '.length));
