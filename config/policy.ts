@@ -144,7 +144,7 @@ export function followsUsage(policy: Reservation & Pick<MemoryQosPolicy, 'protec
   return policy.protection === 'safe' && protectsRequests(policy);
 }
 
-/** Whether pods have the protection of `protect`: a memory.low of their requests, under parents that follow their usage. */
+/** Whether pods have the recommended protection, as under `protect`: a memory.low of their requests, under parents that follow their usage. */
 export function isSafeSoft(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
   return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
 }

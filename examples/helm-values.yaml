@@ -1,6 +1,6 @@
 # The recommended values for the Helm chart. Give them to `helm install` with -f, so that the dry run shows what is enforced later.
 config:
   memoryQos:
-    reservationPolicy: TieredReservation
+    reservationPolicy: Soft
     throttlingFactor: 0.8
     protection: safe

@@ -117,7 +117,8 @@ export const WHAT_IF_OPTIONS = {
   'reservation-policy': {
     choices: ['None', 'TieredReservation', 'Soft'],
     requiresArg: true,
-    describe: 'memoryReservationPolicy; Soft protects every request with memory.low, as profile protect does',
+    describe:
+      'memoryReservationPolicy; Soft protects every request with memory.low alone, and is recommended',
   },
   protection: {
     choices: ['kubelet', 'safe'],

@@ -7,6 +7,7 @@ export interface ReleaseRules {
   readonly name: string;
   /**
    * Whether Burstable pods get memory.low. Under Hard and under the rules of releases before 1.36, they get memory.min instead.
+   * Soft is the same under every release.
    */
   readonly isTiered: boolean;
   /** Whether kubepods gets a memory.low if `isTiered`. Without one, the pods' memory.low has no effect in node-wide reclaim. */
@@ -26,7 +27,9 @@ export function releaseRules({
 }: MemoryQosPolicy): ReleaseRules {
   return {
     name: `kubelet 1.${kubeletMinor}`,
-    isTiered: kubeletMinor >= FIRST_TIERED_MINOR && memoryReservationPolicy !== 'Hard',
+    isTiered:
+      memoryReservationPolicy === 'Soft' ||
+      (kubeletMinor >= FIRST_TIERED_MINOR && memoryReservationPolicy !== 'Hard'),
     hasRootLow: kubeletMinor >= 37 || memoryReservationPolicy === 'Soft',
     throttlesWithoutResources: kubeletMinor >= 37,
     throttlesPods: kubeletMinor >= 37,

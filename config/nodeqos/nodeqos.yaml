@@ -66,10 +66,11 @@ kind: NodeQosConfiguration
 #memoryQos:
 #  enabled: true
 #  # Recommended: set these two, and protection: safe. They override the KubeletConfiguration, which needs no change.
-#  # Profile protect: no factor of its own, and memory.low for all requests.
+#  # Profile protect: no factor of its own, and Soft.
 #  # throttlingFactor: 0.8
-#  # reservationPolicy: TieredReservation
-#  # kubelet: the kubelet's own layout, which can get a pod OOM-killed; safe: min and low stay below limits and what is used.
+#  # Soft: memory.low for all requests. TieredReservation: memory.min for those of Guaranteed pods, as in the kubelet.
+#  # reservationPolicy: Soft
+#  # kubelet: the kubelet's own layout, whose memory.min can get a pod OOM-killed; safe: min and low stay below limits and what is used.
 #  # Profile protect: safe.
 #  protection: kubelet
 #  # What safe leaves of a container's limit without memory.min.

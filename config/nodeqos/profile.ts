@@ -93,7 +93,9 @@ function evictionProblems({ eviction }: NodeQosDocument): readonly ConfigProblem
 function layoutProblems({ memoryQos }: NodeQosDocument): readonly ConfigProblem[] {
   if (memoryQos.protection === 'safe' || memoryQos.reservationPolicy === 'None') return [];
   const message =
-    "the protect profile does not enable protection with the kubelet's layout, because that layout can get a pod OOM-killed; delete this line";
+    memoryQos.reservationPolicy === 'Soft'
+      ? "with the kubelet's layout, unused requests protect the page cache of other pods, and the system's services get no protection; delete this line"
+      : "the protect profile does not enable protection with the kubelet's layout, because that layout can get a pod OOM-killed; delete this line";
   return [{ path: ['memoryQos', 'protection'], message }];
 }
 

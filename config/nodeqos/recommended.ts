@@ -2,7 +2,7 @@
 // give the kubelet's exact values.
 
 export const RECOMMENDED = {
-  reservationPolicy: 'TieredReservation',
+  reservationPolicy: 'Soft',
   throttlingFactor: 0.8,
   protection: 'safe',
 } as const;

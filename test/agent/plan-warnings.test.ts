@@ -212,7 +212,7 @@ describe('the warning about unused protection that leaks to other pods', () => {
       {
         code: 'protection-leak',
         message:
-          '7Ki of the memory.min of kubepods is requested but unused, and the kernel passes it on to Burstable and BestEffort pods, so system services would lose their page cache before those pods do; add --protection safe, or set memoryQos.protection: safe',
+          '7Ki of the memory.min of kubepods is requested but unused, and the kernel passes it on to Burstable and BestEffort pods, so system services would lose their page cache before those pods do; add --protection safe, or set memoryQos.protection: safe, preferably with the reservation policy Soft, which gives pods no memory.min',
         cgroup: 'kubepods.slice',
         pod: null,
       },

@@ -203,6 +203,11 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
   it.each([
     [[], true],
     [['--set', 'config.memoryQos.reservationPolicy=TieredReservation'], true],
+    [
+      ['-f', 'examples/helm-values.yaml', '--set', 'config.memoryQos.reservationPolicy=TieredReservation'],
+      true,
+    ],
+    [['--set', 'config.memoryQos.reservationPolicy=Soft'], true],
     [['-f', 'examples/helm-values.yaml'], false],
     [['--set', 'profile=protect'], false],
     [['--set', 'config.memoryQos.reservationPolicy=None'], false],

@@ -12,8 +12,10 @@ import type { PlanInputs } from './plan-inputs.ts';
 
 const NEARLY_FULL_PERCENT = 90n;
 
+const WITH_SOFT = 'preferably with the reservation policy Soft, which gives pods no memory.min';
+
 /** An explicit `protection: kubelet` overrides the profile, so this remedy is right under either profile. */
-export const SAFE_REMEDY = 'add --protection safe, or set memoryQos.protection: safe';
+export const SAFE_REMEDY: string = `add --protection safe, or set memoryQos.protection: safe, ${WITH_SOFT}`;
 
 interface PodAtRisk {
   readonly pod: Pod;
@@ -64,5 +66,5 @@ function nearlyFull(
 function remedyFor(pod: Pod, policy: MemoryQosPolicy): string {
   const override = overrideOf(pod, 'protection', policy.overrides);
   if ((override?.value ?? policy.protection) === 'safe') return 'raise memoryQos.headroom';
-  return override === undefined ? SAFE_REMEDY : `change ${override.source} to safe`;
+  return override === undefined ? SAFE_REMEDY : `change ${override.source} to safe, ${WITH_SOFT}`;
 }

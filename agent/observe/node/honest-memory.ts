@@ -60,7 +60,7 @@ export function scanMemory(
   { swapFreeBytes }: MemoryTotals,
   swapOf?: MemoryScan,
 ): MemoryScan {
-  // The memory.low that `protect` gives to pods and services leaves their cache available. Only its rule counts the active part as used.
+  // Under Soft with `protection: safe`, the pods' cache stays available. Only the rule of `protect` counts its active part as used.
   const except = podsGiveWay || (policy !== undefined && isSafeSoft(policy)) ? layout.kubepods : undefined;
   const lowOnlyIn = policy?.protectsServices === true ? (layout.ancestors[0] ?? layout.kubepods) : '';
   const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true, lowOnlyIn);

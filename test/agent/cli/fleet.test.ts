@@ -63,6 +63,20 @@ describe('fleet over captures', () => {
     expect(stdout).not.toContain('\u001b');
   });
 
+  it('plans with the Soft of nodeqos.yaml as with that of the option', async () => {
+    const node = await nodeOf('calm', '1Gi');
+    const config = node.json('nodeqos.yaml', {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      memoryQos: { reservationPolicy: 'Soft' },
+    });
+    const rows = async (...args: readonly string[]) =>
+      rowsOf((await run('fleet', node.root, ...args)).stdout);
+    const soft = await rows('--reservation-policy', 'Soft');
+    expect(await rows('--config', config)).toEqual(soft);
+    expect(await rows()).not.toEqual(soft);
+  });
+
   it('does not call a node ok if it is below a threshold as the kubelet counts memory', async () => {
     const [cached, tight] = [
       await nodeOf('cached', '13Gi', {

@@ -15,8 +15,8 @@ const GATE_ON = 'featureGates: {MemoryQoS: true}\n';
 const GATE_OFF = 'featureGates: {MemoryQoS: false}\n';
 const FACTOR = 'memoryThrottlingFactor: 0.8\n';
 const TIERED = 'memoryReservationPolicy: TieredReservation\n';
-const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: TieredReservation, protection: safe}';
-const SAFE = 'memoryQos: {reservationPolicy: TieredReservation, protection: safe}';
+const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: Soft, protection: safe}';
+const SAFE = 'memoryQos: {reservationPolicy: Soft, protection: safe}';
 const MOVE = `move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml, and replace memoryReservationPolicy with ${SAFE} in nodeqos.yaml`;
 const PROTECT = 'profile: protect\n';
 const HARD = 'evictionHard: {memory.available: 1Gi}\n';
@@ -59,8 +59,9 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'plan',
-    'add --protection safe, or set memoryQos.protection: safe',
+    'add --protection safe, or set memoryQos.protection: safe, preferably with the reservation policy Soft',
     { kubelet: TIERED },
+    { nodeqos: SAFE },
     { options: '--protection safe' },
     { nodeqos: 'memoryQos: {protection: safe}' },
   ],

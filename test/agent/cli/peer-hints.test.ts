@@ -265,10 +265,10 @@ const AGENT_HINTS: readonly Hint[] = [
     { options: '--page 127.0.0.1:0' },
   ],
   [
-    'protects any pod; set memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}',
+    'protects any pod; set memoryQos: {reservationPolicy: Soft, throttlingFactor: 0.8, protection: safe}',
     source('/pods.json'),
     source('/pods.json', {
-      memoryQos: { reservationPolicy: 'TieredReservation', throttlingFactor: 0.8, protection: 'safe' },
+      memoryQos: { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' },
     }),
   ],
   [
@@ -311,7 +311,7 @@ const DOCTOR_HINTS: readonly Hint[] = [
   ['set readOnlyPort: 0', kubeletHas('readOnlyPort: 10255'), kubeletHas('readOnlyPort: 0')],
   ['and remove cgroupDriver', kubeletHas('cgroupDriver: cgroupfs'), kubeletHas('cgroupDriver: systemd')],
   [
-    'set memoryQos: {reservationPolicy: TieredReservation, protection: safe}',
+    'set memoryQos: {reservationPolicy: Soft, protection: safe}',
     {},
     { settings: { memoryQos: { reservationPolicy: 'TieredReservation', protection: 'safe' } } },
   ],

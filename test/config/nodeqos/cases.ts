@@ -41,7 +41,7 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     'mode: on\nmemoryQos: {reservationPolicy: Tiered, protection: none, writer: x, onStop: x}\neviction: {alongsideKubelet: x, evictor: x, unmeasured: x}\nlog: {level: trace}',
     [
       'f:3:1: mode: got a boolean true; write dry-run or enforce',
-      'f:4:13: memoryQos.reservationPolicy: got a string "Tiered"; write None or TieredReservation',
+      'f:4:13: memoryQos.reservationPolicy: got a string "Tiered"; write None or TieredReservation or Soft',
       'f:4:40: memoryQos.protection: got a string "none"; write kubelet or safe',
       'f:4:58: memoryQos.writer: got a string "x"; write cgroupfs or systemd or auto',
       'f:4:69: memoryQos.onStop: got a string "x"; write keep or reset',

@@ -81,6 +81,14 @@ describe('profile protect', () => {
     );
   });
 
+  it.each([
+    ['TieredReservation', 'can get a pod OOM-killed'],
+    ['Soft', 'unused requests protect'],
+  ])("with %s in the kubelet's layout warns of what that risks", (policy, risk) => {
+    const { warnings } = protect(`memoryQos: {reservationPolicy: ${policy}, protection: kubelet}`);
+    expect(warnings.map(({ message }) => message)).toEqual([expect.stringContaining(risk)]);
+  });
+
   it('gives way to --profile', () => {
     expect(protect('', profileOption('kubelet').text).settings).toEqual(read(HEAD).settings);
   });

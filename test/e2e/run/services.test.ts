@@ -10,6 +10,7 @@ const MIB = 2 ** 20;
 const SLICE = 'system.slice';
 
 const RECOMMENDED = recommendedSettings();
+const TIERED = 'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}';
 
 /** A node of 4Gi. Its services hold 200Mi of anonymous memory and map 100Mi of their 500Mi of page cache. */
 async function nodeWith(setup: string, kubelet = 'cgroupDriver: systemd') {
@@ -85,7 +86,7 @@ function agentOn(node: Awaited<ReturnType<typeof nodeWith>>) {
   return { agent, reaches: (mib: number) => agent.until(() => node.low() === mib, `${mib}Mi`) };
 }
 
-describe.each(['profile: protect', RECOMMENDED])(
+describe.each(['profile: protect', RECOMMENDED, TIERED])(
   "the memory.low of the system's services, with %s,",
   (setup) => {
     const protectedNode = (kubelet?: string) => nodeWith(setup, kubelet);
@@ -315,7 +316,7 @@ describe('the multi-generational LRU', () => {
     }
   });
 
-  it.each(['profile: protect', RECOMMENDED])(
+  it.each(['profile: protect', RECOMMENDED, TIERED])(
     'is to be switched off only once %s protects the services',
     async (setup) => {
       const node = await onKernel('6.12.9', setup);

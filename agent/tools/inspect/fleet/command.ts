@@ -35,7 +35,8 @@ const OPTIONS = {
   },
   'reservation-policy': {
     ...WHAT_IF_OPTIONS['reservation-policy'],
-    describe: 'memoryReservationPolicy [default: TieredReservation, or that of profile protect]',
+    describe:
+      'memoryReservationPolicy [default: TieredReservation, or Soft if nodeqos.yaml or its profile says so]',
   },
   'kubelet-config': {
     ...CONFIGURATION_OPTIONS['kubelet-config'],

@@ -149,7 +149,7 @@ async function readNode(
   const queue = evictionQueue(situation, isShort ? undefined : closest?.signal);
   const reservationPolicy = params.policy.reservationPolicy ?? 'TieredReservation';
   const policy =
-    node.nodeqos.profile === 'protect'
+    node.nodeqos.profile === 'protect' || node.nodeqos.memoryQos.reservationPolicy === 'Soft'
       ? node.policy
       : memoryQosPolicy(node.kubelet, node.nodeqos, { ...params.policy, reservationPolicy });
   const memoryThrottlingFactor = policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;

@@ -190,6 +190,11 @@ describe('Kubernetes 1.38', () => {
     expect(protection(await plan(policy(name), ...args))).toEqual(expected);
   });
 
+  it.each(['1.34', '1.36', '1.37'])('gives the values of Soft under the rules of %s too', async (version) => {
+    const args = ['--kubelet-version', version, '--reservation-policy', 'Soft'];
+    expect(protection(await plan('featureGates: {MemoryQoS: true}', ...args))).toEqual(SOFT);
+  });
+
   it('keeps Hard under the profile, with room for page cache', async () => {
     const values = valuesMib(await plan(policy('Hard'), ...V38, ...PROTECT));
     expect(values).toMatchObject(burstableBy('min'));

@@ -219,7 +219,7 @@ describe('the report of which Memory QoS features will work', () => {
       'protection that is not asked for',
       'protection',
       { own: { policy: { throttles: true, protects: false } } },
-      'no: none is planned; to turn it on, set memoryQos: {reservationPolicy: TieredReservation, protection: safe}',
+      'no: none is planned; to turn it on, set memoryQos: {reservationPolicy: Soft, protection: safe}',
     ],
     [
       'no protection without writes',
