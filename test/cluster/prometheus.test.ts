@@ -1,14 +1,13 @@
 /** `advise` and `trial` from a real Prometheus that scrapes real agents, while a Deployment rolls and a node is replaced. */
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { parse } from 'yaml';
 import { commandIn } from '../docs/readme.ts';
 import { beside } from '../e2e/support/agent-on-node.ts';
-import { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
+import { agentsJob, RealPrometheus } from '../fakes/peers/real-prometheus.ts';
 import { lacking } from '../package/support/tools.ts';
 import { Cluster } from './cluster.ts';
 import { ClusterNode } from './cluster-node.ts';
@@ -54,26 +53,6 @@ async function stateMetrics(): Promise<string> {
     `kube_pod_status_phase{namespace="shop",pod="${name}",phase="${status.phase}"} 1\n`,
   ]);
   return [...lines, ...[...nodes.keys()].map(({ name }) => `kube_node_info{node="${name}"} 1\n`)].join('');
-}
-
-/** The shipped PodMonitor, as the operator translates it. */
-function agentsJob(): object {
-  type Rules = { sourceLabels: string[]; targetLabel: string; regex?: string }[];
-  const { spec } = parse(readFileSync('systemd/kustomize/overlays/podmonitor/podmonitor.yaml', 'utf8')) as {
-    spec: { podMetricsEndpoints: [{ relabelings: Rules; metricRelabelings: Rules }] };
-  };
-  const rules = (all: Rules) =>
-    all.map(({ sourceLabels, targetLabel, regex }) => ({
-      source_labels: sourceLabels,
-      target_label: targetLabel,
-      regex,
-    }));
-  return {
-    job_name: 'nodeqos/nodeqos',
-    file_sd_configs: [{ files: [inFolder('targets.json')], refresh_interval: '1s' }],
-    relabel_configs: rules(spec.podMetricsEndpoints[0].relabelings),
-    metric_relabel_configs: rules(spec.podMetricsEndpoints[0].metricRelabelings),
-  };
 }
 
 function publishTargets(): void {
@@ -174,7 +153,7 @@ beforeAll(async () => {
   prometheus = await RealPrometheus.start(inFolder('prometheus'), {
     global: { scrape_interval: '1s' },
     scrape_configs: [
-      agentsJob(),
+      agentsJob(inFolder('targets.json')),
       { job_name: 'state', honor_labels: true, static_configs: [{ targets: [await served(stateMetrics)] }] },
     ],
   });

@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { captures } from './markdown.ts';
 
-const BLOCKS = captures(readFileSync('docs/guide/install.md', 'utf8'), /```sh\n(.*?)```/gs);
+const GUIDE = readFileSync('docs/guide/install.md', 'utf8');
+const BLOCKS = captures(GUIDE, /```sh\n(.*?)```/gs);
 
 /** The rollout's blocks of commands, in the guide's order. Each way of installing has all of them. */
 const STEPS = [
@@ -33,4 +34,9 @@ export function rolloutScripts(way: 'systemd' | 'Helm'): Readonly<Record<Step, s
 /** The file that a script writes with a here-document. */
 export function fileWrittenBy(script: string): string {
   return captures(script, /<<'EOF'\n(.*?)^EOF$/gms).join('');
+}
+
+/** The query with which the guide judges the first nodes that enforce. */
+export function rolloutQuery(): string {
+  return captures(GUIDE, /```promql\n(.*?)```/gs).join('');
 }

@@ -4,6 +4,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { captures } from '../docs/markdown.ts';
 import { registeredMetrics } from '../docs/reference-tables.ts';
+import { rolloutQuery } from '../docs/rollout.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { lacking } from './support/tools.ts';
 
@@ -12,10 +13,10 @@ const { spec } = parse(shipped('alerts/rules.yaml')) as {
   spec: { groups: { rules: { alert: string; expr: string }[] }[] };
 };
 const { panels } = JSON.parse(shipped('dashboard/nodeqos.json')) as {
-  panels: { targets: { expr: string; legendFormat?: string }[] }[];
+  panels: { targets?: { expr: string; legendFormat?: string }[] }[];
 };
 const RULES = spec.groups.flatMap(({ rules }) => rules);
-const QUERIES = panels.flatMap(({ targets }) => targets);
+const QUERIES = panels.flatMap(({ targets = [] }) => targets);
 const METRICS = await registeredMetrics();
 
 /** For each alert: a series, a value a minute that fires it by the 90th minute, and a near miss. */
@@ -53,23 +54,25 @@ function promtool(command: 'check' | 'test', document: object): void {
   expect(status, stdout + stderr).toBe(0);
 }
 
-/** The metrics and labels of a query and its legend that the agent does not export. Prometheus adds `node` and `job`. */
+/** The metrics and labels of a query and its legend that the agent does not export. Prometheus adds `node`, `job` and `instance`. */
 function unknownNames(query: string): readonly string[] {
   const labels = [/(\w+)=~?"/g, /by \(([^)]*)\)/g, /{{(\w+)}}/g]
     .flatMap((pattern) => captures(query, pattern))
     .flatMap((list) => list.split(', '));
-  return captures(query, /\b(nodeqos_\w+)/g).flatMap((name) => {
+  const known = ['node', 'job', 'instance', ...captures(query, /"(\w+)", "\$1"/g)];
+  const unknownMetrics = captures(query, /\b(nodeqos_\w+)/g).filter((name) => {
     const metric = METRICS.find((one) => one.name === name.replace(/_bucket$/, ''));
-    if (metric === undefined) return [name];
-    const known = ['node', 'job', ...metric.labelNames, ...(metric.name === name ? [] : ['le'])];
-    return labels.filter((label) => !known.includes(label));
+    known.push(...(metric?.labelNames ?? []), ...(metric?.name === name ? [] : ['le']));
+    return metric === undefined;
   });
+  return [...labels.filter((label) => !known.includes(label)), ...unknownMetrics];
 }
 
 describe('the shipped alerts and dashboard', () => {
   it('use only metrics and labels that exist', () => {
     const queries = [
       ...RULES.map(({ expr }) => expr),
+      rolloutQuery(),
       ...QUERIES.map(({ expr, legendFormat = '' }) => `${expr} ${legendFormat}`),
     ];
     expect(queries.flatMap(unknownNames)).toEqual([]);
@@ -112,6 +115,57 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
         test(series, firing, [alert]),
         test(series, silent, []),
       ]),
+    });
+  });
+
+  it("gives a day's averages for the guide's query, through a rollout of the pods and a change of mode", () => {
+    // From noon on, the second node enforces. At six in the morning, the pods of each kind of controller are replaced.
+    const NAMES = [
+      ['api', 'api-7c5b8d9f6-9wz7l', 'api-6d8f9c7b5d-x2k4q'],
+      ['log-agent', 'log-agent-9wz7l', 'log-agent-x2k4q'],
+      ['report', 'report-28841760-kk8dp', 'report-28842120-b5mqt'],
+      ['pg-16', 'pg-16-0', 'pg-16-1'],
+    ] as const;
+    const agent = (instance: string, mode: string, values: string) => ({
+      series: `nodeqos_agent_info{instance="${instance}",mode="${mode}"}`,
+      values,
+    });
+    const replica = (instance: string, pod: string, values: string) => ({
+      series: `nodeqos_container_memory_refaulted_bytes_total{instance="${instance}",pod="${pod}"}`,
+      values,
+    });
+    const services = 'nodeqos_service_memory_refaulted_bytes_total{instance="b",cgroup="system.slice"}';
+    promtool('test', {
+      tests: [
+        {
+          interval: '1m',
+          input_series: [
+            agent('a', 'dry-run', '1x1440'),
+            agent('b', 'dry-run', '1x722 stale'),
+            agent('b', 'enforce', '_x723 1x717'),
+            { series: services, values: '9000+3000x722 2175300+300x717' },
+            ...NAMES.flatMap(([, before, after]) => [
+              replica('a', before, '9000+6000x362 stale'),
+              replica('a', after, '_x362 0+6000x1078'),
+              replica('b', after, '9000+6000x722 4341600+600x717'),
+            ]),
+          ],
+          promql_expr_test: [
+            {
+              expr: `round(${rolloutQuery()}, 0.5)`,
+              eval_time: '1d',
+              exp_samples: [
+                ...NAMES.flatMap(([workload]) => [
+                  { labels: `{workload="${workload}",mode="dry-run"}`, value: 100 },
+                  { labels: `{workload="${workload}",mode="enforce"}`, value: 10 },
+                ]),
+                { labels: '{cgroup="system.slice",mode="dry-run"}', value: 50 },
+                { labels: '{cgroup="system.slice",mode="enforce"}', value: 5 },
+              ],
+            },
+          ],
+        },
+      ],
     });
   });
 

@@ -1,4 +1,5 @@
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
+import { readServiceRefaults } from '#agent/observe/node/service-refaults.ts';
 import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
 import {
   type HttpEndpoint,
@@ -61,6 +62,7 @@ async function attachHttp(
   const { agent, reporter, containers, stateDirectory: stateDir } = daemon;
   const metrics = await createMetrics(VERSION, {
     containers: () => containers.all,
+    serviceRefaults: () => readServiceRefaults(daemon.env.root.cgroups, daemon.inputs.node),
     profile: () => daemon.inputs.settings.profile,
     workloads: () => daemon.history?.recent(allocatableBytesOf(daemon.inputs.node)),
   });

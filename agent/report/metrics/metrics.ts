@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import type { ContainerHistory, WatchedContainer } from '#agent/model/sizing.ts';
 import type { EventSink } from '#agent/ports.ts';
+import { visible } from '#agent/text/visible.ts';
 import { containerMetrics } from './container-metrics.ts';
 import { EVENT_METRICS } from './event-metrics.ts';
 import type { MetricSet } from './metric-set.ts';
@@ -18,6 +19,8 @@ export interface Metrics extends EventSink {
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
+  /** In bytes, by top-level cgroup. */
+  readonly serviceRefaults?: () => ReadonlyMap<string, bigint | undefined>;
   readonly profile?: () => string;
   readonly workloads?: () => readonly ContainerHistory[] | undefined;
 }
@@ -25,7 +28,7 @@ interface MetricSources {
 /** Cardinality is bounded by signals, thresholds, QoS classes, components, the latest victims, and caps on containers and workloads. */
 export async function createMetrics(
   version: string,
-  { stats = processUsage, containers = () => [], profile, workloads }: MetricSources = {},
+  { stats = processUsage, containers = () => [], serviceRefaults, profile, workloads }: MetricSources = {},
 ): Promise<Metrics> {
   // prom-client is loaded only where metrics are wanted.
   const { MetricSet } = await import('./metric-set.ts');
@@ -34,6 +37,13 @@ export async function createMetrics(
   for (const declare of [tickMetrics, ...EVENT_METRICS, trialMetrics]) declare(metrics);
   metrics.scraped('nodeqos_profile_info', 'The profile in force; always 1.', ['profile'], () =>
     profile === undefined ? [] : [[{ profile: profile() }, 1]],
+  );
+  // Each cgroup has a series, because a sum would fall when one of them is removed, and that reads as a reset of the counter.
+  metrics.scraped(
+    'nodeqos_service_memory_refaulted_bytes_total',
+    "Page cache that the system's services read back after reclaim had taken it, by top-level cgroup, in bytes.",
+    ['cgroup'],
+    () => Array.from(serviceRefaults?.() ?? [], ([cgroup, bytes]) => [{ cgroup: visible(cgroup) }, bytes]),
   );
   const showSizes = sizeMetrics(metrics);
   const sampleProcess = processMetrics(metrics);

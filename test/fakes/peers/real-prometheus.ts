@@ -1,10 +1,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { parse } from 'yaml';
 
 const PREFIX = '/prometheus';
+
+interface Sample {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly value: number;
+}
 
 /** Debian's Prometheus on the loopback, below a path prefix. Its data are in `data` of the folder. */
 export class RealPrometheus {
@@ -42,9 +48,18 @@ export class RealPrometheus {
 
   /** The values of an instant query. */
   async values(query: string): Promise<readonly number[]> {
-    const response = await fetch(`${this.url}/api/v1/query?${new URLSearchParams({ query }).toString()}`);
-    const { data } = (await response.json()) as { data: { result: { value: [number, string] }[] } };
-    return data.result.map(({ value }) => Number(value[1]));
+    return (await this.samples(query)).map(({ value }) => value);
+  }
+
+  /** The result of an instant query, by default for now. Throws if Prometheus rejects the query. */
+  async samples(query: string, atMs?: number): Promise<readonly Sample[]> {
+    const params = new URLSearchParams({ query, ...(atMs !== undefined && { time: String(atMs / 1000) }) });
+    const response = await fetch(`${this.url}/api/v1/query?${params.toString()}`);
+    if (!response.ok) throw new Error(`${query}: ${await response.text()}`);
+    const { data } = (await response.json()) as {
+      data: { result: { metric: Sample['labels']; value: [number, string] }[] };
+    };
+    return data.result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) }));
   }
 
   async stop(): Promise<void> {
@@ -52,4 +67,24 @@ export class RealPrometheus {
     this.#child.kill('SIGKILL');
     await once(this.#child, 'close');
   }
+}
+
+/** The shipped PodMonitor, as the operator translates it. */
+export function agentsJob(targetsFile: string): object {
+  type Rules = { sourceLabels: string[]; targetLabel: string; regex?: string }[];
+  const { spec } = parse(readFileSync('systemd/kustomize/overlays/podmonitor/podmonitor.yaml', 'utf8')) as {
+    spec: { podMetricsEndpoints: [{ relabelings: Rules; metricRelabelings: Rules }] };
+  };
+  const rules = (all: Rules) =>
+    all.map(({ sourceLabels, targetLabel, regex }) => ({
+      source_labels: sourceLabels,
+      target_label: targetLabel,
+      regex,
+    }));
+  return {
+    job_name: 'nodeqos/nodeqos',
+    file_sd_configs: [{ files: [targetsFile], refresh_interval: '1s' }],
+    relabel_configs: rules(spec.podMetricsEndpoints[0].relabelings),
+    metric_relabel_configs: rules(spec.podMetricsEndpoints[0].metricRelabelings),
+  };
 }

@@ -19,6 +19,7 @@ import { PRESSURE_CASES } from './cases/pressure.ts';
 import { PROTECTION_CASES } from './cases/protection.ts';
 import { SECOND_LOOK_CASES } from './cases/recheck.ts';
 import { RELIEF_CASES } from './cases/relief.ts';
+import { SERVICE_METRIC_CASES } from './cases/service-metrics.ts';
 import { TREE_CASES } from './cases/tree.ts';
 import { WRITE_ORDER_CASES } from './cases/write-order.ts';
 import { BOTH_FULL_KERNELS, BOTH_LRUS, BOTH_VERSIONS, FULL_KERNEL, type KernelName } from './kernels.ts';
@@ -49,7 +50,7 @@ export const KERNEL_CASES: readonly KernelCase[] = [
   ...OVERRIDE_CASES,
   ...WRITE_ORDER_CASES,
   ...COMMAND_CASES,
-  ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES]),
+  ...on(BOTH_LRUS, [...PROTECTION_CASES, ...TREE_CASES, ...SERVICE_METRIC_CASES]),
   ...on(BOTH_VERSIONS, [...LIMIT_FILE_CASES, ...OPEN_FILE_CASES]),
   ...on(BOTH_FULL_KERNELS, FAKE_TREE_CASES),
 ];

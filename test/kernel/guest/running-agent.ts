@@ -125,6 +125,10 @@ export class RunningAgent {
     throw new Error(this.#unseen(`a container with ${bytes} bytes`));
   }
 
+  async metrics(): Promise<string> {
+    return (await this.#ask('/metrics')) ?? '';
+  }
+
   async settled(): Promise<void> {
     const sinceMs = Date.now();
     await this.state((state) => isSettled(state, sinceMs), 'nothing left to write');

@@ -113,12 +113,15 @@ function eviction(
 
 let metrics: Metrics;
 let workloads: ReturnType<typeof exported>[] | undefined;
+let serviceRefaults: Map<string, bigint | undefined>;
 
 beforeEach(async () => {
+  serviceRefaults = new Map();
   workloads = undefined;
   metrics = await createMetrics('1.2.3', {
     stats: () => FIGURES,
     workloads: () => workloads,
+    serviceRefaults: () => serviceRefaults,
     containers: () => [
       watchedContainer('web', [{ stalledUs: 1_500_000n, refaultedBytes: 4096n, highEvents: 7n }]),
     ],
@@ -140,6 +143,7 @@ async function samples(prefix: string): Promise<Record<string, string>> {
 describe('metrics', () => {
   it('match the golden file after events and ticks', async () => {
     workloads = [exported('web', 100)];
+    serviceRefaults.set('system.slice', 8192n).set('init.scope', undefined);
     await tell(EVENTS);
     metrics.tick?.(tickRecord());
     metrics.tick?.(
