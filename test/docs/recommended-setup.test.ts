@@ -71,31 +71,34 @@ async function healthyNode(settings: string) {
 }
 
 describe('on a healthy node', () => {
-  it.each(['enforce', 'dry-run'])(
-    "the README's file in %s gives no warning, before or after a run",
-    async (mode) => {
-      const nodeqos = await healthyNode(readmeSettings().replace('mode: enforce', `mode: ${mode}`));
-      const inspect = async () => {
-        const [plan, check, doctor] = [
-          await nodeqos('plan -o json'),
-          await nodeqos('check -o json'),
-          await nodeqos('doctor -o json'),
-        ];
-        return [
-          ...[plan, check, doctor].flatMap(({ warnings }) => warnings),
-          ...[plan, check].flatMap(({ stdout }) => JSON.parse(stdout).warnings),
-          ...JSON.parse(doctor.stdout).checks.filter(({ state }) => !['ok', 'not-known'].includes(state)),
-        ];
-      };
+  it.each([
+    ['enforce', 'Soft'],
+    ['dry-run', 'Soft'],
+    ['enforce', 'TieredReservation'],
+  ])("the README's file in %s, with %s, gives no warning, before or after a run", async (mode, policy) => {
+    const nodeqos = await healthyNode(
+      readmeSettings().replace('mode: enforce', `mode: ${mode}`).replace('Soft', policy),
+    );
+    const inspect = async () => {
+      const [plan, check, doctor] = [
+        await nodeqos('plan -o json'),
+        await nodeqos('check -o json'),
+        await nodeqos('doctor -o json'),
+      ];
+      return [
+        ...[plan, check, doctor].flatMap(({ warnings }) => warnings),
+        ...[plan, check].flatMap(({ stdout }) => JSON.parse(stdout).warnings),
+        ...JSON.parse(doctor.stdout).checks.filter(({ state }) => !['ok', 'not-known'].includes(state)),
+      ];
+    };
 
-      expect(await inspect()).toEqual([]);
-      const { status, stdout, stderr, warnings } = await nodeqos('run --once');
-      expect({ status, stderr, warnings }).toEqual({ status: 0, stderr: '', warnings: [] });
-      expect(stdout).toMatch(/memory.low of system.slice/);
-      expect(stdout).not.toMatch(/warning|error/);
-      expect(await inspect()).toEqual([]);
-    },
-  );
+    expect(await inspect()).toEqual([]);
+    const { status, stdout, stderr, warnings } = await nodeqos('run --once');
+    expect({ status, stderr, warnings }).toEqual({ status: 0, stderr: '', warnings: [] });
+    expect(stdout).toMatch(/memory.low of system.slice/);
+    expect(stdout).not.toMatch(/warning|error/);
+    expect(await inspect()).toEqual([]);
+  });
 
   it('apply warns that only the agent keeps the values up to date', async () => {
     const nodeqos = await healthyNode(readmeSettings());
