@@ -6,8 +6,8 @@ import { floorToPage } from '../tree/memory-files.ts';
 import { type Warning, warning } from '../warning.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { type CacheUse, readCacheUse, unreclaimableBytes } from './need.ts';
+import type { Parents } from './parent-lows.ts';
 import { plannedProtection } from './protection.ts';
-import type { Parents } from './soft-parents.ts';
 
 /** What stays unprotected for kswapd. */
 const MARGIN_BYTES = 64n * MIB;

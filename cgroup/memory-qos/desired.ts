@@ -2,7 +2,7 @@ import { humanLimit } from '#config/numbers/bytes.ts';
 import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from './model.ts';
 import { oomGroup, podSwapMax, swapMax } from './optional-files.ts';
-import { containerClaimant, lowProtection, minProtection, podClaimant } from './protection.ts';
+import { containerClaimant, containerMin, lowProtection, minProtection, podClaimant } from './protection.ts';
 import { keptPodMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 import { containerHigh, podHigh } from './throttling-overrides.ts';
@@ -123,7 +123,7 @@ export function containerValues(
   };
   const claimant = containerClaimant(pod, container);
   const values: DesiredValue[] = [];
-  push(values, owner, 'memory.min', minProtection(pod, claimant, inputs));
+  push(values, owner, 'memory.min', containerMin(pod, container, inputs));
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', containerHigh(pod, container, inputs));
   push(values, owner, 'memory.swap.max', swapMax(pod, container, inputs));

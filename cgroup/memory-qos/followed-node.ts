@@ -1,4 +1,4 @@
-// Adjusts protection to usage for `protection: safe` when memoryReservationPolicy is TieredReservation or Hard. `followNode`
+// Adjusts memory.min to usage for `protection: safe` when memoryReservationPolicy is TieredReservation or Hard. `followNode`
 // computes the next state from the previous one and a new reading of the pods.
 import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { claimOf, type Followed, followPod, followSum, type Moment, SPARE_BYTES, STEPS } from './followed.ts';
@@ -62,15 +62,14 @@ interface FollowedSum {
   readonly spareUntilMs: number;
 }
 
-/** The summed protection of the Guaranteed pods and of the Burstable pods, from which their parent cgroups' values are set. */
-export type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
+/** The summed memory.min of the Guaranteed pods and of the Burstable pods, from which their parent cgroups' values are set. */
+type ClassSums = Readonly<Record<'guaranteed' | 'burstable', FollowedSum>>;
 
 export interface FollowedNode {
   readonly reading: NodeReading;
   /** The pods that have a memory.min and whose usage could be read, by cgroup. */
   readonly pods: ReadonlyMap<string, FollowedPod>;
-  readonly min: ClassSums;
-  readonly low: ClassSums;
+  readonly sums: ClassSums;
   /** The total page cache that the pods' memory.min can pin: the part of each value above the pod's unreclaimable memory. */
   readonly lentBytes: bigint;
   /** Whether any pod's memory.min is capped because the node cannot spare more. */
@@ -132,28 +131,21 @@ export function followNode(
     lent += lentBytes(minBytes, taken);
     isBounded ||= minBytes < wantedBytes;
   }
-  const sums = (key: 'min' | 'low'): ClassSums => {
-    const shares = (isGuaranteed: boolean): readonly Share[] =>
-      reading.pods
-        .filter((pod) => pod.isGuaranteed === isGuaranteed)
-        .flatMap((pod) => shareOf(pod, pods.get(pod.cgroup), `memory.${key}`) ?? []);
-    return {
-      guaranteed: nextSum(before?.[key].guaranteed, shares(true), moment),
-      burstable: nextSum(before?.[key].burstable, shares(false), moment),
-    };
+  const shares = (isGuaranteed: boolean): readonly Share[] =>
+    reading.pods
+      .filter((pod) => pod.file === 'memory.min' && pod.isGuaranteed === isGuaranteed)
+      .map((pod) => shareOf(pod, pods.get(pod.cgroup)));
+  const sums = {
+    guaranteed: nextSum(before?.sums.guaranteed, shares(true), moment),
+    burstable: nextSum(before?.sums.burstable, shares(false), moment),
   };
-  return { reading, pods, min: sums('min'), low: sums('low'), lentBytes: lent, isBounded };
+  return { reading, pods, sums, lentBytes: lent, isBounded };
 }
 
-/** A pod's contribution to the total protection of its QoS class. */
+/** A pod's contribution to the total memory.min of its QoS class. */
 type Share = Pick<FollowedSum, 'claimedBytes' | 'mostBytes' | 'plannedBytes'>;
 
-function shareOf(
-  { file, plannedBytes, coveredBytes }: PodReading,
-  pod: FollowedPod | undefined,
-  ofSum: ProtectedPod['file'],
-): Share | undefined {
-  if (file !== ofSum) return undefined;
+function shareOf({ plannedBytes, coveredBytes }: PodReading, pod: FollowedPod | undefined): Share {
   if (pod === undefined) return { claimedBytes: coveredBytes, mostBytes: plannedBytes, plannedBytes };
   // A pod adds at most its own memory.min to its parent's, since any surplus would protect other pods.
   const mostBytes = pod.minBytes;
@@ -179,14 +171,12 @@ function nextSum(last: FollowedSum | undefined, shares: readonly Share[], moment
 }
 
 /** When to recompute the values even if usage stays the same, because a delayed lowering is due. */
-export function nextChangeMs({ reading, pods, min, low }: FollowedNode): number {
+export function nextChangeMs({ reading, pods, sums }: FollowedNode): number {
   const all = [...pods.values()];
   // The protection of newly read page cache decays continuously, so keep recomputing while there is much of it.
   if (all.some(({ need, plannedBytes }) => doubtfulBytes(need) > plannedBytes / STEPS)) return reading.atMs;
-  const sums = [min, low].flatMap(({ guaranteed, burstable }) => [guaranteed.sum, burstable.sum]);
-  return Math.min(
-    ...[...sums, ...all.map(({ value }) => value)].flatMap(({ excess }) => excess?.untilMs ?? []),
-  );
+  const values = [sums.guaranteed.sum, sums.burstable.sum, ...all.map(({ value }) => value)];
+  return Math.min(...values.flatMap(({ excess }) => excess?.untilMs ?? []));
 }
 
 function needOf(

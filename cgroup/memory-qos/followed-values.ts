@@ -1,7 +1,7 @@
-// Turns the usage-based protection computed in followed-node.ts into the values to write, each with its reason.
-import { humanLimit } from '#config/numbers/bytes.ts';
+// Turns the usage-based memory.min computed in followed-node.ts into the values to write, each with its reason.
+import { humanLimit, sumOf } from '#config/numbers/bytes.ts';
 import { floorToPage, type MemoryFile } from '../tree/memory-files.ts';
-import type { ClassSums, FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
+import type { FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
 import { plannedProtection } from './protection.ts';
 import { releaseRules } from './releases.ts';
@@ -28,7 +28,7 @@ export function protectedPod(pod: QosPod, inputs: QosInputs): readonly Protected
   ];
 }
 
-/** The usage-based memory.min and memory.low values that replace the ones planned from requests. */
+/** The usage-based values of memory.min that replace the ones planned from requests. */
 export function followedValues(node: FollowedNode, inputs: QosInputs): FollowedValues {
   const values = new Map(sumValues(node, inputs));
   for (const [cgroup, pod] of node.pods) {
@@ -53,23 +53,19 @@ function podMin(
 }
 
 function sumValues(
-  { min, low, isBounded }: FollowedNode,
+  { sums, isBounded }: FollowedNode,
   { layout, node, policy }: QosInputs,
 ): readonly (readonly [string, Files])[] {
-  const value = (of: ClassSums, ...classes: readonly ('Guaranteed' | 'Burstable')[]): FollowedValue => {
-    const sums = classes.map((name) => (name === 'Guaranteed' ? of.guaranteed : of.burstable).sum);
-    const desired = sums.reduce((all, { bytes }) => all + floorToPage(bytes, node.pageSizeBytes), 0n);
-    const wantedBytes = sums.reduce((all, sum) => all + sum.wantedBytes, 0n);
+  const minOf = (...classes: readonly ('Guaranteed' | 'Burstable')[]): Files => {
+    const parts = classes.map((name) => (name === 'Guaranteed' ? sums.guaranteed : sums.burstable).sum);
+    const desired = sumOf(parts, ({ bytes }) => floorToPage(bytes, node.pageSizeBytes));
+    const wantedBytes = sumOf(parts, (part) => part.wantedBytes);
     const reason = `follows what ${classes.join(' and ')} pods use of their protection: ${humanLimit(wantedBytes)}, plus room to grow`;
-    return { desired, reason, followsUsage: true, ...(of === min && isBounded && { loan: 'bounded' }) };
+    return { 'memory.min': { desired, reason, followsUsage: true, ...(isBounded && { loan: 'bounded' }) } };
   };
-  const { isTiered, hasRootLow } = releaseRules(policy);
-  if (isTiered) {
-    const rootLow = hasRootLow ? value(low, 'Burstable') : undefined;
-    return [[layout.kubepods, { 'memory.min': value(min, 'Guaranteed'), 'memory.low': rootLow }]];
-  }
+  if (releaseRules(policy).isTiered) return [[layout.kubepods, minOf('Guaranteed')]];
   return [
-    [layout.kubepods, { 'memory.min': value(min, 'Guaranteed', 'Burstable') }],
-    [layout.burstable, { 'memory.min': value(min, 'Burstable') }],
+    [layout.kubepods, minOf('Guaranteed', 'Burstable')],
+    [layout.burstable, minOf('Burstable')],
   ];
 }

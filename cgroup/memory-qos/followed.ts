@@ -1,4 +1,4 @@
-// Makes protection follow usage, for `protection: safe` with TieredReservation or Hard (for Soft, see soft-parents.ts).
+// Makes memory.min follow usage, for `protection: safe` with TieredReservation or Hard. For memory.low, see parent-lows.ts.
 //
 // A pod's memory.min leaves out its idle page cache. kubepods gets what the pods use of their protection, plus room to grow. With
 // less, the kernel would cut every pod's protection. With more, memory_recursiveprot would give the surplus to other pods.
@@ -18,7 +18,7 @@ const PATIENCE_MS = 1_200_000;
 export const SPARE_BYTES = 64n * MIB;
 
 /**
- * A memory.min or memory.low that follows usage. It is raised at once, but lowered only after a delay, unless memory is running
+ * A memory.min that follows usage. It is raised at once, but lowered only after a delay, unless memory is running
  * out or the value exceeds its cap.
  */
 export interface Followed {

@@ -19,6 +19,14 @@ export interface QosContainer {
   readonly hugetlbBytes?: bigint;
 }
 
+/** What can fill a pod's limit besides a container's own memory. `leftovers` is memory that ended containers have left in the pod. */
+export type LimitSharer =
+  | 'pod-level-limit'
+  | 'memory-volume'
+  | 'ephemeral-container'
+  | 'restart'
+  | 'leftovers';
+
 /** The pod fields that Memory QoS needs. */
 export interface QosPod {
   readonly namespace: string;
@@ -44,6 +52,8 @@ export interface QosPod {
   readonly containers: readonly QosContainer[];
   /** The cgroup in which gVisor or Kata runs all containers; it may be the pod's own. */
   readonly sandbox?: string;
+  /** Why the pod may reach its own limit while its containers are well below theirs. Absent if nothing suggests that. */
+  readonly limitSharedBy?: LimitSharer;
   readonly workingSetBytes?: bigint;
   /** It asks for huge pages. Only a mount with memory_hugetlb_accounting charges them, and `hugetlbBytes` has those. */
   readonly hasHugePages?: true;

@@ -49,7 +49,11 @@ const SLAB_PARTS = 16n;
  */
 const SLAB_PER_METADATA = 4n;
 
-export function readCacheUse(tree: FileTree, cgroup: string, pageSizeBytes: number): CacheUse | undefined {
+export function readCacheUse(
+  tree: Pick<FileTree, 'readFile'>,
+  cgroup: string,
+  pageSizeBytes: number,
+): CacheUse | undefined {
   const text = (file: string): string => textOf(tree, `${cgroup}/${file}`);
   return parseCacheUse(text('memory.current'), text('memory.stat'), pageSizeBytes);
 }

@@ -2,7 +2,7 @@ import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { humanLimit } from '#config/numbers/bytes.ts';
 import { protectsRequests } from '#config/policy.ts';
 import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
-import type { QosContainer, QosInputs, QosPod } from './model.ts';
+import type { LimitSharer, QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
@@ -41,16 +41,40 @@ export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs
     return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   }
   const override = pod.overrides?.protection;
-  const value = hardProtection(claimant, (override?.value ?? inputs.policy.protection) === 'safe', inputs);
+  const value = hardProtection(claimant, isSafe(pod, inputs), inputs);
   return override === undefined
     ? value
     : { ...value, reason: `${value.reason}; ${override.source} says ${override.value}` };
 }
 
-function hardProtection(claimant: Claimant, isSafe: boolean, inputs: QosInputs): ExplainedLimit {
+const SHARED_LIMIT: Readonly<Record<LimitSharer, string>> = {
+  'pod-level-limit': 'the containers share a pod-level limit',
+  'memory-volume': 'a volume in memory can fill the pod',
+  'ephemeral-container': 'an ephemeral container can fill the pod',
+  restart: 'an earlier run may have left files in memory',
+  leftovers: 'the pod holds memory outside its containers',
+};
+
+/**
+ * memory.min of a container. At a pod's own limit, the kernel ignores the pod's memory.min but honours those of its containers, and
+ * kills if they cover all page cache. So where the headroom may be used up, `protection: safe` gives the containers none. With
+ * memory_recursiveprot they then share their pod's.
+ */
+export function containerMin(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
+  const value = minProtection(pod, containerClaimant(pod, container), inputs);
+  if (pod.limitSharedBy === undefined || value.limit === 0n || !isSafe(pod, inputs)) return value;
+  return { limit: 0n, reason: `left to the pod's memory.min, since ${SHARED_LIMIT[pod.limitSharedBy]}` };
+}
+
+/** Whether `protection: safe` applies to this pod, by the policy or by an override. */
+export function isSafe({ overrides }: QosPod, { policy }: QosInputs): boolean {
+  return (overrides?.protection?.value ?? policy.protection) === 'safe';
+}
+
+function hardProtection(claimant: Claimant, hasHeadroom: boolean, inputs: QosInputs): ExplainedLimit {
   const { limitBytes } = claimant;
   const whole = wholeClaim(claimant, inputs);
-  if (!isSafe || limitBytes === null) return whole;
+  if (!hasHeadroom || limitBytes === null) return whole;
   // A memory.min equal to memory.max causes OOM kills, so `protection: safe` stays below the limit, by default by 10%.
   const { headroom } = inputs.policy;
   const belowLimitBytes = BigInt(Math.floor(Number(limitBytes) * (1 - headroom)));

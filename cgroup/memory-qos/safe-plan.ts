@@ -1,11 +1,11 @@
 // Plans `protection: safe` under TieredReservation or Hard from a single reading, as `plan` and `apply` do. One reading cannot tell
-// needed page cache from idle, so any value that a running agent could have set (followed.ts) is kept.
+// needed page cache from idle, so any value that a running agent could have set is kept.
 
 import { humanLimit, least } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
 import type { QosInputs, QosPod } from './model.ts';
-import { containerClaimant, lowProtection, minProtection, plannedProtection } from './protection.ts';
+import { containerClaimant, containerMin, lowProtection, plannedProtection } from './protection.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
@@ -84,7 +84,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
     return (
       current === undefined ||
       container.cgroup === inputs.node.unwritable ||
-      (current.min === minProtection(pod, claimant, inputs).limit &&
+      (current.min === containerMin(pod, container, inputs).limit &&
         current.low === lowProtection(pod, claimant, inputs).limit)
     );
   });

@@ -32,7 +32,7 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   // `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods.
   const isSafe = policy.protection === 'safe';
   if (policy.memoryReservationPolicy === 'Soft') {
-    // If it is safe, both sums are replaced by values that follow usage (soft-parents.ts).
+    // If it is safe, both sums are replaced by values that follow usage (parent-lows.ts).
     const sums = { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
     return isSafe ? { ...sums, burstableMin: ONLY_LOW } : sums;
   }
@@ -42,10 +42,12 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
     const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
     return { rootMin, rootLow: noLow(inputs), burstableMin, burstableLow: noLow(inputs) };
   }
+  const lowOf = (cgroup: string): ExplainedLimit =>
+    keptBurstableSum(pods, burstable, node.current?.get(cgroup)?.low, inputs);
   const rootLow = rules.hasRootLow
-    ? keptBurstableSum(pods, burstable, node.current?.get(layout.kubepods)?.low, inputs)
+    ? lowOf(layout.kubepods)
     : { limit: 0n, reason: `${rules.name} gives kubepods no memory.low` };
-  return { rootMin, rootLow, burstableLow: burstable };
+  return { rootMin, rootLow, burstableLow: lowOf(layout.burstable) };
 }
 
 function allRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {

@@ -35,6 +35,7 @@ import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.t
 import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { nodeValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
+import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import { splitByKnownRequest } from '#cgroup/memory-qos/unknown-requests.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
@@ -74,7 +75,7 @@ class DesiredLimits {
   readonly #readers: readonly UsageReader[];
   #plan = NO_USAGE_PLAN;
   #told: readonly Shortfall[] = [];
-  /** The memory.min that replaces a requested value. It stays the same object while it can, since the file of a new one is read again. */
+  /** The value that replaces a requested one. It stays the same object while it can, since the file of a new one is read again. */
   readonly #replacements = new WeakMap<DesiredValue, DesiredValue>();
 
   constructor(configured: Configured, tree: FileTree) {
@@ -158,9 +159,10 @@ function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs 
 
 function usageReaders(configured: Configured, inputs: QosInputs, tree: FileTree): readonly UsageReader[] {
   const { policy, machine } = configured;
-  const PodReader = isSafeSoft(policy) ? LowReader : MinReader;
+  const isFollowed = followsUsage(policy);
   return [
-    ...(followsUsage(policy) ? [new PodReader(inputs, tree)] : []),
+    ...(isFollowed && releaseRules(policy).isTiered ? [new LowReader(inputs, tree)] : []),
+    ...(isFollowed && !isSafeSoft(policy) ? [new MinReader(inputs, tree)] : []),
     ...(policy.protectsServices ? [new ServiceReader(configured, tree, machine.pageSizeBytes)] : []),
   ];
 }

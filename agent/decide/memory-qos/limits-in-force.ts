@@ -16,6 +16,7 @@ import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
+import { withLeftovers } from './shared-limit.ts';
 
 /** A status may report a limit as the kernel does, in whole pages of up to this size. */
 const LARGEST_PAGE_BYTES = 65_536n;
@@ -88,10 +89,11 @@ export interface CgroupLimitInputs {
 /**
  * Replaces a throttled cgroup's limit with its memory.max if that is well above it, because another program has raised it or the
  * pod list is stale. `max` counts only during a resize, when a kubelet may report a first limit before it has set it. Also adds
- * the huge pages that the pod is charged for, and the part of its request that the runtime does not show. Returns the same object if nothing changes.
+ * the huge pages that the pod is charged for, the part of its request that the runtime does not show, and whether it holds memory
+ * outside its containers. Returns the same object if nothing changes.
  */
 export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
-  const pod = withHugePages(withWholeRequest(listed, tree), tree);
+  const pod = withLeftovers(withHugePages(withWholeRequest(listed, tree), tree), inputs, tree);
   const warnings: Warning[] = [];
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;

@@ -13,6 +13,8 @@ import {
 } from '#cgroup/memory-qos/followed-node.ts';
 import { type FollowedValues, followedValues } from '#cgroup/memory-qos/followed-values.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import { type Parents, parentLows } from '#cgroup/memory-qos/parent-lows.ts';
+import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import {
   isProtectionFutile,
   planServices,
@@ -21,7 +23,6 @@ import {
   type ServiceUsage,
   withoutProtection,
 } from '#cgroup/memory-qos/services.ts';
-import { type Parents, softParents } from '#cgroup/memory-qos/soft-parents.ts';
 import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
@@ -32,9 +33,9 @@ import type { MemoryLeft } from './spare.ts';
  * systemd resets.
  */
 export interface UsagePlan {
-  /** Under Soft: the memory.low of kubepods and of the Burstable tier. */
+  /** The memory.low of kubepods and of the Burstable tier. */
   readonly parents?: Parents<ExplainedLimit>;
-  /** The upper bound of both `parents` values while the pods' requests do not fit on the node. */
+  /** Under Soft: the upper bound of both `parents` values while the pods' requests do not fit on the node. */
   readonly cap?: Parents<bigint>;
   /** The memory.low of the system's services. */
   readonly services: ServicePlan;
@@ -90,7 +91,7 @@ function nextParents(before: UsagePlan, { parents }: UsageReading, inputs: QosIn
     rootLow: before.parents?.rootLow.limit ?? written?.rootLow,
     burstableLow: before.parents?.burstableLow.limit ?? written?.burstableLow,
   };
-  return softParents([...usageBytes.keys()], (pod) => usageBytes.get(pod), current, inputs);
+  return parentLows([...usageBytes.keys()], (pod) => usageBytes.get(pod), current, inputs);
 }
 
 function nextServices(before: UsagePlan, { services }: UsageReading, { node }: QosInputs): ServicePlan {
@@ -126,9 +127,10 @@ export function withUsageBasedValues(
   plan: UsagePlan,
   inputs: QosInputs,
 ): readonly DesiredValue[] {
-  const followed = plan.mins?.values ?? parentValues(plan, inputs);
+  const lows = parentValues(plan, inputs);
   return requested.map((value) => {
-    const replacement = followed.get(value.cgroup ?? '')?.[value.file];
+    const followed = value.file === 'memory.low' ? lows : plan.mins?.values;
+    const replacement = followed?.get(value.cgroup ?? '')?.[value.file];
     return replacement === undefined ? value : { ...value, ...replacement };
   });
 }
@@ -138,16 +140,14 @@ export function serviceValues({ services, areServicesLifted }: UsagePlan): reado
   return areServicesLifted ? withoutProtection(services.values) : services.values;
 }
 
-function parentValues({ parents, cap }: UsagePlan, { layout }: QosInputs): FollowedValues {
+function parentValues({ parents, cap }: UsagePlan, { layout, policy }: QosInputs): FollowedValues {
   if (parents === undefined) return new Map();
   const low = (parent: keyof typeof parents) => {
     const { limit, reason } = capped(parents[parent], cap?.[parent]);
     return { 'memory.low': { desired: limit, reason, followsUsage: true } } as const;
   };
-  return new Map([
-    [layout.kubepods, low('rootLow')],
-    [layout.burstable, low('burstableLow')],
-  ]);
+  const values = new Map([[layout.burstable, low('burstableLow')]]);
+  return releaseRules(policy).hasRootLow ? values.set(layout.kubepods, low('rootLow')) : values;
 }
 
 function capped(value: ExplainedLimit, capBytes: bigint | undefined): ExplainedLimit {
@@ -187,10 +187,8 @@ function areSameMins(some: FollowedValues | undefined, others: FollowedValues | 
   if (some === others) return true;
   if (some === undefined || some.size !== others?.size) return false;
   for (const [cgroup, files] of some) {
-    const other = others.get(cgroup);
-    for (const file of ['memory.min', 'memory.low'] as const)
-      if (files[file]?.desired !== other?.[file]?.desired || files[file]?.loan !== other?.[file]?.loan)
-        return false;
+    const [one, other] = [files['memory.min'], others.get(cgroup)?.['memory.min']];
+    if (one?.desired !== other?.desired || one?.loan !== other?.loan) return false;
   }
   return true;
 }

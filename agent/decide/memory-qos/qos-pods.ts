@@ -24,6 +24,7 @@ import {
   podMemoryRequestBytes,
 } from '../pods/resources.ts';
 import { withStatusLimits } from './limits-in-force.ts';
+import { limitSharer } from './shared-limit.ts';
 
 /** Pods as Memory QoS needs them, with warnings for what could not be resolved. */
 export interface QosPods {
@@ -88,6 +89,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     cgroup,
     containers: planned,
     sandbox,
+    limitSharedBy: limitSharer(pod),
     ...(hasHugePages(pod) ? { hasHugePages: true } : {}),
     ...(pod.hasUnknownRequests === true ? { hasUnknownRequests: true } : {}),
     ...(pod.hasPartialRequest === true ? { hasPartialRequest: true } : {}),

@@ -2,13 +2,14 @@ import type { ParentsReading, UsagePlan, UsageReading } from '#agent/decide/memo
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { type Claim, mayNeedCap, readClaims } from '#cgroup/memory-qos/cap.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import type { Parents } from '#cgroup/memory-qos/soft-parents.ts';
+import type { Parents } from '#cgroup/memory-qos/parent-lows.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
+import { isSafeSoft } from '#config/policy.ts';
 import { LastUsage } from './last-usage.ts';
 import type { UsageReader } from './usage-reader.ts';
 
-/** Reads the pods' usage that `protection: safe` follows under Soft, but only if kubepods has moved. */
+/** Reads the pods' usage that the parents' memory.low follows, but only if kubepods has moved. */
 export class LowReader implements UsageReader {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
@@ -46,8 +47,9 @@ export class LowReader implements UsageReader {
     return { usageBytes, written: { rootLow: lowOf(kubepods), burstableLow: lowOf(burstable) } };
   }
 
-  /** The pods' memory.stat is read only on a node that is close to needing the cap. */
+  /** Only Soft has a cap, and the pods' memory.stat is read only on a node that is close to needing it. */
   #claimsFor({ cacheBudget }: MemoryLeft, havePodsMoved: boolean): UsageReading['claims'] {
+    if (!isSafeSoft(this.#inputs.policy)) return undefined;
     const kubepods = this.#kubepods?.use;
     const isNeeded = kubepods !== undefined && cacheBudget !== undefined && mayNeedCap(kubepods, cacheBudget);
     if (havePodsMoved || !isNeeded) this.#claims = undefined;

@@ -15,7 +15,7 @@ import { parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import type { UsageReader } from './usage-reader.ts';
 
-/** Reads the usage that `protection: safe` follows under TieredReservation or Hard, as seldom as the node allows. */
+/** Reads the usage that memory.min follows under TieredReservation or Hard, as seldom as the node allows. */
 export class MinReader implements UsageReader {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;

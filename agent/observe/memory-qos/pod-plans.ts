@@ -23,7 +23,7 @@ type Node = Pick<PlanInputs, 'layout' | 'policy' | 'machine'>;
 
 interface PlannedPod {
   readonly qos: QosPod;
-  /** Whether it depends on what its cgroups show: a memory.max in place of a limit, or huge pages. */
+  /** Whether it depends on what its cgroups show: a memory.max in place of a limit, huge pages, or leftovers. */
   readonly isAdjusted: boolean;
   readonly readAtMs: number;
   readonly values: readonly DesiredValue[];

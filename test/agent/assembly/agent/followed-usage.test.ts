@@ -53,7 +53,8 @@ class Node {
   use(name: string, changes: Partial<Mib>): this {
     const use = { ...NOTHING, ...this.#uses.get(name), ...changes };
     this.#uses.set(name, use);
-    this.#show(this.cgroupOf(name), (key) => use[key]);
+    for (const below of ['', `/cri-containerd-${name}1.scope`])
+      this.#show(this.cgroupOf(name) + below, (key) => use[key]);
     this.#show(layout.kubepods, (key) => [...this.#uses.values()].reduce((sum, one) => sum + one[key], 0));
     return this;
   }
@@ -190,8 +191,29 @@ describe('the protection of kubepods', () => {
   it('includes a memory.low for the usage of Burstable pods within their requests', () => {
     const node = new Node([pod('b', 1000, 2000), pod('big', 100, 2000)]);
     node.use('b', { anon: 36, inactive: 200 }).use('big', { anon: 500 }).run(1);
-    expect([node.root, node.mib(layout.kubepods, 'memory.low')]).toEqual([0, 410]);
-    expect(node.mib(layout.burstable, 'memory.low')).toBe(1100);
+    expect([node.root, node.mib(layout.kubepods, 'memory.low')]).toEqual([0, 469]);
+  });
+
+  it("has the same memory.low as the Burstable tier, by Soft's rule, so that unused requests protect no neighbour", () => {
+    const lowsUnder = (policy: MemoryQosPolicy) => {
+      const node = new Node(
+        [pod('b', 300, 2000), pod('b-idle', 2000, 3000), pod('b-flood', 10, 2000)],
+        policy,
+      );
+      node.use('b', { inactive: 200 }).use('b-flood', { inactive: 910 }).run(1);
+      return [layout.kubepods, layout.burstable].map((cgroup) => node.mib(cgroup, 'memory.low'));
+    };
+    expect([SAFE, PROTECT, { ...SAFE, kubeletMinor: 36 }].map(lowsUnder)).toEqual([
+      [510, 510],
+      [510, 510],
+      [0, 510],
+    ]);
+    expect(lowsUnder({ ...SAFE, memoryReservationPolicy: 'Hard' })).toEqual([0, 0]);
+  });
+
+  it("does not take a Guaranteed pod's usage within its memory.min for an excess", () => {
+    const node = new Node([pod('db'), pod('b', 1000, 2000)]).use('db', { anon: 890 }).use('b', { anon: 100 });
+    expect(node.run(1).mib(layout.kubepods, 'memory.low')).toBe(116);
   });
 
   it("under the rules of 1.34 covers a Burstable tier whose memory.min follows its pods' usage", () => {
@@ -448,6 +470,11 @@ describe('plan beside the agent', () => {
     const resized = node.planned([pod('db', 2000), pod('b', 600, 2000)]);
     expect(resized).toEqual(expect.arrayContaining([podMin, rootLow]));
     const outgrown = node.use('db', { anon: 300 }).use('b', { anon: 300 }).planned();
-    expect(outgrown.toSorted()).toEqual([podMin, rootLow, `${layout.kubepods}/memory.min`]);
+    expect(outgrown.toSorted()).toEqual([
+      `${layout.burstable}/memory.low`,
+      podMin,
+      rootLow,
+      `${layout.kubepods}/memory.min`,
+    ]);
   });
 });

@@ -197,7 +197,9 @@ describe('Kubernetes 1.38', () => {
 
   it('keeps Hard under the profile, with room for page cache', async () => {
     const values = valuesMib(await plan(policy('Hard'), ...V38, ...PROTECT));
-    expect(values).toMatchObject(burstableBy('min'));
+    // The containers under a pod-level limit share their pod's value.
+    expect(values).not.toHaveProperty('shared/b min');
+    expect({ ...values, 'shared/b min': 20 }).toMatchObject(burstableBy('min'));
     expect(values['guaranteed/a min']).toBeLessThan(50);
   });
 

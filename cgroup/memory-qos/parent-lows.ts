@@ -1,7 +1,7 @@
-// The memory.low of kubepods and of the Burstable tier under Soft with `protection: safe`, as in `profile: protect`. A pod claims
+// The memory.low of kubepods and of the Burstable tier with `protection: safe`, under Soft and TieredReservation. A pod claims
 // min(usage, request) from its parent. If the parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot
 // hands the surplus to pods beyond their requests.
-import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
+import { greatest, humanLimit, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { plannedProtection } from './protection.ts';
@@ -26,7 +26,7 @@ export type Parents<T> = Readonly<Record<'rootLow' | 'burstableLow', T>>;
  * The memory.low of kubepods and of the Burstable tier: what their pods use of their requests, plus room to grow. `usageOf` gives
  * a pod's memory.current; if that is unknown, the pod's whole request counts.
  */
-export function softParents(
+export function parentLows(
   pods: readonly QosPod[],
   usageOf: (pod: QosPod) => bigint | undefined,
   current: Parents<Limit | undefined>,
@@ -34,11 +34,12 @@ export function softParents(
 ): Parents<ExplainedLimit> {
   const { pageSizeBytes } = inputs.node;
   const claims = pods.map((pod) => {
-    const { lowBytes } = plannedProtection(pod, inputs);
+    const { minBytes, lowBytes } = plannedProtection(pod, inputs);
     const usageBytes = usageOf(pod) ?? lowBytes;
-    return { pod, lowBytes, usageBytes, usedBytes: least(usageBytes, lowBytes) };
+    const excessBytes = greatest(usageBytes - minBytes - lowBytes, 0n);
+    return { pod, lowBytes, excessBytes, usedBytes: least(usageBytes, lowBytes) };
   });
-  const excessBytes = claims.reduce((sum, { usageBytes, usedBytes }) => sum + usageBytes - usedBytes, 0n);
+  const excessBytes = sumOf(claims, (claim) => claim.excessBytes);
   const share = (qosClass: QosPod['qosClass'], currentBytes: bigint) => {
     let [neededBytes, slackBytes, maxBytes] = [0n, 0n, 0n];
     for (const { lowBytes, usedBytes } of claims.filter(({ pod }) => pod.qosClass === qosClass)) {
@@ -60,7 +61,7 @@ export function softParents(
   const guaranteed = share('Guaranteed', greatest(finite(current.rootLow) - tierBytes, 0n));
   return {
     rootLow: explained(
-      'Guaranteed and Burstable',
+      inputs.policy.memoryReservationPolicy === 'Soft' ? 'Guaranteed and Burstable' : 'Burstable',
       guaranteed.neededBytes + burstable.neededBytes,
       guaranteed.bytes + burstable.bytes,
     ),
