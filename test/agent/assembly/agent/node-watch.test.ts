@@ -2,6 +2,8 @@ import { expect, it } from 'vitest';
 import type { AgentInputs } from '#agent/assembly/agent/inputs.ts';
 import { NodeWatch } from '#agent/assembly/agent/node-watch.ts';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
+// The watch imports this on demand, which would take longer than the fake clock waits.
+import '#agent/peers/api/own-node.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
