@@ -5,7 +5,7 @@ import { DEFAULT_MINOR, rulesMinor } from './kubelet/version.ts';
 import type { OverrideSettings } from './nodeqos/overrides.ts';
 import { PROTECT } from './nodeqos/profile.ts';
 import type { NodeQosSettings, SwapBehavior } from './nodeqos/settings.ts';
-import type { Threshold } from './signal.ts';
+import type { Amount, Threshold } from './signal.ts';
 
 /** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
 export const FIRST_TIERED_MINOR = 36;
@@ -29,6 +29,8 @@ export interface MemoryQosPolicy {
   readonly headroom: number;
   /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
   readonly protectsServices?: true;
+  /** How much memory the agent keeps free where the LRU calls for it. Absent unless requests are protected with `safe`. */
+  readonly keepFree?: Amount | 'default';
   /** Absent: memory.swap.max is left to the runtime. */
   readonly swap?: SwapBehavior;
   readonly overrides?: OverrideSettings;
@@ -62,7 +64,7 @@ export function memoryQosPolicy(
     memoryReservationPolicy,
     ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' && { protectsByDefault: true }),
   };
-  const protectsServices = own.protectServices && protection === 'safe' && protectsRequests(reservation);
+  const isSafe = protection === 'safe' && protectsRequests(reservation);
   return {
     memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
     ...reservation,
@@ -72,7 +74,8 @@ export function memoryQosPolicy(
         ? 'kubelet'
         : protection,
     headroom: own.headroom,
-    ...(protectsServices && { protectsServices }),
+    ...(isSafe && own.protectServices && { protectsServices: true }),
+    ...(isSafe && { keepFree: own.keepFree ?? 'default' }),
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,

@@ -1,7 +1,6 @@
 // What the agent warns of at its start and after a reload, beyond what reading the files has printed.
 
 import { statSync } from 'node:fs';
-import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { warningsOfPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { kubeletRewritesSums } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
@@ -85,8 +84,6 @@ function memoryQosWarnings(
   ];
   return [
     ...ofPlan.filter(({ code }) => !toldElsewhere.includes(code)),
-    // `plan` says this above its table.
-    ...lruWarnings(machine, policy),
     ...capacityWarning(machine.memoryCapacityBytes),
     ...profileWarnings(node, params.policy),
     ...factorWarnings(node, params.policy),

@@ -1,6 +1,7 @@
 /**
  * Runs writes that may block in the kernel in the background, one at a time. They then hold one of the pool's four threads.
- * Memory QoS holds at most two more, which leaves one for the records that precede an eviction.
+ * Memory QoS holds at most two more, which leaves one for the records that precede an eviction. Keeping memory free starts no
+ * write while this queue is busy, and nothing here waits for one of its writes.
  */
 export class WriteQueue {
   #last: Promise<void> = Promise.resolve();

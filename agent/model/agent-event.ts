@@ -33,6 +33,7 @@ export type AgentComponent =
   | 'freezer'
   | 'history'
   | 'journal'
+  | 'keep-free'
   | 'kubelet'
   | 'listen'
   | 'lock'
@@ -81,6 +82,16 @@ export type MachineChange =
       readonly to: bigint;
     }
   | { readonly fact: 'cgroupDriver'; readonly from: string; readonly to: string };
+
+/** The agent has `started` or `stopped` keeping memory free, or would start in enforce mode (`wanted`). Single writes are no events. */
+export interface KeepFreeEvent {
+  readonly kind: 'keep-free';
+  readonly state: 'started' | 'wanted' | 'stopped';
+  /** The most that it keeps free; absent once it has stopped. */
+  readonly bytes?: bigint;
+  /** Why it has stopped. */
+  readonly because?: string;
+}
 
 /**
  * Something the agent did, decided or failed to do. Each event becomes a log line, an audit record and a metrics
@@ -186,6 +197,7 @@ export type AgentEvent =
     }
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
+  | KeepFreeEvent
   | MitigationEvent
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. Named as in the audit log. */

@@ -27,6 +27,14 @@ export interface MemoryQosStats {
   readonly inFlight: number;
 }
 
+/** The state of keeping memory free after a tick. */
+export interface KeepFreeStats {
+  /** What is kept free above the kernel's watermarks; absent unless the agent enforces that. */
+  readonly keptBytes?: bigint;
+  /** The sum of the requests that the kernel has met in full, since the agent started. */
+  readonly reclaimedBytes: bigint;
+}
+
 /** A pod that tolerates a NoExecute taint for a limited time. */
 export interface WaitingForTaint {
   readonly namespace: string;
@@ -95,6 +103,8 @@ export interface TickRecord {
   readonly taints?: TaintEvictionStatus;
   /** absent: Memory QoS is off, or the tree could not be read. */
   readonly memoryQos?: MemoryQosStats;
+  /** absent with `--once`. */
+  readonly keepFree?: KeepFreeStats;
   readonly agent: AgentStatus;
 }
 

@@ -14,6 +14,7 @@ import type { EvictionRules, TickInput } from './eviction/rules.ts';
 import type { EvictionStep } from './eviction/step.ts';
 import { ForecastStep } from './forecast-step.ts';
 import type { HistoryStep } from './history-step.ts';
+import type { FreeMemoryKeeper } from './memory-qos/free-memory-keeper.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { MemoryQosStep } from './memory-qos/step.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
@@ -62,6 +63,8 @@ export interface AgentDependencies {
   watchContainers?(pods: readonly Pod[], atMs: number, isFarFromThresholds: boolean): boolean;
   /** Absent with `--once`. */
   readonly history?: HistoryStep;
+  /** Absent with `--once`. */
+  readonly keeper?: FreeMemoryKeeper;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[], atMs: number): readonly OomKill[];
   readonly grownPods?: () => readonly GrownPod[];
@@ -161,6 +164,7 @@ export class Agent {
 
   async #reconcile({ atMs, pods: { pods }, left }: Observed): Promise<void> {
     await this.#memoryQos.run({ atMs, pods, left }, this.#config.intervals);
+    await this.#deps.keeper?.tick();
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
   }
 
@@ -197,6 +201,7 @@ export class Agent {
       decision,
       forecasts: forecasts.length === 0 ? undefined : forecasts,
       memoryQos: this.#memoryQos.stats,
+      keepFree: this.#deps.keeper?.stats,
       agent: {
         ...this.#deps.processStatus(),
         mode,

@@ -1,3 +1,4 @@
+import { greatest, sumOf } from '#config/numbers/bytes.ts';
 import { effectiveOfChildren } from '../memory-qos/effective.ts';
 import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseLimit } from './memory-files.ts';
@@ -56,6 +57,14 @@ export class ReclaimableScan {
       if (low > min) lowBytes += protectedCache(low) - protectedCache(min);
     }
     return { minBytes, lowBytes, cacheUnderMin };
+  }
+
+  /** The clean page cache in a top-level cgroup that its effective protection covers when the whole node is short. */
+  protectedCleanCache(top: string): bigint {
+    return sumOf(this.#leavesOf(this.#configured(top), undefined), ({ cgroup, min, low }) => {
+      const cache = cleanCacheIn(this.#text(cgroup, 'memory.stat'));
+      return cache - within(this.#usage(cgroup) - greatest(min, low), cache);
+    });
   }
 
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
@@ -141,6 +150,12 @@ export class ReclaimableScan {
     this.#texts.set(path, text);
     return text;
   }
+}
+
+/** The page cache in a memory.stat that reclaim can drop without waiting for the disk. */
+export function cleanCacheIn(stat: string): bigint {
+  const total = (...keys: readonly string[]): bigint => sumOf(keys, (key) => flatKeyedValue(stat, key));
+  return greatest(total('active_file', 'inactive_file') - total('file_dirty', 'file_writeback'), 0n);
 }
 
 /** `bytes`, but no less than 0 and no more than `most`. */

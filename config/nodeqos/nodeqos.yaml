@@ -77,6 +77,9 @@ kind: NodeQosConfiguration
 #  headroom: 10%
 #  # Whether safe also gives system.slice and the like a memory.low, so that services keep their code in memory.
 #  protectServices: true
+#  # How much memory safe keeps free under the multi-generational LRU, so that memory.low holds on a full node. An amount or a
+#  # percentage; by default 3%, but at least 64Mi and at most 1Gi. 0 turns it off.
+#  # keepFree: 256Mi
 #  # If set, memory.swap.max of every container is what the kubelet computes for NoSwap or LimitedSwap.
 #  # swap: LimitedSwap
 #  # cgroupfs: limits are written to their files; systemd: as runtime properties of units, which outlive daemon-reload;

@@ -1,7 +1,9 @@
 import * as z from 'zod';
 import { parseDuration } from '../numbers/duration.ts';
+import { likelySize } from '../numbers/missing-unit.ts';
 import { percentNumber } from '../numbers/percent.ts';
 import { parseQuantity, quantityToInteger } from '../numbers/quantity.ts';
+import type { Amount } from '../signal.ts';
 import { parseTaintAddition, type Taint } from '../taints/taint.ts';
 import { checkPageAddress } from './listen-address.ts';
 
@@ -59,6 +61,20 @@ export function shareBelowOne(): z.ZodType<number, string> {
     return parsed.value >= 0 && parsed.value < 100
       ? parsed.value / 100
       : refuse(context, `${text} is out of range; write 0% or more and less than 100%`);
+  });
+}
+
+/** A size of 0 or more, or a percentage of the node's memory below 100%. */
+export function sizeOrShare(): z.ZodType<Amount, string | number> {
+  const forms = 'write a size such as 256Mi, a percentage such as 3%, or 0';
+  return z.union([z.string(), z.int()], { error: forms }).transform((value, context): Amount => {
+    const text = String(value);
+    const percent = percentNumber(text);
+    if (percent.ok && percent.value >= 0 && percent.value < 100) return { percentage: percent.value / 100 };
+    const meant = likelySize(text, true);
+    if (meant !== undefined) return refuse(context, `${text} is in bytes; did you mean ${meant}?`);
+    const quantity = parseSizeOrMax(text);
+    return typeof quantity === 'bigint' ? { quantity } : refuse(context, `${text} is not valid; ${forms}`);
   });
 }
 

@@ -179,6 +179,10 @@ export const KINDS: Kinds = {
       },
     ],
   },
+  'keep-free': {
+    when: 'The agent starts or stops [keeping memory free](memory-qos.md#keeping-memory-free), or would start; single writes have no record',
+    events: [{ kind: 'keep-free', state: 'started', bytes: 0n, because: '' }],
+  },
   reclaim: {
     when: 'A step of the [reclaim ladder](eviction.md#reclaim-before-an-eviction) takes memory from a pod, or would',
     events: [

@@ -24,6 +24,7 @@ import type { Io } from '#agent/io.ts';
 import type { PublishedKubelet } from '#agent/model/node.ts';
 import type { Native, NativeUnavailable } from '#agent/native/native.ts';
 import type { KubeletTracker } from '#agent/observe/kubelet/tracker.ts';
+import type { OwnReclaims } from '#agent/observe/node/reclaim-counts.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { Wakeup } from '#agent/run/wakeup.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
@@ -43,6 +44,7 @@ export interface AgentEnvironment {
   /** When the samples of a summary were taken. */
   readonly times: SampleTimes;
   readonly kubelet: KubeletTracker;
+  readonly ownReclaims: OwnReclaims;
   /** undefined on a fake tree, whose PIDs are not processes of this machine. */
   readonly processes: Processes | undefined;
   readonly native: Native | NativeUnavailable;

@@ -116,7 +116,7 @@ export function readerFor(
     { ...policy, isTraced },
   );
   return policy.accounting !== undefined || isTraced
-    ? withReclaimCounts(reader, root, inputs.node.layout)
+    ? withReclaimCounts(reader, root, inputs.node.layout, env.ownReclaims)
     : reader;
 }
 

@@ -7,13 +7,14 @@ import type { NodeParams } from '#agent/inputs/params.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { foreignOwnerRemedy } from '#agent/observe/agent/state-directory.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
-import type { Clock } from '#agent/ports.ts';
+import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, amendLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
-import { closeMount, type Mount } from '#cgroup/disk/mount.ts';
+import { closeMount, failed, type Mount } from '#cgroup/disk/mount.ts';
+import { type ReclaimResult, writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { isPermission } from '#cgroup/disk/system-error.ts';
 import type { ControlFiles } from '#cgroup/tree/control-port.ts';
 import { type NodeLimits, nodeLimits, type WriterSetting } from '../limits/limit-writer.ts';
@@ -69,9 +70,10 @@ export class NodeWriteAccess {
     return this.#control;
   }
 
-  /** undefined in dry-run, and where it cannot be opened. */
-  get mount(): Mount | undefined {
-    return this.#mount;
+  /** One write to memory.reclaim. It changes no value, so it needs neither the lock nor the journal. */
+  async reclaim(place: CgroupIdentity, bytes: bigint): Promise<ReclaimResult> {
+    if (this.#mount === undefined) return failed('ENODEV', 'the cgroup mount is unavailable');
+    return await writeReclaim(this.#mount, place, bytes);
   }
 
   /** undefined while the lock or the journal is unavailable. */

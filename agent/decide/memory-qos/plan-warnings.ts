@@ -11,6 +11,7 @@ import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, mayLeaveSliceProperties, writesMemoryQos } from './likely-writer.ts';
+import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
@@ -33,6 +34,7 @@ export function planWarnings(
     ...releaseWarning(inputs),
     ...leftToKubeletWarnings(inputs),
     ...safeWarning(inputs),
+    ...lruWarnings({ ...inputs, isUnattended: isUnattended(inputs) }),
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
     ...tierLimitWarnings(inputs.layout, inputs.tree),
@@ -102,11 +104,14 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
 }
 
 /** Only for values that are written once: a mere plan shows what the agent would write. */
-function safeWarning({ policy, hasAgent, withoutAgent }: PlanInputs): readonly Warning[] {
+function safeWarning(inputs: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
-  const isUnattended = withoutAgent === true && hasAgent !== true;
-  return followsUsage(policy) && isUnattended ? [warning('protection-safe', message)] : [];
+  return followsUsage(inputs.policy) && isUnattended(inputs) ? [warning('protection-safe', message)] : [];
+}
+
+function isUnattended({ hasAgent, withoutAgent }: PlanInputs): boolean {
+  return withoutAgent === true && hasAgent !== true;
 }
 
 function swapWarning({ policy, machine }: PlanInputs): readonly Warning[] {

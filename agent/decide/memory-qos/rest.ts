@@ -3,7 +3,7 @@ import { STEPS } from '#cgroup/memory-qos/followed.ts';
 import type { FollowedNode } from '#cgroup/memory-qos/followed-node.ts';
 import { mostLentBytes } from '#cgroup/memory-qos/loans.ts';
 import { type CacheUse, idleBytes, type Need } from '#cgroup/memory-qos/need.ts';
-import { greatest, MIB } from '#config/numbers/bytes.ts';
+import { greatest, MIB, magnitude } from '#config/numbers/bytes.ts';
 import type { UsagePlan } from './planner.ts';
 
 /** While usage does not change, pods with a memory.min and their memory.stat are read only this often. */
@@ -77,4 +77,31 @@ export function isStatCurrent(
   const movedBytes = currentBytes - stat.use.currentBytes;
   const hasMoved = movedBytes > restBytes || -movedBytes > restBytes;
   return !hasMoved && idleBytes({ ...need, freshBytes: 0n }) <= plannedBytes / STEPS;
+}
+
+/** What a top-level cgroup itself shows of changes below it. */
+interface CacheMarks {
+  readonly atMs: number;
+  /** Its page cache plus all that was ever reclaimed there, which grows with every page that is read. */
+  readonly turnoverBytes: bigint;
+  /** Its own memory.min plus memory.low. */
+  readonly protectionBytes: bigint;
+}
+
+/** How much of a top-level cgroup's clean page cache is protected, which takes a walk over all of its descendants. */
+export interface Survey extends CacheMarks {
+  readonly protectedBytes: bigint;
+  readonly unprotectedBytes: bigint;
+}
+
+const MIN_SURVEY_AGE_MS = 1000;
+
+/** Whether the protected cache cannot have changed by more than a quarter of the unprotected cache since the survey. */
+export function isSurveyCurrent(survey: Survey, now: CacheMarks): boolean {
+  const ageMs = now.atMs - survey.atMs;
+  const movedBytes =
+    magnitude(now.turnoverBytes - survey.turnoverBytes) +
+    magnitude(now.protectionBytes - survey.protectionBytes);
+  const hasMoved = movedBytes > greatest(survey.unprotectedBytes / 4n, MIN_NOISE_BYTES);
+  return ageMs < (hasMoved ? MIN_SURVEY_AGE_MS : REST_MS);
 }

@@ -1,7 +1,7 @@
 // Corrections to the kernel's estimate of available memory (si_mem_available).
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { greatest, least, MIB, magnitude } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
 import type { Machine, Meminfo } from './machine.ts';
 
 /** The default of vm.watermark_scale_factor, in ten-thousandths of the memory. */
@@ -28,6 +28,17 @@ export function readWatermarkBytes(
     countedBytes(meminfo.get('SReclaimable') ?? 0n, lowBytes);
   const reserveBytes = highBytes + reservePages * BigInt(pageSizeBytes);
   return positive(freeBytes + reclaimableBytes - reserveBytes - availableBytes);
+}
+
+/**
+ * The free memory above which kswapd has no reason to run: each zone's high watermark, and what it keeps from ordinary allocations
+ * (calculate_totalreserve_pages). Without /proc/zoneinfo, the default watermarks are assumed.
+ */
+export function readKswapdFloorBytes(files: FileTree, meminfo: Meminfo, { pageSizeBytes }: Machine): bigint {
+  const zones = readZones(files);
+  if (zones.length === 0) return defaultWatermarks(files, meminfo).highBytes;
+  const pages = sumOf(zones, (zone) => least(zone.managedPages, zone.highPages + zone.reservePages));
+  return pages * BigInt(pageSizeBytes);
 }
 
 /** The idle pages that GPU drivers keep for reuse. They give them back under pressure, but MemAvailable counts them as used. */
@@ -127,12 +138,30 @@ const lowmemReserves = new WeakMap<FileTree, Record<'totalBytes' | 'pages', bigi
 function lowmemReservePages(files: FileTree, totalBytes: bigint | undefined): bigint | undefined {
   const known = lowmemReserves.get(files);
   if (known?.pages !== undefined && known.totalBytes === totalBytes) return known.pages;
-  const zones = textOf(files, 'proc/zoneinfo').matchAll(/managed +(\d+)[^(]*\((\d+(?:, \d+)*)\)/g);
-  let pages: bigint | undefined;
-  for (const [, managed = '', protection = ''] of zones)
-    pages = (pages ?? 0n) + least(BigInt(managed), greatest(0n, ...protection.split(',').map(BigInt)));
+  const zones = readZones(files);
+  const pages =
+    zones.length === 0 ? undefined : sumOf(zones, (zone) => least(zone.managedPages, zone.reservePages));
   lowmemReserves.set(files, { totalBytes, pages });
   return pages;
+}
+
+type Zone = Readonly<Record<'managedPages' | 'highPages' | 'reservePages', bigint>>;
+
+function readZones(files: FileTree): readonly Zone[] {
+  return textOf(files, 'proc/zoneinfo')
+    .split(/^Node /m)
+    .flatMap((zone) => {
+      const [, protection] = /protection: \((\d+(?:, \d+)*)\)/.exec(zone) ?? [];
+      if (protection === undefined) return [];
+      const pages = (key: string): bigint =>
+        BigInt(new RegExp(`^ +${key} +(\\d+)`, 'm').exec(zone)?.[1] ?? 0);
+      return {
+        managedPages: pages('managed'),
+        // After fragmentation, the kernel boosts the watermarks until kswapd has run.
+        highPages: pages('high') - pages('boost'),
+        reservePages: greatest(0n, ...protection.split(',').map(BigInt)),
+      };
+    });
 }
 
 function positive(bytes: bigint): bigint | undefined {

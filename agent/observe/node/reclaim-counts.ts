@@ -11,14 +11,20 @@ import type { NodeRoot } from './root.ts';
 /** Pages that kswapd scanned, and entries into direct reclaim by zone. Reclaim for a cgroup's limit is in neither (mm/vmscan.c). */
 const NODE_RECLAIM = /^(?:pgscan_kswapd|allocstall\w*) (\d+)$/gm;
 
+/** How often the agent has reclaimed to keep memory free. It does so in place of kswapd, whose counters then stand still. */
+export interface OwnReclaims {
+  count: bigint;
+}
+
 /** Adds `reclaimCount` to the memory signals of a kernel with PSI. */
 export function withReclaimCounts(
   reader: NodeReader,
   root: NodeRoot,
   { kubepods }: CgroupLayout,
+  own: Readonly<OwnReclaims> = { count: 0n },
 ): NodeReader {
   const counters = new Map<Signal, (isNested: boolean) => bigint | undefined>([
-    ['memory.available', (isNested) => nodeReclaims(root, isNested)],
+    ['memory.available', (isNested) => nodeReclaims(root, isNested, own.count)],
     ['allocatableMemory.available', () => limitHits(root.cgroups, kubepods)],
   ]);
   return {
@@ -38,8 +44,8 @@ export function withReclaimCounts(
 }
 
 /** A node that is a container also runs short at its own limit. The kernel's root cgroup has no such events. */
-function nodeReclaims({ files, cgroups }: NodeRoot, isNested: boolean): bigint | undefined {
-  const ofMachine = machineReclaims(files);
+function nodeReclaims({ files, cgroups }: NodeRoot, isNested: boolean, ownCount: bigint): bigint | undefined {
+  const ofMachine = machineReclaims(files, ownCount);
   const events = isNested ? cgroups.readFile('memory.events.local') : undefined;
   if (events?.kind !== 'read') return ofMachine;
   return ['max', 'high'].reduce(
@@ -48,9 +54,11 @@ function nodeReclaims({ files, cgroups }: NodeRoot, isNested: boolean): bigint |
   );
 }
 
-function machineReclaims(files: FileTree): bigint | undefined {
+function machineReclaims(files: FileTree, ownCount: bigint): bigint | undefined {
   const counts = [...textOf(files, 'proc/vmstat').matchAll(NODE_RECLAIM)];
-  return counts.length === 0 ? undefined : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), 0n);
+  return counts.length === 0
+    ? undefined
+    : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), ownCount);
 }
 
 /** memory.events would count the limits of pods and containers too. */

@@ -28,6 +28,7 @@ function fieldsOf(event: AgentEvent): object {
       return { ...forecastEntry(event.forecast), over: event.over };
     case 'oom-kill':
       return oomFields(event);
+    case 'keep-free':
     case 'reclaim':
     case 'ladder':
     case 'stuck':

@@ -68,6 +68,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return forecastLine(event);
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
+    case 'keep-free':
+      return keepFreeLine(event);
     case 'reclaim':
       return reclaimLine(event);
     case 'ladder':
@@ -102,6 +104,13 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
 
 function forecastLine(event: EventOf<'forecast'>): Line {
   return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
+}
+
+function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>): Line {
+  if (state === 'stopped')
+    return { level: 'notice', text: `memory is no longer kept free, because ${because}` };
+  const what = `up to ${humanBytes(bytes)} of memory free by reclaiming unprotected page cache, so that memory.low holds under the multi-generational LRU`;
+  return { level: 'info', text: `${state === 'wanted' ? 'would keep' : 'keeping'} ${what}` };
 }
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;

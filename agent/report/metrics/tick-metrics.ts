@@ -172,6 +172,10 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     help: 'Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run, no series while Memory QoS is off.',
     ...single(({ memoryQos }) => memoryQos?.notInForce),
   },
+  nodeqos_keep_free_reclaimed_bytes_total: {
+    help: 'Unprotected page cache that was reclaimed to keep memory free, in bytes.',
+    ...single(({ keepFree }) => keepFree?.reclaimedBytes),
+  },
   nodeqos_memory_pressure_stall_seconds_total: {
     help: 'Time that some or all tasks of the node were stalled for memory, in seconds (PSI).',
     labels: ['kind'],

@@ -1,4 +1,4 @@
-import { reliesOnMemoryLow } from '#agent/decide/memory-qos/lru-leak.ts';
+import { lruLeak } from '#agent/decide/memory-qos/lru-leak.ts';
 import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
@@ -38,6 +38,9 @@ export async function ownFacts(
   const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
+  const agent = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined;
+  const isEnforced =
+    lock?.kind === 'taken' && nodeqos.memoryQos.enabled && (agent?.mode ?? nodeqos.mode) === 'enforce';
   return {
     configuration: context.nodeqosFacts,
     settings: nodeqos,
@@ -46,11 +49,8 @@ export async function ownFacts(
     statsProbe: probeStatsSource(context),
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
-    policy: {
-      throttles: policy.memoryThrottlingFactor !== null,
-      protects: protectsRequests(policy),
-      reliesOnLow: reliesOnMemoryLow(policy),
-    },
+    policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy) },
+    lruLeak: lruLeak({ machine, policy, isUnattended: !isEnforced && hasLow(context, layout.kubepods) }),
     areServicesProtected: areServicesProtected(context),
     ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
@@ -62,7 +62,7 @@ export async function ownFacts(
       stateDirectory === undefined ? undefined : probeStateDirectory(stateDirectory, hasDacOverride),
     lock,
     unlikeAgent: context.unlikeAgent,
-    agent: lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined,
+    agent,
     user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
@@ -89,9 +89,11 @@ function isSupported(version: string): boolean {
 }
 
 /** Judged by the current memory.low values, whoever wrote them. */
-function areServicesProtected({ root, layout, kubelet }: DoctorContext): boolean {
-  const lows = serviceCgroups(root.cgroups, layout, kubelet).map(
-    (cgroup) => parseLimit(textOf(root.cgroups, `${cgroup}/memory.low`)) ?? 0n,
-  );
-  return lows.length > 0 && !lows.includes(0n);
+function areServicesProtected(context: DoctorContext): boolean {
+  const cgroups = serviceCgroups(context.root.cgroups, context.layout, context.kubelet);
+  return cgroups.length > 0 && cgroups.every((cgroup) => hasLow(context, cgroup));
+}
+
+function hasLow({ root }: DoctorContext, cgroup: string): boolean {
+  return (parseLimit(textOf(root.cgroups, `${cgroup}/memory.low`)) ?? 0n) !== 0n;
 }

@@ -303,25 +303,41 @@ describe('the multi-generational LRU', () => {
     return node;
   }
 
-  it.each([
-    ['6.12.9', 1],
-    ['5.14.0-503.el9', 1],
-    ['6.1.0-28-amd64', 0],
-  ])('on Linux %s is called leaky %i times by each command', async (release, count) => {
-    const node = await onKernel(release);
-    for (const command of ['doctor', 'status', 'plan', 'explain shop/db', 'run --once']) {
+  async function commandsThatWarn(node: Awaited<ReturnType<typeof onKernel>>) {
+    const warning: string[] = [];
+    for (const command of ['doctor', 'status', 'plan', 'run --once', 'apply']) {
       const { stdout, stderr, warnings } = await node.run(...command.split(' '));
       const text = [stdout, stderr, ...warnings].join().replaceAll(/\s+/g, ' ');
-      expect(text.match(/not when the whole node is short/g) ?? [], command).toHaveLength(count);
+      if (/nothing (does|keeps memory free) because/.test(text)) warning.push(command);
     }
+    return warning;
+  }
+
+  it.each([
+    ['6.12.9', ['doctor', 'status', 'plan', 'run --once', 'apply']],
+    ['5.14.0-503.el9', ['doctor', 'status', 'plan', 'run --once', 'apply']],
+    ['6.1.0-28-amd64', []],
+  ])('on Linux %s with keepFree: 0 is called leaky by %j', async (release, commands) => {
+    const node = await onKernel(release, 'profile: protect, memoryQos: {keepFree: 0}');
+    expect(await commandsThatWarn(node)).toEqual(commands);
   });
 
   it.each(['profile: protect', RECOMMENDED, TIERED])(
-    'is to be switched off only once %s protects the services',
+    'is otherwise called leaky only by apply, with %s',
+    async (setup) => {
+      expect(await commandsThatWarn(await onKernel('6.12.9', setup))).toEqual(['apply']);
+    },
+  );
+
+  it.each(['profile: protect', RECOMMENDED, TIERED])(
+    'is to be switched off only on a node with swap, and only once %s protects the services',
     async (setup) => {
       const node = await onKernel('6.12.9', setup);
       const advice = async () =>
         (await node.run('doctor', '-o', 'json')).stdout.match(/keep this LRU|boot with the classic LRU/g);
+      expect(await advice()).toBeNull();
+      const meminfo = `${node.root}/proc/meminfo`;
+      node.write(meminfo, readFileSync(meminfo, 'utf8').replace(/^SwapTotal:.*/m, 'SwapTotal: 1024 kB'));
       expect(await advice()).toEqual(['keep this LRU']);
       await node.after('apply');
       expect(await advice()).toEqual(['boot with the classic LRU']);

@@ -1,3 +1,4 @@
+import type { Obstacle } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { Confinement } from '#agent/decide/node/confinement.ts';
 import type { MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
@@ -242,12 +243,10 @@ export interface NodeqosFacts {
   readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
-  /** Whether the active policy sets any memory.high, any memory.min or memory.low, and whether it relies on memory.low. */
-  readonly policy: {
-    readonly throttles: boolean;
-    readonly protects: boolean;
-    readonly reliesOnLow?: boolean;
-  };
+  /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
+  readonly policy: { readonly throttles: boolean; readonly protects: boolean };
+  /** Why nothing keeps memory free, on a node whose protection needs that. */
+  readonly lruLeak?: Obstacle;
   /** Whether every top-level cgroup of system services has a memory.low. */
   readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */

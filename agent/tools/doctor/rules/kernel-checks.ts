@@ -1,4 +1,4 @@
-import { lruConsequence, lruRemedy, reclaimsBelowMemoryLow } from '#agent/decide/memory-qos/lru-leak.ts';
+import { lruConsequence, lruRemedy } from '#agent/decide/memory-qos/lru-leak.ts';
 import { EXPOSED, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
@@ -119,12 +119,14 @@ function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
 /** The LRU mode is unknown under a root without /sys, which then gets no check. */
 function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly DoctorCheck[] {
   if (lru === undefined) return [];
-  const kernel = { lru, kernelRelease: release };
-  const found = `${lru}: ${lruConsequence(kernel)}`;
-  if (own.policy.reliesOnLow !== true || !reclaimsBelowMemoryLow(kernel)) return [ok(LRU, found)];
-  const consequence = 'a pod that reads or writes many files can push out the page cache of protected pods';
+  const found = `${lru}: ${lruConsequence({ lru, kernelRelease: release })}`;
+  const { lruLeak, areServicesProtected = false } = own;
+  if (lruLeak === undefined) return [ok(LRU, found)];
   return [
-    problem(LRU, 'warning', found, { consequence, remedy: lruRemedy(own.areServicesProtected === true) }),
+    problem(LRU, 'warning', `${found}, and nothing does because ${lruLeak.because}`, {
+      consequence: 'a pod that reads or writes many files can push out the page cache of protected pods',
+      remedy: lruRemedy(lruLeak, areServicesProtected),
+    }),
   ];
 }
 

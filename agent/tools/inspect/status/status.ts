@@ -49,7 +49,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
-  const ofLru = node.nodeqos.memoryQos.enabled ? lruWarnings(node.machine, node.policy) : [];
+  const ofLru = node.nodeqos.memoryQos.enabled ? lruWarnings(node) : [];
   return {
     status: {
       ...known.status,

@@ -1,5 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
+import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { FakeTree } from '#test/fakes/files/tree.ts';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
 
 it("counts the reclaim for the node and for kubepods, and none for a container's limit", async () => {
@@ -26,4 +29,13 @@ it("counts the reclaim for the node and for kubepods, and none for a container's
       'allocatableMemory.available': { reclaimCount: 7 },
     },
   });
+});
+
+it("counts the agent's own reclaim as the node's, since it takes the place of kswapd", () => {
+  const root = { files: new FakeTree({ 'proc/vmstat': 'pgscan_kswapd 300\n' }), cgroups: new FakeTree() };
+  const stalled = { signals: () => ({ readings: new Map([['memory.available', { stallUs: 5n }]]) }) };
+  const own = { count: 0n };
+  const reader = withReclaimCounts(stalled, root, cgroupLayout('systemd', '/'), own);
+  own.count = 2n;
+  expect(reader.signals(0).readings.get('memory.available')).toEqual({ stallUs: 5n, reclaimCount: 302n });
 });

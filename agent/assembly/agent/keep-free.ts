@@ -1,0 +1,32 @@
+import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
+import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
+import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
+import type { Daemon } from './daemon.ts';
+
+/** Connects the keeper of free memory to the daemon's node and settings. `queue` has the writes of relief and of the ladder. */
+export function freeMemoryKeeper(daemon: Daemon, queue: WriteQueue): FreeMemoryKeeper {
+  const { env, reporter, access, stopping } = daemon;
+  const { root, clock, ownReclaims } = env;
+  return new FreeMemoryKeeper({
+    clock,
+    reporter,
+    signal: stopping.signal,
+    rules: () => {
+      const { settings, node } = daemon.inputs;
+      const keepFree = settings.memoryQos.enabled
+        ? keepFreeOn(node)
+        : { because: 'Memory QoS is turned off' };
+      return { mode: settings.mode, keepFree };
+    },
+    reader: new CacheReader(root, () => daemon.inputs.node.machine),
+    reclaim: async ({ cgroup, bytes }) => {
+      const inode = root.cgroups.inodeOf(cgroup);
+      if (inode === undefined) return { kind: 'vanished', error: `${cgroup} is gone` };
+      const result = await access.reclaim({ cgroup, inode }, bytes);
+      if (result.kind !== 'failed') ownReclaims.count += 1n;
+      return result;
+    },
+    mustYield: () => queue.isBusy,
+  });
+}

@@ -1,0 +1,149 @@
+import { describe, expect, it } from 'vitest';
+import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import { FakeTree } from '#test/fakes/files/tree.ts';
+
+const MIB = 2 ** 20;
+
+function node({ memoryRecursiveProt = true } = {}) {
+  const [files, cgroups] = [new FakeTree(), new FakeTree()];
+  const reader = new CacheReader({ files, cgroups }, () => ({ pageSizeBytes: 4096, memoryRecursiveProt }));
+  /** Amounts are in Mi, and include those of the descendants. */
+  const set = (cgroup: string, { anon = 0, cache = 0, dirty = 0, min = 0, low = 0, stolen = 0 }) => {
+    const stat = { inactive_file: cache * MIB, file_dirty: dirty * MIB, pgsteal: stolen * 256 };
+    cgroups
+      .write(
+        `${cgroup}/memory.stat`,
+        Object.entries(stat)
+          .map((line) => `${line.join(' ')}\n`)
+          .join(''),
+      )
+      .write(`${cgroup}/memory.current`, `${(anon + cache) * MIB}\n`)
+      .write(`${cgroup}/memory.min`, `${min * MIB}\n`)
+      .write(`${cgroup}/memory.low`, `${low * MIB}\n`);
+  };
+  const unprotected = (atMs = 0) =>
+    Object.fromEntries(reader.cgroups(atMs).map((one) => [one.cgroup, Number(one.unprotectedBytes) / MIB]));
+  return { files, cgroups, reader, set, unprotected };
+}
+
+describe('unprotected page cache', () => {
+  it("is the clean cache beyond each container's protection, and includes that of ended pods", () => {
+    const { set, unprotected } = node();
+    // 70Mi of the cache are in no child.
+    set('kubepods', { anon: 50, cache: 770, dirty: 100, low: 200 });
+    set('kubepods/db', { anon: 50, cache: 200, low: 200 });
+    set('kubepods/flood', { cache: 500, dirty: 100 });
+    set('user.slice', { cache: 30 });
+    expect(unprotected()).toEqual({ kubepods: 50 + 400 + 70, 'user.slice': 30 });
+  });
+
+  it('leaves out what the asked cgroup itself protects, although the kernel would reclaim that too', () => {
+    const { set, unprotected } = node();
+    set('init.scope', { anon: 10, cache: 30, low: 35 });
+    set('nodeqos.slice', { anon: 60, cache: 40, min: 128 });
+    set('nodeqos.slice/nodeqos.service', { anon: 60, cache: 40 });
+    expect(unprotected()).toEqual({ 'init.scope': 5, 'nodeqos.slice': 0 });
+  });
+
+  it.each([
+    [true, 0],
+    [false, 100],
+  ])('goes by the effective protection, with memory_recursiveprot %s', (memoryRecursiveProt, mib) => {
+    const { set, unprotected } = node({ memoryRecursiveProt });
+    set('kubepods', { cache: 100, low: 100 });
+    set('kubepods/db', { cache: 100 });
+    set('system.slice', { cache: 80 });
+    set('system.slice/containerd.service', { cache: 80, low: 80 });
+    expect(unprotected()).toEqual({ kubepods: mib, 'system.slice': 80 });
+  });
+
+  it('is not known for a cgroup without the memory controller', () => {
+    const { cgroups, unprotected } = node();
+    cgroups.write('other/cgroup.procs', '');
+    expect(unprotected()).toEqual({});
+  });
+});
+
+describe('the walk over the pods', () => {
+  function surveyed() {
+    const own = node();
+    own.set('kubepods', { cache: 500, low: 100 });
+    own.set('kubepods/db', { cache: 100, low: 300 });
+    own.set('kubepods/flood', { cache: 400 });
+    own.unprotected();
+    const walksAt = (atMs: number) => {
+      own.cgroups.reads.length = 0;
+      own.unprotected(atMs);
+      return own.cgroups.reads.includes('kubepods/db/memory.stat');
+    };
+    return { ...own, walksAt };
+  }
+
+  it('is repeated only every 30 s while little cache is read, but the amount follows at once', () => {
+    const { set, walksAt, unprotected } = surveyed();
+    set('kubepods', { cache: 520, low: 100, stolen: 60 });
+    expect([walksAt(29_000), unprotected(29_000), walksAt(30_000)]).toEqual([false, { kubepods: 420 }, true]);
+  });
+
+  it.each([
+    ['cache has been replaced', { cache: 500, low: 100, stolen: 101 }],
+    ['the protection has changed', { cache: 500, low: 201 }],
+  ])('is repeated after a second once a quarter of the unprotected %s', (_, changed) => {
+    const { set, walksAt } = surveyed();
+    set('kubepods', changed);
+    expect([walksAt(999), walksAt(1000), walksAt(2000)]).toEqual([false, true, false]);
+  });
+
+  it('is repeated at once for a cgroup that was forgotten', () => {
+    const { reader, walksAt } = surveyed();
+    reader.forget('kubepods');
+    expect(walksAt(1)).toBe(true);
+  });
+});
+
+describe('free memory', () => {
+  const MEMINFO = [
+    'MemTotal: 4000000',
+    'MemFree: 100000',
+    'Active(file): 700',
+    'Inactive(file): 400',
+    'Dirty: 60',
+    'Writeback: 16',
+  ]
+    .map((line) => `${line} kB\n`)
+    .join('');
+  const zone = (
+    name: string,
+    { high = 0, boost = 0, managed = 0, protection = '0, 0' },
+  ) => `Node 0, zone ${name}
+  pages free     5
+        boost    ${boost}
+        high     ${high}
+        managed  ${managed}
+        protection: (${protection})
+  pagesets
+    cpu: 0
+              high:  9999
+`;
+
+  it("is counted from each zone's high watermark and lowmem reserve, without a boost", () => {
+    const { files, reader } = node();
+    const zones = [
+      zone('DMA', { high: 90, managed: 3840, protection: '0, 3000, 3900' }),
+      zone('DMA32', { high: 7000, boost: 2000, managed: 760_000, protection: '0, 0, 900' }),
+      zone('Movable', { high: 32 }),
+    ];
+    files.write('proc/meminfo', MEMINFO).write('proc/zoneinfo', zones.join(''));
+    expect(reader.memory(0)).toEqual({
+      freeBytes: 100_000n * 1024n - (3840n + 5900n) * 4096n,
+      cleanCacheBytes: 1024n * 1024n,
+    });
+  });
+
+  it('is counted from the default watermarks if the zones are not known, and is unknown without /proc/meminfo', () => {
+    const { files, reader } = node();
+    expect(reader.memory(0)).toBeUndefined();
+    files.write('proc/meminfo', MEMINFO).write('proc/sys/vm/min_free_kbytes', '40000\n');
+    expect(reader.memory(0)?.freeBytes).toBe((100_000n - 60_000n) * 1024n);
+  });
+});

@@ -1,0 +1,98 @@
+// Keeping memory free in the built agent. A fake node only records the last write; test/kernel/ shows its effect.
+
+import { rmSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { type AgentOnNode, beside, onCalmNode } from '../support/agent-on-node.ts';
+
+const RECLAIM = 'sys/fs/cgroup/user.slice/memory.reclaim';
+const SAFE = 'reservationPolicy: Soft, protection: safe';
+
+/** The node gets the multi-generational LRU, a login session with 64Gi of page cache, and settings that it can never satisfy. */
+function prepare(on: AgentOnNode, memoryQos = `${SAFE}, keepFree: 8Gi`): void {
+  on.node.write({
+    'sys/kernel/mm/lru_gen/enabled': '0x0007\n',
+    'proc/sys/kernel/osrelease': '6.12.9\n',
+    'sys/fs/cgroup/user.slice/memory.stat': `inactive_file ${2 ** 36}\n`,
+    [RECLAIM]: '',
+  });
+  on.configure(`memoryQos: {${memoryQos}}`);
+}
+
+async function reclaimedBytes(on: AgentOnNode): Promise<number> {
+  return Number(/^nodeqos_keep_free_reclaimed_bytes_total (\d+)/m.exec((await on.ask('/metrics')).body)?.[1]);
+}
+
+async function lruCheck({ node }: AgentOnNode) {
+  const { checks } = JSON.parse((await beside(['doctor', '--root', node.root, '-o', 'json'])).stdout);
+  return checks.find(({ id }) => id === 'lru');
+}
+
+describe('on the multi-generational LRU', () => {
+  it(
+    'an enforcing agent reclaims, with one counter and one record for its start and its stop',
+    onCalmNode(async (on) => {
+      prepare(on);
+      const agent = await on.started(['--enforce']);
+      await agent.until(async () => (await reclaimedBytes(on)) > 2 ** 28, 'many writes');
+      expect(on.node.read(RECLAIM)).toMatch(/^\d+\n/);
+
+      prepare(on, `${SAFE}, keepFree: 0`);
+      await agent.says('memory is no longer kept free, because memoryQos.keepFree is 0');
+      await agent.says('nothing keeps memory free because memoryQos.keepFree is 0; delete that setting');
+      expect(await on.recorded(agent, 'keep-free', 2)).toMatchObject([
+        { state: 'started', bytes: 2 ** 33 },
+        { state: 'stopped' },
+      ]);
+      expect(on.records('reclaim')).toEqual([]);
+      expect(await reclaimedBytes(on)).toBeGreaterThan(2 ** 28);
+    }),
+  );
+
+  it(
+    'a dry run says once that it would keep memory free, and writes nothing',
+    onCalmNode(async (on) => {
+      prepare(on);
+      const agent = await on.started([]);
+      await agent.until(
+        async () => /^nodeqos_tick_duration_seconds_count \d\d/m.test((await on.ask('/metrics')).body),
+        'ten ticks',
+      );
+      const log = agent.stdout + agent.stderr;
+      expect(log.match(/memory free/g)).toHaveLength(1);
+      expect(log).toContain('would keep up to 8Gi of memory free');
+      expect([on.node.read(RECLAIM), await reclaimedBytes(on)]).toEqual(['', 0]);
+    }),
+  );
+
+  it(
+    'a write that fails is a trouble with a remedy',
+    onCalmNode(async (on) => {
+      prepare(on);
+      rmSync(on.node.path(RECLAIM));
+      const agent = await on.started(['--enforce']);
+      const { troubles } = await on.state(
+        agent,
+        (state) => state.troubles.join().includes('keep-free'),
+        'the trouble',
+      );
+      expect(troubles).toContainEqual(expect.stringMatching(/needs Linux 5\.19 or newer; .*keepFree: 0$/));
+    }),
+  );
+
+  it(
+    'doctor calls the node fine before and while the agent enforces, but not once its values are unattended',
+    onCalmNode(async (on) => {
+      prepare(on, SAFE);
+      on.configure('mode: enforce', `memoryQos: {${SAFE}}`);
+      expect(await lruCheck(on)).toMatchObject({ state: 'ok' });
+      const agent = await on.started([]);
+      await on.written(agent);
+      expect(await lruCheck(on)).toMatchObject({ state: 'ok' });
+      await agent.kill('SIGTERM');
+      expect(await lruCheck(on)).toMatchObject({
+        state: 'warning',
+        found: expect.stringContaining('nothing does because no agent is running in enforce mode'),
+      });
+    }),
+  );
+});
