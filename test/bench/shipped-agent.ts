@@ -1,6 +1,7 @@
 // The agent with the recommended setup, as the chart ships it: on the packaged Node.js, with pods from an API server.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { QosClass } from '#cgroup/tree/layout.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { nodeRuntime } from '#systemd/deb/runtime.ts';
@@ -17,7 +18,6 @@ execFileSync('sync', [binary]);
 execFileSync('dd', [`if=${binary}`, 'iflag=nocache', 'count=0', 'status=none']);
 
 const SETTINGS = `
-${recommendedSettings()}
 pods: {source: api}
 api: {kubeconfig: /kubeconfig}
 page: {listen: "127.0.0.1:0"}
@@ -42,11 +42,22 @@ export async function servePods(node: BenchNode): Promise<ApiServer> {
   return server;
 }
 
+/** The setup that a build recommends, as the README of its checkout has it. */
+function recommendedBy(entry: string | undefined): string {
+  if (entry === undefined) return recommendedSettings();
+  const readme = readFileSync(join(dirname(entry), '../README.md'), 'utf8');
+  return /^memoryQos:\n(?: {2}.*\n)+/m.exec(readme)?.[0] ?? recommendedSettings();
+}
+
 export function shippedAgent(
   node: BenchNode,
   server: ApiServer,
-  { options = [], ...launch }: Launch & { readonly options?: readonly string[] },
+  { options = [], entry, ...launch }: Launch & { readonly options?: readonly string[] },
 ): BenchAgent {
   writeFileSync(`${node.root}/kubeconfig`, JSON.stringify(kubeconfigOf(server)));
-  return new BenchAgent(node, [...options, '--node-name', NODE_NAME], SETTINGS, { binary, ...launch });
+  return new BenchAgent(node, [...options, '--node-name', NODE_NAME], recommendedBy(entry) + SETTINGS, {
+    binary,
+    entry,
+    ...launch,
+  });
 }

@@ -23,7 +23,7 @@ export interface PodSpec {
   readonly overhead?: Amounts;
   readonly volumes?: readonly object[];
   readonly nodeName?: string;
-  readonly restartPolicy?: 'Never';
+  readonly restartPolicy?: 'Never' | 'OnFailure';
 }
 
 /** A pod to start: through the API server, or from the kubelet's manifest folder. */

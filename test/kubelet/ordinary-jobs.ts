@@ -2,15 +2,14 @@
 
 import { expect } from 'vitest';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
-import { isReady, type Workload } from './objects.ts';
+import { isReady, type Pod, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
-import { IS_LONG } from './scope.ts';
 
 /** On the node's disk. */
 export const DATA = '/var/lib/job-data';
 export const FILE_MIB = 200;
 
-interface Job {
+export interface Job {
   readonly name: string;
   readonly requestMib: number;
   readonly limitMib: number;
@@ -18,11 +17,18 @@ interface Job {
   readonly isGuaranteed?: true;
   /** One for each container. */
   readonly scripts: readonly string[];
+  /** The script of an init container. */
+  readonly init?: string;
+  /** What the container does in a first run, which then fails. */
+  readonly firstRun?: string;
+  /** The script of an ephemeral container, which is added once the pod runs. */
+  readonly debug?: string;
 }
 
 const read = (file = 'first') => `cat /data/${file} >/dev/null`;
 const readTwice = (file?: string) => `${read(file)} && ${read(file)}`;
 const write = (folder: string, mib: number) => `dd if=/dev/zero of=${folder}/out bs=1M count=${mib}`;
+const awaiting = (file: string) => `until [ -e ${file} ]; do sleep 1; done`;
 /** dd keeps its buffer until the command after it has ended, since nobody reads the pipe. */
 const holding = (mib: number, command: string) =>
   `dd if=/dev/zero bs=${mib}M count=1 | { head -c 1 >/dev/null && ${command} && cat >/dev/null; }`;
@@ -40,7 +46,23 @@ const burstable = (name: string, script: string, requestMib = 32): Job => ({
   scripts: [script],
 });
 
-const JOBS: readonly Job[] = [
+/** Each pod holds 24Mi of its 128Mi outside the container that reads. */
+export const JOBS_WITH_LEFTOVERS: readonly Job[] = [
+  { ...guaranteed('after-init', 128, read()), init: write('/memory', 24) },
+  { ...guaranteed('after-init-without-volume', 128, read()), init: write('/dev/shm', 24) },
+  { ...guaranteed('after-restart', 128, read()), firstRun: write('/memory', 24) },
+  {
+    ...guaranteed(
+      'debugged',
+      128,
+      `${awaiting('/disk/held')}; ${read()}; touch /disk/read; timeout 300 sh -c '${awaiting('/disk/survived')}'`,
+    ),
+    debug: `${holding(24, `touch /disk/held && ${awaiting('/disk/read')}`)}; touch /disk/survived`,
+  },
+];
+
+export const JOBS: readonly Job[] = [
+  ...JOBS_WITH_LEFTOVERS,
   guaranteed('reads', 128, read()),
   guaranteed('writes', 128, write('/disk', 300)),
   guaranteed('holds-and-reads', 128, holding(110, readTwice())),
@@ -53,22 +75,40 @@ const JOBS: readonly Job[] = [
   burstable('burstable-reads', readTwice(), 128),
 ];
 
-function workloadOf({ name, requestMib, limitMib, isGuaranteed, scripts }: Job): Workload {
-  const containers = scripts.map((script, index) => ({
-    name: `job-${index}`,
-    command: ['sh', '-eo', 'pipefail', '-c', `until [ -e /data/${name}.go ]; do sleep 1; done; ${script}`],
+const shell = (script: string) => ['sh', '-eo', 'pipefail', '-c', script];
+const mounted = (volumes: readonly { readonly name: string }[]) =>
+  volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
+
+function workloadOf(job: Job): Workload {
+  const { name, requestMib, limitMib, isGuaranteed, scripts, init, firstRun } = job;
+  const volumes = [
+    { name: 'data', hostPath: { path: DATA } },
+    { name: 'disk', emptyDir: {} },
+    // Only where it is used, since it changes the values of `protection: safe`.
+    ...([...scripts, init, firstRun].join().includes('/memory/')
+      ? [{ name: 'memory', emptyDir: { medium: 'Memory' } }]
+      : []),
+  ];
+  const container = (ownName: string, script: string) => ({
+    name: ownName,
+    command: shell(script),
     resources: {
       requests: { cpu: '100m', memory: `${requestMib}Mi` },
       limits: { ...(isGuaranteed && { cpu: '100m' }), memory: `${limitMib}Mi` },
     },
-    volumeMounts: ['data', 'disk', 'memory'].map((volume) => ({ name: volume, mountPath: `/${volume}` })),
-  }));
-  const volumes = [
-    { name: 'data', hostPath: { path: DATA } },
-    { name: 'disk', emptyDir: {} },
-    { name: 'memory', emptyDir: { medium: 'Memory' } },
-  ];
-  return { name, spec: { containers, volumes, restartPolicy: 'Never' } };
+    volumeMounts: mounted(volumes),
+  });
+  const failOnce =
+    firstRun === undefined ? '' : `[ -e /disk/ran ] || { ${firstRun}; touch /disk/ran; exit 1; }; `;
+  const spec = {
+    initContainers: init === undefined ? undefined : [container('init', init)],
+    containers: scripts.map((script, index) =>
+      container(`job-${index}`, `${failOnce}${awaiting(`/data/${name}.go`)}; ${script}`),
+    ),
+    volumes,
+    restartPolicy: firstRun === undefined ? 'Never' : 'OnFailure',
+  } as const;
+  return { name, spec };
 }
 
 export async function writeDataFiles({ machine }: KubeletNode): Promise<void> {
@@ -84,32 +124,84 @@ export async function dropDataFromCache({ machine }: KubeletNode): Promise<void>
   );
 }
 
-/** Runs the job once the agent has protected its containers, and gives its last phase. */
-async function runJob(node: KubeletNode, job: Job): Promise<string> {
-  const { name, scripts, isGuaranteed } = job;
-  await dropDataFromCache(node);
+async function podOf(node: KubeletNode, { name }: Job): Promise<Pod | undefined> {
+  return (await node.pods()).find(({ metadata }) => metadata.name === name);
+}
+
+const restartsOf = ({ status }: Pod): number => status.containerStatuses?.[0]?.restartCount ?? 0;
+const intendedRestarts = ({ firstRun }: Job): number => (firstRun === undefined ? 0 : 1);
+
+/** Starts the job's pod, whose containers then wait for `finishJob`. */
+export async function startJob(node: KubeletNode, job: Job): Promise<void> {
+  const { name, debug } = job;
   await node.create(workloadOf(job));
-  const podOfJob = async () => (await node.pods()).filter(({ metadata }) => metadata.name === name);
-  await node.until(`${name} is ready`, async () => (await podOfJob()).some(isReady));
-  await node.until(`${name} is protected`, async () => {
-    const found = (await readValues(node)).pods.find(({ pod }) => pod.metadata.name === name);
-    const file = isGuaranteed ? 'memory.min' : 'memory.low';
-    return scripts.every((_, index) => Number(found?.containers[`job-${index}`]?.files[file]) > 0);
+  await node.until(`${name} is ready`, async () => {
+    const pod = await podOf(node, job);
+    return pod !== undefined && isReady(pod) && restartsOf(pod) === intendedRestarts(job);
   });
-  await node.machine.succeed(`touch ${DATA}/${name}.go`);
-  const { status } = await node.until(`${name} has ended`, async () =>
-    (await podOfJob()).find((pod) => /Succeeded|Failed/.test(pod.status.phase)),
+  if (debug === undefined) return;
+  const container = {
+    name: 'debugger',
+    image: 'localhost/busybox:1',
+    imagePullPolicy: 'Never',
+    command: shell(debug),
+    volumeMounts: mounted([{ name: 'disk' }]),
+  };
+  await node.api.send('PATCH', `${PODS}/${name}/ephemeralcontainers`, {
+    spec: { ephemeralContainers: [container] },
+  });
+}
+
+/** The memory.min plus memory.low of the job's pod, and of each of its containers. */
+export async function protectionOf(node: KubeletNode, { name, scripts }: Job): Promise<readonly number[]> {
+  const found = (await readValues(node)).pods.find(({ pod }) => pod.metadata.name === name);
+  return [found?.cgroup, ...scripts.map((_, index) => found?.containers[`job-${index}`])].map(
+    (cgroup) => Number(cgroup?.files['memory.min']) + Number(cgroup?.files['memory.low']),
   );
+}
+
+/** Lets the job run, removes it, and gives `Succeeded` or what has become of its containers. */
+export async function finishJob(node: KubeletNode, job: Job): Promise<string> {
+  const { name } = job;
+  await dropDataFromCache(node);
+  await node.machine.succeed(`touch ${DATA}/${name}.go`);
+  const { status } = await node.until(`${name} has ended`, async () => {
+    const pod = await podOf(node, job);
+    return (
+      pod && (/Succeeded|Failed/.test(pod.status.phase) || restartsOf(pod) > intendedRestarts(job)) && pod
+    );
+  });
   await node.api.send('DELETE', `${PODS}/${name}`);
-  await node.until(`${name} is gone`, async () => (await podOfJob()).length === 0);
+  await node.until(`${name} is gone`, async () => (await podOf(node, job)) === undefined);
+  await node.machine.succeed(`rm ${DATA}/${name}.go`);
   return status.phase === 'Succeeded' ? status.phase : JSON.stringify(status.containerStatuses);
 }
 
-/** The first job, or with `--long` all ten. */
-export async function expectJobsToComplete(node: KubeletNode): Promise<void> {
-  const jobs = IS_LONG ? JOBS : JOBS.slice(0, 1);
+/** Under TieredReservation with `safe`, these containers share their pod's memory.min. */
+export async function untilProtected(
+  node: KubeletNode,
+  job: Job,
+  policy: 'Soft' | 'TieredReservation',
+): Promise<void> {
+  const isShared = policy === 'TieredReservation' && JOBS_WITH_LEFTOVERS.includes(job);
+  await node.until(`${job.name} is protected`, async () => {
+    const [ofPod = 0, ...ofContainers] = await protectionOf(node, job);
+    return ofPod > 0 && ofContainers.every((bytes) => (isShared ? bytes === 0 : bytes > 0));
+  });
+}
+
+/** Runs one job after another, each once the agent has protected it. */
+export async function expectJobsToComplete(
+  node: KubeletNode,
+  jobs: readonly Job[],
+  policy: 'Soft' | 'TieredReservation',
+): Promise<void> {
   const phases: Record<string, string> = {};
-  for (const job of jobs) phases[job.name] = await runJob(node, job);
-  console.log(phases);
+  for (const job of jobs) {
+    await startJob(node, job);
+    await untilProtected(node, job, policy);
+    phases[job.name] = await finishJob(node, job);
+  }
+  console.log(policy, phases);
   expect(phases).toEqual(Object.fromEntries(jobs.map(({ name }) => [name, 'Succeeded'])));
 }

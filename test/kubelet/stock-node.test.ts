@@ -14,7 +14,14 @@ import {
 } from './installed-service.ts';
 import { KubeletNode } from './kubelet-node.ts';
 import { MIB } from './objects.ts';
-import { DATA, dropDataFromCache, expectJobsToComplete, FILE_MIB, writeDataFiles } from './ordinary-jobs.ts';
+import {
+  DATA,
+  dropDataFromCache,
+  expectJobsToComplete,
+  FILE_MIB,
+  JOBS,
+  writeDataFiles,
+} from './ordinary-jobs.ts';
 import { readValues } from './read-values.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 import {
@@ -151,7 +158,7 @@ it(
         await expectRanking(node);
         await expectAgreementWithConfigz(plane, node);
         expect(await servicesLow(node)).toBeGreaterThan(0);
-        await expectJobsToComplete(node);
+        await expectJobsToComplete(node, IS_LONG ? JOBS : JOBS.slice(0, 1), 'Soft');
         await typeIn(node, readmeCommand('install.js --remove'));
         expect(await servicesLow(node)).toBe(0);
         expect(await valuesOf(node)).toEqual(original);

@@ -65,35 +65,32 @@ export async function valuesOf(node: KubeletNode): Promise<Record<string, string
   );
 }
 
-/** `protection: safe` keeps a tenth of a Guaranteed container's limit free, and lets the protection of parents follow usage. */
+/** Requests are protected by memory.low alone, and the protection of parents follows usage. */
 export function expectedValues(capacityBytes: number, factor = FACTOR) {
   const allocatableMib = capacityBytes / MIB - RESERVED_MIB;
   const inPages = (mib: number) => Math.floor((mib * MIB) / 4096) * 4096;
   const high = (requestMib: number, limitMib: number) =>
     inPages(requestMib + factor * (limitMib - requestMib));
-  const values = (minMib: number, lowMib: number, highBytes?: number) =>
-    `${inPages(minMib)} ${inPages(lowMib)} ${highBytes ?? 'max'}`;
+  const values = (lowMib: number, highBytes?: number) => `0 ${inPages(lowMib)} ${highBytes ?? 'max'}`;
+  const followsUsage = expect.stringMatching(/^0 [1-9]\d* max$/);
   const known = {
-    besteffort: values(0, 0),
-    db: expect.stringMatching(/^[1-9]\d* 0 max$/),
-    'db/main': values(128 * 0.9, 0),
-    batch: values(0, 0),
-    'batch/main': values(0, 0, high(0, allocatableMib)),
+    besteffort: values(0),
+    kubepods: followsUsage,
+    db: values(128),
+    'db/main': values(128),
+    batch: values(0),
+    'batch/main': values(0, high(0, allocatableMib)),
   };
-  const untouched = ['burstable', 'web', 'web/main', 'cache', 'cache/main'].map((name) => [
-    name,
-    values(0, 0),
-  ]);
+  const untouched = ['burstable', 'web', 'web/main', 'cache', 'cache/main'].map((name) => [name, values(0)]);
   return {
-    fromRuntime: { ...known, ...Object.fromEntries(untouched), kubepods: expect.stringMatching(/^[1-9]/) },
+    fromRuntime: { ...known, ...Object.fromEntries(untouched) },
     all: {
       ...known,
-      kubepods: expect.stringMatching(/^[1-9]\d* [1-9]\d* max$/),
-      burstable: expect.stringMatching(/^0 [1-9]\d* max$/),
-      web: values(0, 90),
-      'web/main': values(0, 90, high(90, 100)),
-      cache: values(0, 32),
-      'cache/main': values(0, 32, high(32, allocatableMib)),
+      burstable: followsUsage,
+      web: values(90),
+      'web/main': values(90, high(90, 100)),
+      cache: values(32),
+      'cache/main': values(32, high(32, allocatableMib)),
     },
   };
 }

@@ -8,19 +8,22 @@ import { benchNode } from '../fake-node.ts';
 import { servePods, shippedAgent } from '../shipped-agent.ts';
 import { markdownTable } from '../support/figures.ts';
 import { type Cost, compare } from './compare.ts';
-import { linkedNode, setAvailableShare, usageMover } from './moving-node.ts';
+import { fillWithCache, linkedNode, setAvailableShare, usageMover } from './moving-node.ts';
 import { onRealKernel } from './real-kernel.ts';
 
 interface FakeNode {
   readonly pods: number;
   readonly moves: boolean;
   readonly availableShare?: number;
+  /** The node has 4Gi and the multi-generational LRU, and page cache fills all but what the agent keeps free. */
+  readonly isFullOfCache?: boolean;
 }
 
 const NODES = {
   moving: (entries, seconds) => onFakeNode({ pods: 110, moves: true }, entries, seconds),
   resting: (entries, seconds) => onFakeNode({ pods: 110, moves: false }, entries, seconds),
   full: (entries, seconds) => onFakeNode({ pods: 110, moves: true, availableShare: 0.06 }, entries, seconds),
+  cached: (entries, seconds) => onFakeNode({ pods: 20, moves: false, isFullOfCache: true }, entries, seconds),
   large: (entries, seconds) => onFakeNode({ pods: 1100, moves: true }, entries, seconds),
   kernel: onRealKernel,
 } satisfies Record<string, (entries: readonly string[], seconds: number) => Promise<readonly Cost[]>>;
@@ -73,12 +76,13 @@ function cellsOf(cost: Cost, earlier: Cost | undefined): readonly string[] {
 }
 
 async function onFakeNode(
-  { pods, moves, availableShare }: FakeNode,
+  { pods, moves, availableShare, isFullOfCache = false }: FakeNode,
   entries: readonly string[],
   seconds: number,
 ): Promise<readonly Cost[]> {
   // The pods, of two containers each, fill about half of it.
-  const node = benchNode(pods, 2, {}, `${Math.ceil(2 + pods * 0.16)}Gi`);
+  const node = benchNode(pods, 2, {}, `${isFullOfCache ? 4 : Math.ceil(2 + pods * 0.16)}Gi`);
+  if (isFullOfCache) fillWithCache(node);
   if (availableShare !== undefined) setAvailableShare(node, availableShare);
   const move = moves ? usageMover(node) : undefined;
   const builds = entries.map((entry) => ({ entry, own: linkedNode(node) }));

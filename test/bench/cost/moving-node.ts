@@ -35,6 +35,27 @@ export function setAvailableShare({ root }: BenchNode, share: number): void {
   writeFileSync(`${root}/proc/meminfo`, text.replace(/^MemAvailable:.*/m, `MemAvailable: ${kib} kB`));
 }
 
+/** Gives the node the multi-generational LRU, and a login session whose page cache leaves just what the agent keeps free. */
+export function fillWithCache({ root }: BenchNode): void {
+  const meminfo = readFileSync(`${root}/proc/meminfo`, 'utf8');
+  const kib = (key: string): number => Number(new RegExp(`^${key}: +(\\d+)`, 'm').exec(meminfo)?.[1]);
+  // 3%, above watermarks of 0.2%.
+  const cacheKib = Math.floor(kib('MemFree') - 0.032 * kib('MemTotal'));
+  shifter(`${root}/proc/meminfo`, /(?<=^MemFree: +)(\d+)/m)(-cacheKib);
+  shifter(`${root}/proc/meminfo`, /(?<=^Inactive\(file\): +)(\d+)/m)(cacheKib);
+  shifter(`${root}/sys/fs/cgroup/memory.stat`, /(?<=^(?:inactive_)?file )(\d+)/m)(cacheKib * 1024);
+  const files = {
+    'sys/kernel/mm/lru_gen/enabled': '0x0007\n',
+    'proc/sys/kernel/osrelease': '6.12.9\n',
+    'sys/fs/cgroup/user.slice/memory.stat': `inactive_file ${cacheKib * 1024}\n`,
+    'sys/fs/cgroup/user.slice/memory.reclaim': '',
+  };
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(`${root}/${name}`), { recursive: true });
+    writeFileSync(`${root}/${name}`, text);
+  }
+}
+
 type Shift = (amount: number) => void;
 
 /** Adds an amount to the original numbers that the pattern captures. It writes in place, so that no reader finds the file empty. */

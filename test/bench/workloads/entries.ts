@@ -4,6 +4,8 @@ import { type StoryName, THROTTLING_FACTOR } from './stories.ts';
 /** Beside a kubelet, the default profile only logs its evictions. */
 const ONLY_LOGGED = { evictor: 'dry' } as const;
 
+const TIERED = { ...RECOMMENDED, reservationPolicy: 'TieredReservation' } as const;
+
 /** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
 export const VARIANTS = {
   alone: undefined,
@@ -14,6 +16,9 @@ export const VARIANTS = {
     eviction: ONLY_LOGGED,
   },
   recommended: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
+  'keep-none': { mode: 'enforce', memoryQos: { ...RECOMMENDED, keepFree: 0 }, eviction: ONLY_LOGGED },
+  tiered: { mode: 'enforce', memoryQos: TIERED, eviction: ONLY_LOGGED },
+  'tiered-keep-none': { mode: 'enforce', memoryQos: { ...TIERED, keepFree: 0 }, eviction: ONLY_LOGGED },
   protect: { mode: 'enforce', profile: 'protect' },
   throttled: { mode: 'enforce', profile: 'protect', memoryQos: { throttlingFactor: THROTTLING_FACTOR } },
 } as const;

@@ -51,10 +51,11 @@ export interface Selection {
   readonly runs: number;
 }
 
-/** Only servers have a neighbour to do without, and only the stories about memory.high need a factor. */
+/** Only servers have a neighbour to do without, only the stories about memory.high need a factor, and `keepFree` is compared under a steady load. */
 export function isPlayed(story: StoryName, variant: VariantName): boolean {
   const { aim } = storyOf(story);
   if (variant === 'alone') return aim === 'cache';
+  if (['keep-none', 'tiered', 'tiered-keep-none'].includes(variant)) return aim === 'steady';
   return variant !== 'throttled' || !['cache', 'steady', 'survives'].includes(aim);
 }
 

@@ -12,6 +12,8 @@ export interface PodPlan {
   readonly isExtra?: true;
   /** It takes memory beyond its request until the node is short, and so may be ended. */
   readonly isGrowingPod?: true;
+  /** Its page cache is not requested, so what it rereads is reported but not judged. */
+  readonly isBeyondRequest?: true;
   /** No pod, but a service of the node outside kubepods. */
   readonly isService?: true;
 }
@@ -98,6 +100,8 @@ function podBallast(mib: number): PodPlan {
   return { ...guaranteed('ballast', mib), isExtra: true };
 }
 
+const filled = steady(neighbour, podBallast(1152));
+
 const start = shortage(
   guaranteed('starter', 920),
   guaranteed('guaranteed', 208),
@@ -154,7 +158,11 @@ const STORIES = {
     pods: databases.pods.map((pod) => (pod === neighbour ? { ...pod, isGrowingPod: true } : pod)),
   },
   'db-roomy': steady(neighbour),
-  'db-filled': steady(neighbour, podBallast(1152)),
+  'db-filled': filled,
+  'db-mapped': filled,
+  'db-writer': filled,
+  'db-bursts': filled,
+  'db-fits': steady({ name: 'neighbour', isBeyondRequest: true }, podBallast(1152)),
   'db-limit': { ...steady(neighbour, podBallast(864)), reservedMib: 400 },
   'db-overbooked': steady({ ...neighbour, requestMib: 1100 }, systemBallast, bystander),
   'db-watermarks': steady({ ...neighbour, requestMib: 1100 }, systemBallast, bystander),

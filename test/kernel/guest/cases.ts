@@ -15,6 +15,7 @@ import { NO_EVICTION_CASES } from './cases/no-eviction.ts';
 import { OOM_CASES } from './cases/oom.ts';
 import { OPEN_FILE_CASES } from './cases/open-files.ts';
 import { OVERRIDE_CASES } from './cases/overrides.ts';
+import { PAGE_CACHE_CASES } from './cases/page-cache.ts';
 import { PRESSURE_CASES } from './cases/pressure.ts';
 import { PROTECTION_CASES } from './cases/protection.ts';
 import { SECOND_LOOK_CASES } from './cases/recheck.ts';
@@ -32,6 +33,7 @@ function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): reado
 
 /** The cases of the busybox machine, roughly the longest first. None depends on another. */
 export const KERNEL_CASES: readonly KernelCase[] = [
+  ...PAGE_CACHE_CASES,
   ...GUARANTEE_CASES,
   ...CPU_LIST_CASES,
   ...PRESSURE_CASES,

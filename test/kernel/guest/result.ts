@@ -16,8 +16,8 @@ export interface KernelCase {
   readonly kernels?: readonly KernelName[];
   /** It takes minutes, or its machine does. So it runs only with NODEQOS_FULL=1, or when its name is asked for. */
   readonly isFullOnly?: true;
-  /** Four CPUs and 4 GiB, which only qemu can give. */
-  readonly needsLargeMachine?: true;
+  /** More than the usual machine, which only qemu can give. */
+  readonly machine?: { readonly cpus: number; readonly memoryMib?: number };
   run(notes: Notes): Promise<void> | void;
 }
 

@@ -9,7 +9,7 @@ type System = 'systemd' | 'busybox';
 export interface Batch {
   readonly kernel: KernelName;
   readonly system: System;
-  readonly isLarge: boolean;
+  readonly machine: KernelCase['machine'];
   /** `index` is what the guest knows a case by. */
   readonly cases: readonly { readonly name: string; readonly index: number }[];
 }
@@ -28,7 +28,7 @@ export function batchesOf(kernels: readonly KernelName[], wanted: RegExp | 'each
       groups.map((group) => ({
         kernel,
         system,
-        isLarge: group.some(({ needsLargeMachine }) => needsLargeMachine),
+        machine: group.find(({ machine }) => machine !== undefined)?.machine,
         cases: group
           .filter((one) => runsOn(one).includes(kernel))
           .map((one) => ({ name: one.name, index: groups.flat().indexOf(one) })),

@@ -13,8 +13,6 @@ const SYSTEMS = {
   systemd: { root: debianRoot, init: '/sbin/init', memoryMib: 1024 },
 } as const;
 
-const LARGE = { memoryMib: 4096, cpus: 4 } as const;
-
 /** A case that hangs must not keep the others from running. */
 const CASE_TIMEOUT_MS = 900_000;
 
@@ -90,8 +88,8 @@ class Worker {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  async #guestFor({ kernel, system, isLarge }: Batch): Promise<GuestProcess> {
-    const kind = [kernel, system, isLarge].join(' ');
+  async #guestFor({ kernel, system, machine }: Batch): Promise<GuestProcess> {
+    const kind = JSON.stringify([kernel, system, machine]);
     if (this.#machine?.kind === kind && this.#machine.guest.end === undefined) return this.#machine.guest;
     await this.stop();
     mkdirSync(this.#folder);
@@ -102,7 +100,8 @@ class Worker {
       kernel: kernelAt,
       root: rootAt,
       app: this.#app,
-      ...(isLarge ? LARGE : { memoryMib }),
+      memoryMib,
+      ...machine,
       kernelArgs,
       folder: this.#folder,
     };

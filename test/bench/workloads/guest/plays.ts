@@ -135,6 +135,10 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-grow': besideNeighbour('grow'),
   'db-roomy': steadyQueries({ seconds: 120, load: REREAD }),
   'db-filled': steadyQueries({ seconds: 120, load: REREAD, leftMib: 400 }),
+  'db-mapped': steadyQueries({ seconds: 40, load: 'mapped 480 250', leftMib: 400 }),
+  'db-writer': steadyQueries({ seconds: 40, load: 'write 480 60', leftMib: 400 }),
+  'db-bursts': steadyQueries({ seconds: 60, load: 'bursts 320 500 12', leftMib: 400 }),
+  'db-fits': steadyQueries({ seconds: 40, load: 'cycle 0 96 1 100', leftMib: 400 }),
   'db-limit': steadyQueries({ seconds: 120, load: REREAD, leftMib: 650 }),
   'db-overbooked': steadyQueries({ seconds: 30, load: REREAD, leftMib: 900, bystanderMib: 200 }),
   'db-watermarks': steadyQueries({

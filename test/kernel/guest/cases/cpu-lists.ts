@@ -64,7 +64,7 @@ export const CPU_LIST_CASES: readonly KernelCase[] = [
     name: 'profile protect: a burst that fits is not evicted while free pages wait on the per-CPU lists',
     kernels: ['qemu-6.12'],
     isFullOnly: true,
-    needsLargeMachine: true,
+    machine: { cpus: 4, memoryMib: 4096 },
     run: (notes) => onNode((node) => burstFits(node, notes)),
   },
 ];

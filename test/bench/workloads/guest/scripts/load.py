@@ -1,7 +1,8 @@
 """A noisy neighbour.
 
 load.py reread | stream | spin | hot MIB | spike MIB | saw MIB MORE_MIB
-load.py once | grow MIB MIB_PER_SECOND
+load.py once | grow | mapped | write MIB MIB_PER_SECOND
+load.py bursts MIB MIB_PER_SECOND PAUSE_SECONDS
 load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
 load.py code MIB
 """
@@ -47,12 +48,33 @@ def cycle(first_mib, size_mib, times, mib_per_second):
             os.sendfile(sink, archive, (part_mib + mib % PART_MIB) * MIB, 4 * MIB)
 
 
+def read_in_bursts(size_mib, mib_per_second, pause_seconds):
+    """Each burst reads a new part of the archive."""
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    for first_mib in itertools.count(0, size_mib):
+        for mib in paced(size_mib, mib_per_second):
+            os.sendfile(sink, archive, (first_mib + mib) * MIB, 4 * MIB)
+        time.sleep(pause_seconds)
+
+
+def rewrite(size_mib, mib_per_second):
+    file = os.open("/tmp/written", os.O_WRONLY | os.O_CREAT)
+    while True:
+        for mib in paced(size_mib, mib_per_second):
+            os.pwrite(file, bytes(4 * MIB), mib * MIB)
+
+
+def touch(pages, mib_per_second):
+    """Goes over each page of a mapping again and again."""
+    while True:
+        for mib in paced(len(pages) // MIB, mib_per_second):
+            pages[mib * MIB : (mib + 4) * MIB : mmap.PAGESIZE]
+
+
 def run_code(size_mib):
     """Maps a file as a program is mapped, and touches each of its pages every two seconds."""
     code = mmap.mmap(os.open("lines", os.O_RDONLY), size_mib * MIB, mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC)
-    while True:
-        for mib in paced(size_mib, size_mib / 2):
-            code[mib * MIB : (mib + 4) * MIB : mmap.PAGESIZE]
+    touch(code, size_mib / 2)
 
 
 def take(goal_mib, mib_per_second):
@@ -100,6 +122,12 @@ match sys.argv[1:]:
         read_once(int(goal), int(rate))
     case ["cycle", first, mib, times, rate]:
         cycle(int(first), int(mib), int(times), int(rate))
+    case ["mapped", mib, rate]:
+        touch(mmap.mmap(os.open("archive", os.O_RDONLY), int(mib) * MIB, mmap.MAP_SHARED, mmap.PROT_READ), int(rate))
+    case ["write", mib, rate]:
+        rewrite(int(mib), int(rate))
+    case ["bursts", mib, rate, pause]:
+        read_in_bursts(int(mib), int(rate), int(pause))
     case ["code", mib]:
         run_code(int(mib))
     case ["hot", mib]:

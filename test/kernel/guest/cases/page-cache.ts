@@ -1,0 +1,122 @@
+// The main job: the running agent keeps a database's page cache, and none of its values gets a pod killed.
+
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
+import { BOTH_LRUS } from '../kernels.ts';
+import { counter, MIB, MOUNT, numberIn, sleep, until, writeCgroup } from '../machine.ts';
+import type { TestPod } from '../pod.ts';
+import type { KernelCase, Notes } from '../result.ts';
+import { meminfoBytes } from '../swap.ts';
+import { onNode, type TestNode } from '../test-node.ts';
+import { floodCache, hog, readFileAgain, readFileIn, Workload } from '../workload.ts';
+
+const DATABASE_MIB = 128;
+const TIERED = { reservationPolicy: 'TieredReservation', protection: 'safe' };
+
+function configure(node: TestNode, memoryQos: object): void {
+  node.configureKubelet({
+    memoryReservationPolicy: undefined,
+    memoryThrottlingFactor: undefined,
+    featureGates: {},
+  });
+  node.configure({ mode: 'enforce', memoryQos, eviction: { enabled: false } });
+}
+
+function cacheMib({ cgroup }: TestPod): number {
+  return Math.round(counter(cgroup, 'memory.stat', 'file') / MIB);
+}
+
+/** A neighbour reads 1.5Gi at 100 MiB/s, on a node that has room for 400Mi of it. */
+async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void> {
+  assert.notEqual(Number(readFileSync('/sys/kernel/mm/lru_gen/enabled', 'utf8')), 0);
+  const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi', limit: '512Mi' });
+  const neighbour = node.add({ name: 'neighbour', class: 'BestEffort' });
+  configure(node, RECOMMENDED);
+  const agent = await node.startAgent();
+  await readFileAgain(database.container, DATABASE_MIB);
+  await hog(neighbour.container, Math.floor(meminfoBytes('MemFree') / MIB) - 400);
+  await until(() => numberIn(node.kubepods, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
+  await agent.recorded('keep-free');
+
+  await floodCache(neighbour.container, 1536, 100);
+  const keptMib = cacheMib(database);
+  configure(node, { ...RECOMMENDED, keepFree: 0 });
+  await agent.recorded('keep-free', 2);
+  await floodCache(neighbour.container, 1536, 100);
+  const leftMib = cacheMib(database);
+
+  notes(`of ${DATABASE_MIB}Mi, the database kept ${keptMib}Mi, and ${leftMib}Mi with keepFree: 0`);
+  assert.ok(keptMib > 0.75 * DATABASE_MIB, `the database kept only ${keptMib}Mi\n${agent.said}`);
+  assert.ok(leftMib < 0.5 * DATABASE_MIB, `the database kept ${leftMib}Mi with keepFree: 0 too`);
+  assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
+}
+
+/** The init container of a pod of 96Mi leaves 20Mi in memory, and no volume in the spec tells of that. */
+async function survivesLeftovers(node: TestNode): Promise<void> {
+  const pod = node.add({ name: 'reader', class: 'Guaranteed', request: '96Mi', limit: '96Mi' });
+  const init = `${pod.cgroup}/init`;
+  for (const cgroup of [pod.cgroup, pod.container]) writeCgroup(cgroup, 'memory.max', '96M');
+  mkdirSync(`${MOUNT}/${init}`);
+  try {
+    await new Workload(init, ['sh', '-c', `head -c ${20 * MIB} /dev/zero >/tmp/left`]).ended();
+    rmdirSync(`${MOUNT}/${init}`);
+    configure(node, TIERED);
+    const agent = await node.startAgent();
+    await agent.settled();
+    assert.ok(numberIn(pod.cgroup, 'memory.min') > 0);
+    assert.equal((await readFileIn(pod.container, 200)).endedBy, null);
+    assert.equal(counter(pod.cgroup, 'memory.events', 'oom_kill'), 0);
+
+    // The value of a pod without leftovers does kill this one.
+    await agent.kill();
+    writeCgroup(pod.container, 'memory.min', '86M');
+    assert.equal((await readFileIn(pod.container, 200)).endedBy, 'SIGKILL');
+  } finally {
+    rmSync('/tmp/left', { force: true });
+  }
+}
+
+/** Nearly all of kubepods is requested, mostly by an idle pod, whose unused request must not protect the one that floods. */
+async function keepsCacheOnPackedNode(node: TestNode, notes: Notes): Promise<void> {
+  const database = node.add({ name: 'database', class: 'Burstable', request: '80Mi' });
+  node.add({ name: 'idle', class: 'Burstable', request: '210Mi' });
+  const neighbour = node.add({ name: 'neighbour', class: 'Burstable', request: '8Mi' });
+  await hog(node.add({ name: 'job', class: 'BestEffort' }).container, 30);
+  writeCgroup(node.kubepods, 'memory.max', '300M');
+  await readFileAgain(database.container, 64);
+  configure(node, TIERED);
+  await (await node.startAgent()).settled();
+  await sleep(1000);
+  await floodCache(neighbour.container, 900, 200);
+  notes(`the database kept ${cacheMib(database)}Mi of 64Mi`);
+  assert.ok(cacheMib(database) > 56);
+}
+
+const FULL_NODE =
+  'on a node that is full under the multi-generational LRU, a database keeps its cache only while memory is kept free';
+
+export const PAGE_CACHE_CASES: readonly KernelCase[] = [
+  {
+    name: `${FULL_NODE}, with two CPUs`,
+    kernels: ['qemu-6.12'],
+    machine: { cpus: 2 },
+    isFullOnly: true,
+    run: (notes) => onNode((node) => keepsCacheOnFullNode(node, notes)),
+  },
+  {
+    name: FULL_NODE,
+    kernels: ['qemu-6.12'],
+    run: (notes) => onNode((node) => keepsCacheOnFullNode(node, notes)),
+  },
+  {
+    name: 'under TieredReservation with safe, a pod that holds files of its init container is not killed for reading a file',
+    kernels: BOTH_LRUS,
+    run: () => onNode(survivesLeftovers),
+  },
+  {
+    name: "under TieredReservation with safe, an idle pod's request does not cost a database its cache at the limit of kubepods",
+    kernels: BOTH_LRUS,
+    run: (notes) => onNode((node) => keepsCacheOnPackedNode(node, notes)),
+  },
+];
