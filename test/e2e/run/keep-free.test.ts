@@ -19,7 +19,7 @@ function prepare(on: AgentOnNode, memoryQos = `${SAFE}, keepFree: 8Gi`): void {
 }
 
 async function reclaimedBytes(on: AgentOnNode): Promise<number> {
-  return Number(/^nodeqos_keep_free_reclaimed_bytes_total (\d+)/m.exec((await on.ask('/metrics')).body)?.[1]);
+  return Number(/^nodeqos_keep_free_reclaimed_bytes_total (\d+)/m.exec((await on.ask('/metrics')).text)?.[1]);
 }
 
 async function lruCheck({ node }: AgentOnNode) {
@@ -54,7 +54,7 @@ describe('on the multi-generational LRU', () => {
       prepare(on);
       const agent = await on.started([]);
       await agent.until(
-        async () => /^nodeqos_tick_duration_seconds_count \d\d/m.test((await on.ask('/metrics')).body),
+        async () => /^nodeqos_tick_duration_seconds_count \d\d/m.test((await on.ask('/metrics')).text),
         'ten ticks',
       );
       const log = agent.stdout + agent.stderr;

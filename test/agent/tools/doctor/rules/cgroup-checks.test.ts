@@ -305,13 +305,13 @@ describe('the cgroup v2 checks', () => {
       'no memory.reclaim',
       'memory-reclaim',
       { cgroup: { files: { 'memory.reclaim': false } } },
-      'missing: not there | without it page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
+      'missing: not there | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
     ],
     [
       'no memory.reclaim by the version',
       'memory-reclaim',
       { kernel: { release: '5.18.0' }, cgroup: { files: {} } },
-      'missing: this kernel does not have it (from 5.19) | without it page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
+      'missing: this kernel does not have it (from 5.19) | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
     ],
     [
       'no memory.peak',
