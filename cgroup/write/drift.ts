@@ -4,7 +4,7 @@ import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/
 import type { WriteResult } from './apply.ts';
 import { type Journal } from './journal.ts';
 import { type JournalRecord } from './journal-record.ts';
-import { activeTally, isUnprotected, tallyZeroing, type ZeroingTally } from './zeroings.ts';
+import { activeTally, isZeroed, tallyZeroing, type ZeroingTally } from './zeroings.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -40,7 +40,7 @@ export interface Drift {
   readonly found: string;
   /** Set if repairs are paused because the value keeps being changed. */
   readonly leftAlone?: { readonly likelyWriter: string; readonly forMs: number };
-  /** Set if protection was reset to 0. `count` is absent while a report is not due. */
+  /** Set if protection was reset to 0 or to its original value. `count` is absent while a report is not due. */
   readonly reset?: { readonly likelyWriter: string; readonly count?: number };
 }
 
@@ -56,7 +56,7 @@ export interface DriftObservation {
   inodeOf(cgroup: string): bigint | undefined;
   /** Whether another writer was due to leave this value, so that it is no drift. */
   isExpected?(record: JournalRecord, found: string): boolean;
-  /** Describes the likely other writer, for messages; `isDefault` if it left the kernel's default. */
+  /** Describes the likely other writer, for messages; `isDefault` if it left the kernel's default or the unit's own value. */
   likelyWriter(cgroup: string, isDefault: boolean): string;
 }
 
@@ -90,17 +90,20 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
   for (const [key, entry] of differing) {
     const before = histories.get(key);
     const isUnconfirmed = state.unconfirmed.has(key);
-    const change = isPaused(entry, before, nowMs)
-      ? undefined
-      : changedByOther(entry, isUnconfirmed, observation);
+    const isZeroing = isZeroed(entry, observation.records.get(key));
+    const change =
+      !isZeroing && isPaused(before, nowMs)
+        ? undefined
+        : changedByOther(entry, { isUnconfirmed, isZeroing }, observation);
     const recorded = change && recordChange(before, change, nowMs);
     if (recorded !== undefined) {
       histories.set(key, recorded.next);
       drifts.push(recorded.drift);
     }
     const history = histories.get(key);
-    if (isPaused(entry, history, nowMs)) paused.add(key);
-    if (!isUnconfirmed && change?.wrote === entry.desired && isUnreported(entry, history)) routine.add(key);
+    if (!isZeroing && isPaused(history, nowMs)) paused.add(key);
+    if (isZeroing && !isUnconfirmed && change?.wrote === entry.desired && isUnreported(history))
+      routine.add(key);
   }
   return {
     state: { unconfirmed: stillUnconfirmed(state.unconfirmed, differing, observation), histories },
@@ -110,25 +113,26 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
   };
 }
 
-function isPaused(entry: PlanEntry, history: DriftHistory | undefined, nowMs: number): boolean {
-  return !isUnprotected(entry) && history?.pause !== undefined && history.pause.untilMs > nowMs;
+function isPaused(history: DriftHistory | undefined, nowMs: number): boolean {
+  return history?.pause !== undefined && history.pause.untilMs > nowMs;
 }
 
-function isUnreported(entry: PlanEntry, history: DriftHistory | undefined): boolean {
-  return isUnprotected(entry) && (history?.zeroings?.unreported ?? 0) > 0;
+function isUnreported(history: DriftHistory | undefined): boolean {
+  return (history?.zeroings?.unreported ?? 0) > 0;
 }
 
 /** What another writer left in a file. */
 interface Change extends Pick<Drift, 'cgroup' | 'file' | 'wrote' | 'found'> {
   readonly inode: bigint;
   readonly isOfPod: boolean;
+  readonly isZeroing: boolean;
   readonly likelyWriter: () => string;
 }
 
 /** Undefined if there is no evidence of another writer. A reset is one also when another value is desired by now. */
 function changedByOther(
   entry: PlanEntry,
-  isUnconfirmed: boolean,
+  { isUnconfirmed, isZeroing }: Readonly<Record<'isUnconfirmed' | 'isZeroing', boolean>>,
   observation: DriftObservation,
 ): Change | undefined {
   const { current: found, desired } = entry;
@@ -136,13 +140,13 @@ function changedByOther(
   const record = observation.records.get(key);
   if (record === undefined || found === null || observation.inFlight.has(key)) return undefined;
   const { cgroup, file, inode, written: wrote } = record;
-  const isChanged = isUnprotected(entry) ? wrote !== found : wrote === desired;
+  const isChanged = isZeroing ? wrote !== found : wrote === desired;
   const isUnwritten = isUnconfirmed && found === limitText(record.previous ?? record.before);
   if (!isChanged || isUnwritten || observation.inodeOf(cgroup) !== inode) return undefined;
   if (observation.isExpected?.(record, found) === true) return undefined;
   const likelyWriter = (): string =>
-    observation.likelyWriter(cgroup, found === formatLimit(kernelDefault(file)));
-  return { cgroup, file, wrote, found, inode, isOfPod: entry.pod !== null, likelyWriter };
+    observation.likelyWriter(cgroup, isZeroing || found === formatLimit(kernelDefault(file)));
+  return { cgroup, file, wrote, found, inode, isOfPod: entry.pod !== null, isZeroing, likelyWriter };
 }
 
 /** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
@@ -183,10 +187,10 @@ function recordChange(
   change: Change,
   nowMs: number,
 ): RecordedDrift | undefined {
-  const { inode, file, found } = change;
+  const { inode, found, isZeroing } = change;
   if (history?.found === found) return undefined;
   const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, zeroings: undefined };
-  return (isUnprotected({ file, current: found }) ? recordZeroing : recordDrift)(before, change, nowMs);
+  return (isZeroing ? recordZeroing : recordDrift)(before, change, nowMs);
 }
 
 function recordDrift(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {

@@ -1,8 +1,9 @@
-// Protection that is put back to 0. Whenever a unit is updated, systemd rewrites its files and those of its slice from the
-// units' properties, and a kubelet updates its slices every minute. Nobody wants that 0, so there is no fight to give up.
+// Protection that is put back to 0, or to the smaller value that its unit states. Whenever a unit is updated, systemd rewrites its files and those of its slice from the
+// units' properties, and a kubelet updates its slices every minute. Nobody insists on that value, so there is no fight to give up.
 // Messages and audit records call that a reset. Here that word is kept for the command.
 import type { PlanEntry } from '../plan/diff.ts';
-import { isProtectionFile } from '../tree/memory-files.ts';
+import { compareLimits, isProtectionFile, limitText, parseLimit } from '../tree/memory-files.ts';
+import type { JournalRecord } from './journal-record.ts';
 
 /** The zeroings of one file are reported at most this often. */
 export const REPORT_INTERVAL_MS = 60 * 60_000;
@@ -17,6 +18,15 @@ export interface ZeroingTally {
 /** Whether a memory.min or memory.low has the kernel's default. */
 export function isUnprotected({ file, current }: Pick<PlanEntry, 'file' | 'current'>): boolean {
   return isProtectionFile(file) && current === '0';
+}
+
+/** Whether a memory.min or memory.low is back at 0, or at the journalled original if that protects less than nodeqos' value. */
+export function isZeroed(entry: PlanEntry, record: JournalRecord | undefined): boolean {
+  if (isUnprotected(entry)) return true;
+  if (record === undefined || !isProtectionFile(entry.file) || entry.current !== limitText(record.before))
+    return false;
+  const [original, written] = [parseLimit(record.before), parseLimit(record.written)];
+  return original !== undefined && written !== undefined && compareLimits(original, written) < 0;
 }
 
 /**

@@ -221,11 +221,12 @@ function writerText({ writer, because }: EventOf<'write'>): string {
 }
 
 function driftLine(event: EventOf<'drift'>): Line {
-  const { file, wrote, reset } = event;
+  const { file, wrote, found, reset } = event;
   if (reset === undefined) return { level: 'warning', text: driftText(event) };
   const { likelyWriter, count = 1 } = reset;
+  const to = `to ${limitValueText(file, found)}`;
   const what =
-    count === 1 ? `from ${limitValueText(file, wrote)} to 0` : `to 0 ${count} times since the last report`;
+    count === 1 ? `from ${limitValueText(file, wrote)} ${to}` : `${to} ${count} times since the last report`;
   return {
     level: 'info',
     text: `${file} of ${nameOf(event)} was reset ${what}, likely by ${likelyWriter}; every reset is repaired, and reported at most once an hour`,

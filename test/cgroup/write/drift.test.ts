@@ -297,3 +297,24 @@ describe('a conflict with another writer', () => {
     expect(seen.paused).toEqual(new Set([KEY]));
   });
 });
+
+describe('a return to the original value', () => {
+  /** Whether repairs are paused after each of six returns within a minute. */
+  function pauses(original: string): readonly boolean[] {
+    const ours = record({ before: `${original}\n` });
+    let state = NOTHING;
+    return [1, 2, 3, 4, 5, 6].map((round) => {
+      const seen = observeDrift(state, tick(original, { record: ours }), round * 10_000);
+      state = seen.paused.has(KEY) ? seen.state : updateDrift(seen.state, [result('written')], []);
+      return seen.paused.has(KEY);
+    });
+  }
+
+  it('is always repaired if the original protects less', () => {
+    expect(pauses('1024')).not.toContain(true);
+  });
+
+  it('is a conflict if the original protects more', () => {
+    expect(pauses('16384')).toEqual([false, false, false, true, true, true]);
+  });
+});
