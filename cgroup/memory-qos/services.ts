@@ -17,9 +17,9 @@ const GROUP_SLACK_BYTES = 32n * MIB;
 const SERVICE_SLACK_BYTES = 8n * MIB;
 /**
  * A growing service's memory.low includes three times its growth since the last reading, because its code is reclaimed as soon as
- * it outgrows its memory.low.
+ * it outgrows its memory.low. Until the service grows into that room, idle page cache fills it, so the room has a cap.
  */
-const READINGS_AHEAD = 3n;
+const GROWTH_ROOM = { readings: 3n, maxBytes: 256n * MIB } as const;
 /** A service with less than this in mapped files gets no memory.low of its own, unless it already has one. */
 const MIN_MAPPED_BYTES = MIB;
 /**
@@ -192,7 +192,7 @@ function demandOf(
     ),
     slackBytes: greatest(
       cgroup.includes('/') ? SERVICE_SLACK_BYTES : GROUP_SLACK_BYTES,
-      grownBytes * READINGS_AHEAD,
+      least(grownBytes * GROWTH_ROOM.readings, GROWTH_ROOM.maxBytes),
     ),
   };
 }

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { planServices, type ServiceUsage } from '#cgroup/memory-qos/services.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 
 /** In Mi. */
@@ -43,4 +44,23 @@ it.each([
 
 it("does not take its own earlier value for another writer's", async () => {
   expect(await parentLowMib([{ ...STREAMING, anon: 900 }], [STREAMING])).toBe(138 + 32);
+});
+
+it.each([
+  ['three times a small step', 40, 120],
+  ['at most 256Mi after a large step', 6000, 256],
+])("a service's room to grow is %s, however large the node is", (_what, stepMib, roomMib) => {
+  const usage = (anonMib: number): ServiceUsage => ({
+    cgroup: 'system.slice',
+    low: '0',
+    currentBytes: BigInt((anonMib + 20_000) * MI),
+    unreclaimableBytes: BigInt(anonMib * MI),
+    mappedBytes: BigInt(100 * MI),
+    pinnedMappedBytes: 0n,
+    services: [],
+  });
+  const node = { allocatableBytes: undefined, capacityBytes: 2n ** 38n, pageSizeBytes: 4096, reserved: [] };
+  const previous = planServices([usage(200)], { node }).byCgroup;
+  const [value] = planServices([usage(200 + stepMib)], { node, previous }).values;
+  expect(value?.desired).toBe(BigInt((300 + stepMib + roomMib) * MI));
 });
