@@ -63,6 +63,7 @@ export function kubeletInputs(
   { files, root, nodeqos }: KubeletSources,
   published: PublishedKubelet | undefined,
 ): KubeletInputs {
+  if (files.keptKubelet !== undefined) return { notes: [], ...files.keptKubelet };
   const { captured, files: tree } = root ?? {};
   const isNamed = namesKubeletFile(files);
   const configured = { paths: nodeqos.kubeletConfiguration, notes: [] };

@@ -39,10 +39,21 @@ export function missingFiles(naming: Naming, params: NodeParams): readonly Missi
   return [...awaitedFiles(naming, params), ...missingOf(naming, peerFiles(naming, params))];
 }
 
-/** Those that the agent waits for: the kubelet's, and the pod list. Any other stops only what needs it. */
-export function awaitedFiles(naming: Naming, { files, pods }: NodeParams): readonly MissingFile[] {
+/**
+ * Those that the agent waits for: the kubelet's, and the pod list. Any other stops only what needs it. A path that the `accepted`
+ * settings name too is no typo, and is left out.
+ */
+export function awaitedFiles(naming: Naming, params: NodeParams, accepted?: Naming): readonly MissingFile[] {
+  const known = new Set((accepted ? neededFiles(accepted, params) : []).map(({ path }) => path));
+  return missingOf(
+    naming,
+    neededFiles(naming, params).filter(({ path }) => !known.has(path)),
+  );
+}
+
+function neededFiles(naming: Naming, { files, pods }: NodeParams): readonly NamedFile[] {
   const ofPods = pods.source === undefined ? podFiles(naming.nodeqos.pods.source, naming.root) : [];
-  return missingOf(naming, [...kubeletFiles(naming, files), ...ofPods]);
+  return [...kubeletFiles(naming, files), ...ofPods];
 }
 
 /** All that a command has to check. Any other file fails when it is read, but the kubelet's would give way to its defaults. */

@@ -1,4 +1,5 @@
 import { type TextFile } from '#config/diagnostic.ts';
+import type { KubeletReadOptions } from '#config/kubelet/read.ts';
 import { type CgroupDriver } from '#config/kubelet/settings.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
 import { type NodeQosSettings } from '#config/nodeqos/settings.ts';
@@ -80,6 +81,8 @@ export interface ConfigurationFiles {
   readonly published?: PublishedKubelet | Failure;
   /** The kubelet's files as a running agent has last read them. */
   readonly lastKubeletFiles?: Pick<KubeletFiles, 'main' | 'dropIns'> & { readonly paths: KubeletFilePaths };
+  /** Takes the place of the kubelet's files and flags, which are then not read. */
+  readonly keptKubelet?: KubeletFiles & KubeletReadOptions & { readonly paths: KubeletFilePaths };
 }
 
 /** Each overrides what is detected, and what a capture was made with. */

@@ -11,9 +11,9 @@ interface LoadedConfiguration {
   readonly later: readonly string[];
 }
 
-/** A reloaded configuration, or the message with which it was rejected. */
+/** A reloaded configuration, or the message with which it was rejected. `error` says why the kubelet's part of it was. */
 export type LoadResult =
-  | { readonly kind: 'loaded'; readonly loaded: LoadedConfiguration }
+  | { readonly kind: 'loaded'; readonly loaded: LoadedConfiguration; readonly error?: string }
   | { readonly kind: 'refused'; readonly message: string };
 
 export interface ReloadDependencies {
@@ -72,20 +72,20 @@ export class Reload {
     const { agent, reporter, manager, clock } = this.#deps;
     manager.reloading(BigInt(Math.round(clock.nowMs() * 1000)));
     const result = await this.#deps.load();
-    if (result.kind === 'refused') {
-      const isNew = this.#error !== result.message;
-      this.#error = result.message;
-      if (isNew) await reporter.event({ kind: 'reload', ok: false, changes: [], error: result.message });
-    } else {
+    const error = result.kind === 'refused' ? result.message : result.error;
+    const isNewError = error !== undefined && error !== this.#error;
+    this.#error = error;
+    if (isNewError) await reporter.event({ kind: 'reload', ok: false, changes: [], error });
+    if (result.kind === 'loaded') {
       const { config, settings, later } = result.loaded;
       const changes = settingsDiff(this.#settings, settings).map((line) =>
         later.includes(line.replace(/:.*/s, '')) ? `${line} (at the next start)` : line,
       );
       this.#settings = settings;
-      this.#loadedAtMs = clock.wallMs();
-      this.#error = undefined;
       agent.use(config);
       reporter.use(config.mode);
+      if (error !== undefined && changes.length === 0) return true;
+      this.#loadedAtMs = clock.wallMs();
       await reporter.event({ kind: 'reload', ok: true, changes });
     }
     return true;

@@ -6,8 +6,8 @@ import { isMissing } from '#agent/inputs/named-files.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import { interruptibly } from '#agent/io.ts';
 import type { Daemon } from './daemon.ts';
-import { readSettings } from './inputs.ts';
 import { describeNode, isSameMachine, machineChanges } from './node-description.ts';
+import { reread } from './reread.ts';
 
 /** One reading costs about as much as a few ticks. */
 const TICKS_PER_READING = 30;
@@ -30,17 +30,14 @@ export function nodeFollower(daemon: Daemon): () => Promise<boolean> {
     if (nowMs < dueAtMs) return false;
     dueAtMs = nowMs + pauseMs();
     // The warnings are logged if the reading leads to a reload.
-    const quiet = { ...env, io: { ...env.io, warn: (): void => undefined } };
-    const read = await orFailure(() =>
-      interruptibly(
-        env.io,
-        () => readSettings(quiet, daemon.lastKnown),
-        () => {
-          daemon.evictions.thaw();
-        },
-      ),
+    const { stated: read, error } = await interruptibly(
+      env.io,
+      () => reread(daemon),
+      () => {
+        daemon.evictions.thaw();
+      },
     );
-    const isChanged = !isDeepStrictEqual(describeNode(read), daemon.description);
+    const isChanged = !isDeepStrictEqual(describeNode(read, error), daemon.description);
     if (isChanged) reload.request();
     const now = read instanceof Failure ? await withSettingsInForce(daemon) : read.node;
     if (isChanged || !isSameMachine(daemon.inputs.node.machine, now.machine)) await useMachine(daemon, now);

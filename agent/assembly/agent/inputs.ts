@@ -95,6 +95,8 @@ export interface LastKnown {
   readonly published?: PublishedKubelet;
   readonly certifiedName?: string;
   readonly kubeletFiles?: ConfigurationFiles['lastKubeletFiles'];
+  /** Set to keep the kubelet's settings of this node instead of reading them. */
+  readonly kept?: NodeSetup;
 }
 
 /**
@@ -107,12 +109,17 @@ export function readSettings(
 ): AgentSettings {
   const { params, io } = env;
   const root = { ...env.root, kubelet: env.kubelet.look() };
-  const files = { ...params.files, published: known.published, lastKubeletFiles: known.kubeletFiles };
+  const files = {
+    ...params.files,
+    published: known.published,
+    lastKubeletFiles: known.kubeletFiles,
+    keptKubelet: known.kept?.texts.kubelet,
+  };
   const withNode = { ...params, files };
   const node = loadSetup(params, root, (object) => loadRunConfiguration(withNode, root, io, object));
   const settings = settingsInForce(node.nodeqos, params);
   rejectPathsInCgroupfs(settings, params, writablePaths(root, settings.stateDir), node.files.nodeqos);
-  const missing = awaitedFiles(node, params);
+  const missing = awaitedFiles(node, params, known.kept);
   const [first] = missing;
   if (first !== undefined && params.once) throw new Failure(EXIT.noInput, formatDiagnostic(first.diagnostic));
   const certifiedName = readCertifiedName(node) ?? known.certifiedName;

@@ -17,16 +17,18 @@ interface DescribedSetup
   readonly kubepods: string;
   /** `nodeName` is only the stated name. */
   readonly nameInCluster: string;
+  /** Why a running agent rejects these settings, or the kubelet's files. */
+  readonly rejection: string | undefined;
 }
 
 /**
  * It leaves out only how the settings were found, such as the kubelet's PID, and the machine: a balloon changes that all the time,
  * so it is replaced without a reload.
  */
-export function describeNode(read: AgentSettings | Failure): NodeDescription {
+export function describeNode(read: AgentSettings | Failure, rejection?: string): NodeDescription {
   if (read instanceof Failure) return { error: read.message };
   const { root, texts, machine, machineWarnings, layout, ...described } = read.node;
-  return { ...described, kubepods: layout.kubepods, nameInCluster: read.nodeName };
+  return { ...described, kubepods: layout.kubepods, nameInCluster: read.nodeName, rejection };
 }
 
 export function isSameMachine(before: Machine, now: Machine): boolean {

@@ -124,3 +124,60 @@ it('takes a rejected threshold once the machine has grown enough for it', async 
   await agent.live(120, 30);
   expect(agent.daemon.agent.config.mode).toBe('dry-run');
 });
+
+const KUBELET_FILE = 'var/lib/kubelet/config.yaml';
+const DROP_INS = 'etc/kubelet.d';
+const NAMED = [`kubeletConfiguration: {file: /${KUBELET_FILE}, dropInDir: /${DROP_INS}}`];
+
+it.each<[string, (node: LivingNode) => unknown]>([
+  ['its file is gone', (node) => node.delete(KUBELET_FILE)],
+  ['its file is empty', (node) => node.write(KUBELET_FILE, '')],
+  ['its file is half written', (node) => node.write(KUBELET_FILE, '{"kind": "KubeletConf')],
+  ['its file is of another kind', (node) => node.writeKubeletFile(KUBELET_FILE, { kind: 'Pod' })],
+  [
+    'its file cannot be read',
+    (node) => {
+      node.delete(KUBELET_FILE);
+      node.write(`${KUBELET_FILE}/inner`, '');
+    },
+  ],
+  [
+    'its file reserves more than the node has',
+    (node) => node.writeKubeletFile(KUBELET_FILE, { kubeReserved: { memory: '3Ti' } }),
+  ],
+  ['a drop-in is invalid', (node) => node.write(`${DROP_INS}/20.conf`, 'evictionHard: [')],
+  ['its drop-in directory is gone', (node) => node.delete(DROP_INS)],
+  [
+    'its files and credentials are all gone',
+    (node) => {
+      node.stopKubelet();
+      for (const path of ['var/lib/kubelet', 'etc/kubernetes', DROP_INS, TOKEN_KUBECONFIG.slice(1)])
+        node.delete(path);
+    },
+  ],
+])("keeps the kubelet's settings and takes a change to nodeqos.yaml while %s", async (_, damage) => {
+  const writeFiles = (own: LivingNode, maxPods: number): void => {
+    own.delete(KUBELET_FILE);
+    own.delete(DROP_INS);
+    own.writeKubeletFile(KUBELET_FILE, { memoryThrottlingFactor: maxPods / 100 });
+    own.writeKubeletFile(`${DROP_INS}/10.conf`, { maxPods });
+  };
+  const prepare = (own: LivingNode): void => {
+    writeFiles(own, 65);
+    join(own);
+  };
+  const { node, agent } = await agentOn(prepare, ...NAMED);
+  const { daemon } = agent;
+  const inForce = () => [daemon.agent.config.mode, daemon.inputs.node.kubelet.memoryThrottlingFactor];
+  damage(node);
+  await agent.live(60, 30);
+  expect(inForce()).toEqual(['enforce', 0.65]);
+  node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dry-run');
+  await agent.live(60, 30);
+  expect(inForce()).toEqual(['dry-run', 0.65]);
+  expect(agent.log.match(/configuration rejected.*nodeqos.yaml still take effect/g)).toHaveLength(1);
+  expect(agent.log).not.toContain('defaults are used');
+  writeFiles(node, 85);
+  await agent.live(60, 30);
+  expect([...inForce(), daemon.reload.status.configurationValid]).toEqual(['dry-run', 0.85, true]);
+});
