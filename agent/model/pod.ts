@@ -45,8 +45,15 @@ export interface Container extends ResourceRequirements, StatusRequests, Claimin
   readonly containerId?: ContainerId;
   /** Whether its status is terminated; an init container is part of the plan until then. */
   readonly terminated: boolean;
+  /** Its status is waiting: for its first start, or for the next one, as in CrashLoopBackOff. */
+  readonly isWaiting?: true;
   /** Absent unless it has restarted or failed. */
   readonly past?: ContainerPast;
+}
+
+/** Whether a container's status says that it is not running. It then has no cgroup, although the status may keep its last ID. */
+export function isStopped({ terminated, isWaiting }: Container): boolean {
+  return terminated || isWaiting === true;
 }
 
 export interface Toleration {

@@ -87,3 +87,33 @@ describe('memory.high follows the limit in force', () => {
     ).toMatchObject({ throttling: { cgroups: [{ container: null, highBytes: highUnder(2 * GI) }] } });
   });
 });
+
+describe('the risk of an OOM kill is judged by the limit in force', () => {
+  const sized = (memory: string) => ({ memory, cpu: '2' });
+  const guaranteed = (asked: string, inForce: string) =>
+    runningPod('cache', '', {
+      spec: { containers: [container('app', sized(asked), sized(asked))] },
+      status: {
+        ...IN_PROGRESS,
+        containerStatuses: [
+          {
+            name: 'app',
+            containerID: 'containerd://c',
+            allocatedResources: sized(asked),
+            resources: { requests: sized(inForce), limits: sized(inForce) },
+          },
+        ],
+      },
+    });
+
+  it.each([
+    ['a shrink that is held back is no risk', '600Mi', 'kubelet', []],
+    ['nor is it under safe', '600Mi', 'safe', []],
+    ['a raise that is held back is one', '5Gi', 'kubelet', ['min-equals-limit', 'protected-pod-nearly-full']],
+  ])('%s', async (...[, asked, protection, codes]) => {
+    const node = await BuiltNode.of({ pods: [guaranteed('3Gi', '3Gi')], usage: { 'cache/app': '2900Mi' } });
+    const options = ['--reservation-policy', 'TieredReservation', '--protection', protection];
+    const plan = await node.ask('plan', ...options, '--pods', node.list([guaranteed(asked, '3Gi')]));
+    expect(codesOf(plan)).toEqual(['resize-in-progress', ...codes]);
+  });
+});

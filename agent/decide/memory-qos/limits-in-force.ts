@@ -1,7 +1,7 @@
 // memory.high is computed from the limit that the kernel enforces now. Computed from a lower limit, as during a resize, it would
 // throttle a container far below what it may use, and may already be using.
 
-import type { Pod, ResourceRequirements, StatusRequests } from '#agent/model/pod.ts';
+import { isStopped, type Pod, type ResourceRequirements, type StatusRequests } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import type { QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { containerHigh, podHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
@@ -50,7 +50,7 @@ export function withStatusLimits(pod: Pod): InForce<Pod> {
   };
   // An ended container starts again with its new limit.
   const containers = pod.containers.map((one) =>
-    one.terminated ? one : inForce(one, `container ${one.name}`, one.containerId !== undefined),
+    isStopped(one) ? one : inForce(one, `container ${one.name}`, one.containerId !== undefined),
   );
   const stated = podLevelWithStatus(pod);
   const podLevel = stated && inForce(stated, 'the pod', false);

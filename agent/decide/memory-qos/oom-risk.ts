@@ -2,12 +2,13 @@ import type { Pod } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { toKernelLimit } from '#cgroup/tree/memory-files.ts';
+import { compareLimits, toKernelLimit } from '#cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
 import { podMemoryLimitBytes } from '../pods/resources.ts';
+import { withStatusLimits } from './limits-in-force.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 const NEARLY_FULL_PERCENT = 90n;
@@ -24,7 +25,7 @@ interface PodAtRisk {
 }
 
 /**
- * Warns of pods whose planned memory.min is their whole limit: once for all of them, and again for each one that is nearly full.
+ * Warns of pods whose planned memory.min is their whole limit in force: once for all of them, and again for each one that is nearly full.
  * The sandbox counts towards the pod's limit, so the pod fills up before its containers, and reclaim then honours their
  * protection.
  */
@@ -46,8 +47,8 @@ function podsAtRisk(desired: readonly DesiredValue[], { pods, machine }: PlanInp
   return mins.flatMap(({ uid, namespace, pod: name, cgroup, desired: min }) => {
     const pod = byKey.get(uid ?? `${namespace ?? ''}/${name ?? ''}`);
     if (pod === undefined) return [];
-    const limitBytes = podMemoryLimitBytes(pod);
-    return limitBytes !== null && min === toKernelLimit(limitBytes, machine.pageSizeBytes)
+    const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
+    return limitBytes !== null && compareLimits(min, toKernelLimit(limitBytes, machine.pageSizeBytes)) >= 0
       ? [{ pod, cgroup, limitBytes }]
       : [];
   });

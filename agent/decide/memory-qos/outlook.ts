@@ -1,10 +1,11 @@
 import type { MemoryUse } from '#agent/model/memory-use.ts';
+import { isStopped } from '#agent/model/pod.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { ownerName } from '../pods/pod.ts';
+import { ownerName, podName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 
 /** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
@@ -30,8 +31,8 @@ export interface ThrottlingOutlook {
 }
 
 /**
- * Predicts the effect of every finite memory.high in a plan. Usage comes from the cgroup tree, or else from the kubelet's
- * statistics.
+ * Predicts the effect of every finite memory.high in a plan, except on containers that are not running. Usage comes from the cgroup
+ * tree, or else from the kubelet's statistics.
  */
 export function throttlingOutlook(
   entries: readonly PlanEntry[],
@@ -43,8 +44,12 @@ export function throttlingOutlook(
     const measured = cgroup !== null && snapshot?.byCgroup.has(cgroup) ? useInTree(cgroup, tree) : undefined;
     return measured ?? (cgroupUid === undefined ? undefined : reportedMemory?.get(cgroupUid)?.get(container));
   };
+  const stopped = new Set(
+    pods.flatMap((pod) => pod.containers.filter(isStopped).map(({ name }) => `${podName(pod)}/${name}`)),
+  );
   const cgroups = entries
     .filter(({ file, desired }) => file === 'memory.high' && desired !== 'max')
+    .filter((entry) => !stopped.has(`${ownerName(entry)}/${entry.container ?? ''}`))
     .map((entry): ThrottledCgroup => {
       const { namespace, pod, uid, container, cgroup } = entry;
       const [highBytes, use] = [BigInt(entry.desired), useOf(entry)];

@@ -1,4 +1,4 @@
-import type { Container, Pod, QosClass } from '#agent/model/pod.ts';
+import { type Container, isStopped, type Pod, type QosClass } from '#agent/model/pod.ts';
 import type { QosContainer, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import {
@@ -71,9 +71,11 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     sandbox === undefined ? placed(one, context) : { ...one, cgroup: null },
   );
   if (context.snapshot !== undefined && sandbox === undefined) {
+    const running = containers.filter((one) => !isStopped(one));
+    const expected = planned.filter(({ name }) => running.some((one) => one.name === name));
     context.warnings.push(
-      ...withoutId(pod, containers),
-      ...notFound({ pod, cgroup, planned }, context.snapshot),
+      ...withoutId(pod, running),
+      ...notFound({ pod, cgroup, planned: expected }, context.snapshot),
     );
   }
   return {
@@ -171,12 +173,13 @@ function placed(container: QosContainer, context: Context): QosContainer {
 }
 
 /**
- * The cgroup of a pod's gVisor or Kata sandbox: the containers have started, yet all processes are in one cgroup that belongs to
+ * The cgroup of a pod's gVisor or Kata sandbox: a container is running, yet all processes are in one cgroup that belongs to
  * none of them. Under a runtime without a pause container, an unreported restart looks the same, so there the pod must also have a
  * RuntimeClass.
  */
 function sandboxOf({ pod, cgroup, planned }: Located, tree: PlacementTree | undefined): string | undefined {
-  const runtime = pod.containers.find(({ containerId }) => containerId !== undefined)?.containerId?.runtime;
+  const runtime = pod.containers.find((one) => one.containerId !== undefined && !isStopped(one))?.containerId
+    ?.runtime;
   if (tree === undefined || cgroup === null || runtime === undefined || runtime === 'other') return undefined;
   if (!RUNTIMES[runtime].hasPauseContainer && pod.runtimeClassName === undefined) return undefined;
   if (planned.some((one) => one.cgroup !== null && hasProcesses(tree, one.cgroup))) return undefined;
@@ -200,7 +203,7 @@ interface Located {
   readonly planned: readonly QosContainer[];
 }
 
-/** Warns of missing cgroups: the pod's own, else each container's. */
+/** Warns of missing cgroups: the pod's own, else each running container's. */
 function notFound(located: Located, snapshot: CgroupSnapshot): readonly Warning[] {
   const { pod, cgroup, planned } = located;
   if (cgroup === null) {

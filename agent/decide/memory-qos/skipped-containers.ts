@@ -1,4 +1,4 @@
-import type { Pod } from '#agent/model/pod.ts';
+import { isStopped, type Pod } from '#agent/model/pod.ts';
 import type { QosPod } from '#cgroup/memory-qos/model.ts';
 import { childCgroups, type PlacementTree } from '#cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
@@ -14,7 +14,7 @@ export function skippedContainerWarnings(
   tree: PlacementTree,
 ): readonly Warning[] {
   const unknown = pod.containers.filter(
-    ({ type, containerId }) => type === 'regular' && containerId === undefined,
+    (one) => one.type === 'regular' && one.containerId === undefined && !isStopped(one),
   );
   const isStarting =
     pod.phase === 'Pending' ||

@@ -1,6 +1,7 @@
 // Compares the directories of a tree that was made by hand with those that a kubelet would create for the pods.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
+import { isStopped } from '#agent/model/pod.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
@@ -142,8 +143,8 @@ function missingNames(pod: Pod, layout: CgroupLayout, cgroup: string | undefined
 
 function runningContainers({ containers }: Pod): readonly Container[] {
   return containers.filter(
-    ({ type, terminated, containerId }) =>
-      !terminated && (type === 'regular' || type === 'sidecar' || containerId !== undefined),
+    (one) =>
+      !isStopped(one) && (one.type === 'regular' || one.type === 'sidecar' || one.containerId !== undefined),
   );
 }
 

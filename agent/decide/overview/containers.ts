@@ -2,6 +2,7 @@ import type { OverviewContainer } from '#agent/model/overview.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
+import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
 import { heldBytes, lastMinute } from '../sizing/samples.ts';
 import { numberOrNull } from './cgroups.ts';
@@ -19,7 +20,10 @@ export function overviewContainers(
 }
 
 function overviewContainer(watched: WatchedContainer, nowMs: number): OverviewContainer {
-  const { container, latest } = watched;
+  const { pod, latest } = watched;
+  const container =
+    withStatusLimits(pod).pod.containers.find(({ name }) => name === watched.container.name) ??
+    watched.container;
   const { overMs, stalledUs, refaultedBytes, highEvents } = lastMinute(watched, nowMs);
   const perMinute = (rise: bigint | undefined): number | null =>
     rise === undefined || overMs < MIN_SPAN_MS ? null : Math.round((Number(rise) * MINUTE_MS) / overMs);

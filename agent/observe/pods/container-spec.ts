@@ -32,6 +32,7 @@ export function readContainers(spec: Fields, status: Fields): readonly Container
 interface ContainerStatus {
   readonly containerId: ContainerId | undefined;
   readonly terminated: boolean;
+  readonly isWaiting: boolean;
   readonly requests: StatusRequests;
   readonly past: Container['past'];
 }
@@ -62,6 +63,7 @@ function containerOf(
     terminated: status?.terminated ?? false,
   };
   if (status?.containerId !== undefined) read.containerId = status.containerId;
+  if (status?.isWaiting === true) read.isWaiting = true;
   if (status?.past !== undefined) read.past = status.past;
   return Object.assign(read, status?.requests);
 }
@@ -77,9 +79,10 @@ function statusesByName(statuses: readonly Fields[]): ReadonlyMap<string, Contai
 
 function statusOf(status: Fields): ContainerStatus {
   const containerId = containerIdOf(status.text('containerID') ?? '');
-  const terminated = status.map('state').has('terminated');
+  const state = status.map('state');
+  const [terminated, isWaiting] = [state.has('terminated'), state.has('waiting')];
   const requests = readStatusRequests(status);
-  return { containerId, terminated, requests, past: readContainerPast(status) };
+  return { containerId, terminated, isWaiting, requests, past: readContainerPast(status) };
 }
 
 /** `runtime://id` of a status; undefined if it names none or the ID could not be part of a file name. */

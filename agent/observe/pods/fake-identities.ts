@@ -33,7 +33,7 @@ function withIdentity(pod: Pod, runtime: ContainerId['runtime']): Pod {
     cgroupUid: pod.cgroupUid ?? uid,
     phase: pod.phase === undefined || isWaiting(pod) ? 'Running' : pod.phase,
     containers: pod.containers.map((container) =>
-      container.containerId === undefined
+      container.containerId === undefined && container.isWaiting !== true
         ? started(container, { runtime, id: digest(`${key}/${container.name}`) })
         : container,
     ),

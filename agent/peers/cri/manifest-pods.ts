@@ -79,6 +79,6 @@ function joined(manifest: Pod, { pod, qosClass }: RunningCriPod): Pod {
 
 /** In a running pod, an init container that is not running has completed. */
 function identified(container: Container, id: ContainerId | undefined): Container {
-  if (id !== undefined) return { ...container, containerId: id, terminated: false };
+  if (id !== undefined) return { ...container, containerId: id, terminated: false, isWaiting: undefined };
   return container.type === 'init' ? { ...container, terminated: true } : container;
 }

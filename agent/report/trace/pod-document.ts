@@ -9,6 +9,7 @@ import type {
   Resources,
   StatusRequests,
 } from '#agent/model/pod.ts';
+import { isStopped } from '#agent/model/pod.ts';
 import { formatQuantity } from '#config/numbers/quantity.ts';
 import { defined } from '#config/text/defined.ts';
 import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
@@ -201,13 +202,13 @@ function statusRequests({ allocatedRequests, actualRequests, actualLimits }: Sta
   });
 }
 
-/** A container that has no ID, has not ended and was given nothing needs no status. */
+/** A container that has no ID, has no state and was given nothing needs no status. */
 function statuses(containers: readonly Container[]): readonly PlainValue[] {
   return containers
     .filter(
       (container) =>
         container.containerId !== undefined ||
-        container.terminated ||
+        isStopped(container) ||
         container.past !== undefined ||
         container.allocatedRequests !== undefined ||
         container.actualRequests !== undefined ||
@@ -223,9 +224,11 @@ function statuses(containers: readonly Container[]): readonly PlainValue[] {
     );
 }
 
-function states({ terminated, past }: Container): PlainRecord {
+function states({ terminated, isWaiting, past }: Container): PlainRecord {
   const { restarts, exit = { exitCode: 0 }, exitBefore, isBackingOff } = past ?? {};
-  const waiting = isBackingOff === true ? { waiting: { reason: 'CrashLoopBackOff' } } : undefined;
+  const waiting = isWaiting && {
+    waiting: defined({ reason: isBackingOff === true ? 'CrashLoopBackOff' : undefined }),
+  };
   return defined({
     state: terminated ? { terminated: defined({ ...exit }) } : waiting,
     lastState: exitBefore && { terminated: defined({ ...exitBefore }) },

@@ -1,7 +1,7 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes, podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
-import type { Container, Pod } from '#agent/model/pod.ts';
+import { type Container, isStopped, type Pod } from '#agent/model/pod.ts';
 import { sandboxId, stablePercentile } from '#agent/observe/pods/fake-identities.ts';
 import { withParents } from '#agent/text/paths.ts';
 import { compareBytewise } from '#cgroup/byte-order.ts';
@@ -119,9 +119,9 @@ function sandboxLeaf(pod: Pod, layout: CgroupLayout): string | undefined {
   return hasPause ? layout.containerLeafNames(runtime, sandboxId(pod))[0] : undefined;
 }
 
-/** A container that has ended has no cgroup any more. */
-function containerLeaf({ containerId, terminated }: Container, layout: CgroupLayout): string | undefined {
-  return containerId === undefined || terminated
+function containerLeaf(container: Container, layout: CgroupLayout): string | undefined {
+  const { containerId } = container;
+  return containerId === undefined || isStopped(container)
     ? undefined
     : layout.containerLeafNames(containerId.runtime, containerId.id)[0];
 }
