@@ -3,6 +3,7 @@ import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
+import type { MemoryQosSetup } from '../model/agent-state.ts';
 import type { NodeObject } from '../model/node.ts';
 import { readMovedDirectories } from '../observe/node/disk.ts';
 import type { Machine } from '../observe/node/machine.ts';
@@ -69,6 +70,15 @@ export function loadSetup(
       ...smallCapacityWarnings(params.machine.memoryCapacityBytes),
     ],
     driverWarnings,
+  };
+}
+
+export function memoryQosSetupOf({ nodeqos, policy }: NodeSetup): MemoryQosSetup {
+  return {
+    enabled: nodeqos.memoryQos.enabled,
+    reservationPolicy: policy.memoryReservationPolicy,
+    throttlingFactor: policy.memoryThrottlingFactor,
+    protection: policy.protection,
   };
 }
 

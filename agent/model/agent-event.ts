@@ -109,7 +109,12 @@ export type AgentEvent =
       readonly watched?: readonly string[];
     }
   /** The eviction mode, when the agent's mode does not imply it: at startup and on every change. */
-  | (ReportedEvictionMode & { readonly kind: 'standing'; readonly setup?: EvictionSetup })
+  | (ReportedEvictionMode & {
+      readonly kind: 'standing';
+      readonly setup?: EvictionSetup;
+      /** The settings ask for no evictions here. */
+      readonly isUnwanted?: boolean;
+    })
   | {
       readonly kind: 'reload';
       readonly ok: boolean;

@@ -16,6 +16,15 @@ const growingPod = z.object({
   growthPerSecond: z.number(),
 });
 
+/** The Memory QoS settings in force. */
+export type MemoryQosSetup = z.output<typeof setup>;
+const setup = z.object({
+  enabled: z.boolean(),
+  reservationPolicy: text,
+  throttlingFactor: z.number().nullable(),
+  protection: text,
+});
+
 export const AGENT_STATE = z.object({
   kind: z.literal('AgentState'),
   /** With their transition period. */
@@ -47,6 +56,10 @@ export const AGENT_STATE = z.object({
     /** Set while the Node is tainted to keep room free. */
     roomTaint: z.object({ pod: text, cause: text, until: text }).optional(),
   }),
+  /** Absent from an older agent. */
+  memoryQosSetup: setup.optional(),
+  /** The counts of the last tick; null if Memory QoS is off, or the tree could not be read. */
+  memoryQos: z.object({ write: z.number(), keep: z.number() }).nullish(),
   /** Current failures, one message each. */
   troubles: listOf(text),
   /** Why the last tick evicted no pod for a threshold that is met. */
@@ -62,6 +75,7 @@ export interface AgentView
 }
 
 /** The running agent's state, which a single sample cannot show. */
-export interface ReportedAgentState extends Pick<AgentState, 'conditions' | 'thresholds' | 'forecasts'> {
+export interface ReportedAgentState
+  extends Pick<AgentState, 'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos'> {
   readonly view: AgentView;
 }

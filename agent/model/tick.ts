@@ -1,4 +1,5 @@
 import type { AgentMode } from './agent-event.ts';
+import type { MemoryQosSetup } from './agent-state.ts';
 import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
@@ -64,6 +65,7 @@ export interface AgentStatus {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or off; absent when they are on. */
   readonly evictionsBecause?: string;
+  readonly memoryQosSetup?: MemoryQosSetup;
   readonly startedAtMs: number;
   readonly configurationValid: boolean;
   readonly configurationError?: string;

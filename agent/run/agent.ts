@@ -43,6 +43,7 @@ type ProcessStatus = Pick<
   AgentStatus,
   | 'pid'
   | 'version'
+  | 'memoryQosSetup'
   | 'startedAtMs'
   | 'configurationValid'
   | 'configurationError'

@@ -26,10 +26,14 @@ export function imageLines(verdicts: readonly Pick<VerdictEntry, 'imagesFirst'>[
 }
 
 /** One line for each pod that exceeds a limit on its own storage. */
-export function storageLimitLines(entries: readonly StorageLimitEntry[] = []): readonly string[] {
+export function storageLimitLines(
+  entries: readonly StorageLimitEntry[] = [],
+  isHypothetical = false,
+): readonly string[] {
+  const evicted = isHypothetical ? 'would be evicted' : 'is evicted';
   return entries.map(({ pod, message, why }) => {
     const outcome =
-      why === null ? 'so it is evicted now, before any pod for a threshold' : `but is not evicted: ${why}`;
+      why === null ? `so it ${evicted} now, before any pod for a threshold` : `but is not evicted: ${why}`;
     return `${pod} is over its own storage limit, ${outcome}. ${withoutFullStop(message)}.`;
   });
 }
@@ -53,10 +57,11 @@ export function occasionText({ signal, threshold, state, deferred, noThreshold }
     : `If ${signal} stays below its soft threshold`;
 }
 
-export function verdictSentence(entry: VerdictEntry): string {
+/** `isHypothetical`: the agent evicts no pod itself. */
+export function verdictSentence(entry: VerdictEntry, isHypothetical = false): string {
   // `entry.why` already says that no pod is evicted.
   if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;
-  const evicted = entry.noThreshold !== undefined ? 'would be evicted' : 'is evicted';
+  const evicted = isHypothetical || entry.noThreshold !== undefined ? 'would be evicted' : 'is evicted';
   const outcome = entry.pod === null ? `no pod ${evicted}` : `${entry.pod} ${evicted} first`;
   return `${occasionText(entry)}, ${outcome}: ${entry.pod === null ? '' : 'it '}${entry.why}.`;
 }

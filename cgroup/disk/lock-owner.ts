@@ -50,6 +50,9 @@ export type AgentOptions = Partial<
   Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy' | 'hasSeenKubelet'>
 >;
 
+/** The command name of the agent in the lock; `apply` and `reset` also hold the lock briefly. */
+export const AGENT_COMMAND = 'run';
+
 /** The lock's file in a state directory. */
 export function lockPath(stateDirectory: string): string {
   return `${stateDirectory}/lock`;

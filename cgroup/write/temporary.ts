@@ -1,3 +1,4 @@
+import { humanLimit } from '#config/numbers/bytes.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
 import type { Differences, PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
@@ -28,6 +29,24 @@ export function raisedFromBytes({ written, restoreTo }: JournalRecord): bigint |
     : undefined;
 }
 
+function temporaryRecord(
+  { cgroup, file, desired }: PlanEntry,
+  journal: Journal,
+  tree: Pick<FileTree, 'inodeOf'>,
+): JournalRecord | undefined {
+  const record = cgroup === null ? undefined : journal.records.get(targetKey({ cgroup, file }));
+  return record?.restoreTo === desired && tree.inodeOf(record.cgroup) === record.inode ? record : undefined;
+}
+
+/** The entry of a plan beside the running agent, which keeps a memory.high that it has raised for relief. */
+export function withRelief(entry: PlanEntry, journal: Journal, tree: Pick<FileTree, 'inodeOf'>): PlanEntry {
+  const record = entry.action === 'write' ? temporaryRecord(entry, journal, tree) : undefined;
+  const plannedBytes = record && raisedFromBytes(record);
+  if (plannedBytes === undefined || entry.current === null || entry.current !== record?.written) return entry;
+  const reason = `relieved: the agent has raised it from ${humanLimit(plannedBytes)} to prevent a stall`;
+  return { ...entry, desired: entry.current, action: 'keep', reason };
+}
+
 /**
  * Counts a temporary value as kept while it stands in for the desired one, so that it is neither drift nor repaired. Once
  * the plan wants something else, as after a resize, it differs, and the record of the next write replaces this one.
@@ -38,11 +57,7 @@ export function keepTemporaryValues(
   tree: Pick<FileTree, 'inodeOf'>,
 ): Differences {
   if (journal === undefined || differences.differing.length === 0) return differences;
-  const isTemporary = ({ cgroup, file, desired }: PlanEntry): boolean => {
-    const record = cgroup === null ? undefined : journal.records.get(targetKey({ cgroup, file }));
-    return record?.restoreTo === desired && tree.inodeOf(record.cgroup) === record.inode;
-  };
-  const differing = differences.differing.filter((entry) => !isTemporary(entry));
+  const differing = differences.differing.filter((entry) => !temporaryRecord(entry, journal, tree));
   const kept = differences.differing.length - differing.length;
   const { write, keep, missing } = differences.summary;
   return { ...differences, differing, summary: { write: write - kept, keep: keep + kept, missing } };

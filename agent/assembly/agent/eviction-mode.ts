@@ -37,7 +37,7 @@ export class EvictionModeReporter {
     this.#last = now;
     if (mode === 'dry-run' || isDeepStrictEqual(now, before)) return;
     const setup = now.evictions === 'on' ? setupOf(config) : undefined;
-    await this.#reporter.event({ kind: 'standing', ...now, setup });
+    await this.#reporter.event({ kind: 'standing', ...now, setup, isUnwanted: config.eviction.isUnwanted });
   }
 }
 

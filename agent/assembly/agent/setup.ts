@@ -1,6 +1,7 @@
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { likelyWriter, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
 import { kubeletRewritesSums, writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
+import { isEvictionUnwanted } from '#agent/decide/node/eviction-mode.ts';
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
 import type { MitigationRules } from '#agent/mitigation/mitigations.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
@@ -152,6 +153,7 @@ export function evictionRules(
   return {
     ...(settings.taints.evict ? { taints: forTaints } : {}),
     policy: evictionPolicy(node.kubelet, settings, 'nodeqos', facts),
+    isUnwanted: isEvictionUnwanted({ eviction: settings.eviction, kubelet }),
     evictor: evictions === 'on' ? evictorNamed(evictor, { env, inputs, access }) : dryEvictor,
     fallbacks: fallbacks.map((name) => evictorNamed(name, { env, inputs, access })),
     mayKill: evictions === 'on' && evictor === 'api' && settings.eviction.evictor === 'auto',

@@ -16,6 +16,7 @@ import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { withRestoredValues } from '#cgroup/write/restored-values.ts';
 import { withServiceFloor } from '#cgroup/write/service-floors.ts';
+import { withRelief } from '#cgroup/write/temporary.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
@@ -66,12 +67,12 @@ export interface MemoryQosPlan extends Plan {
 
 /** Computes the plan. Deterministic, and independent of the order of the pods. */
 export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
-  const { machine, policy, snapshot, layout, tree } = inputs;
+  const { machine, policy, snapshot, layout, tree, journal } = inputs;
   const node = plannedNode(inputs);
   const { desired: all, warnings } = desiredValues(inputs);
   const desired = all.filter(({ isService }) => isService !== true);
   const optional = planOptionalEntries(
-    withRestoredValues(all, inputs.journal, tree).filter(
+    withRestoredValues(all, journal, tree).filter(
       ({ file, isService }) => isService === true || isOptionalFile(file),
     ),
     tree,
@@ -79,7 +80,11 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const wanted = planEntries(
     desired.filter(({ file }) => !isOptionalFile(file)),
     snapshot,
-  ).concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, inputs.journal, tree) : entry)));
+  )
+    .map((entry) =>
+      tree && journal && inputs.keepsReliefs === true ? withRelief(entry, journal, tree) : entry,
+    )
+    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, journal, tree) : entry)));
   const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const entries = areSumsIncomplete(desired)
     ? raisesOnly(ofListed, 'a request is not known', sumKeys(policy, layout))

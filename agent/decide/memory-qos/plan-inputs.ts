@@ -52,6 +52,8 @@ export interface PlanInputs {
   readonly isFake?: boolean;
   /** An agent runs here in enforce mode. */
   readonly hasAgent?: boolean;
+  /** An agent holds the lock, and will end the reliefs in `journal` by itself. */
+  readonly keepsReliefs?: boolean;
   /** Warnings from loading the inputs; the plan lists them first. */
   readonly warnings: readonly Warning[];
 }

@@ -30,6 +30,15 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
   return because === undefined ? { evictions: 'on' } : { evictions: 'dry', because };
 }
 
+/** Whether the settings ask for no evictions on this node, so that their absence is no fault. */
+export function isEvictionUnwanted({
+  eviction,
+  kubelet,
+}: Pick<EvictionModeInputs, 'eviction' | 'kubelet'>): boolean {
+  const isLeftToKubelet = kubelet !== undefined && eviction.alongsideKubelet === 'observe';
+  return !eviction.enabled || eviction.evictor === 'dry' || isLeftToKubelet;
+}
+
 function dryRunReason({ eviction, mode, kubelet, evictor }: EvictionModeInputs): string | undefined {
   if (mode === 'dry-run') {
     return 'the mode is dry-run';

@@ -43,6 +43,7 @@ export function stateDocument(
     tick: { tookMs: record.tookMs, nextInMs: record.nextInMs },
     pods: { count: record.podCount, ageMs: record.podsAgeMs },
     tiers: record.tiers,
+    memoryQosSetup: agent.memoryQosSetup,
     memoryQos: record.memoryQos ?? null,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,

@@ -150,7 +150,9 @@ function factText(name: string, fact: unknown): string {
 }
 
 function evictionModeLine(event: EventOf<'standing'>): Line {
-  const level = event.evictions === 'on' && event.taints?.evictions !== 'dry' ? 'notice' : 'warning';
+  const isAsAsked =
+    (event.evictions === 'on' || event.isUnwanted === true) && event.taints?.evictions !== 'dry';
+  const level = isAsAsked ? 'notice' : 'warning';
   return { level, text: evictionModeText(event, event.setup) };
 }
 

@@ -3,6 +3,7 @@ import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
 import { isRefused } from '#agent/decide/eviction/protect/room.ts';
 import { failuresIn, isInBackoff, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
+import { lastingReasons } from '#agent/decide/eviction/verdict/lasting-reasons.ts';
 import { withheldFor } from '#agent/decide/eviction/verdict/reasons.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
@@ -25,6 +26,7 @@ export class EvictionNotices {
   readonly #reporter: EventReporter;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
+  #lastReasons: readonly Withheld[] = [];
   /** The reasons for not evicting that have already been logged in this shortage, kept to avoid repeats. */
   readonly #withheld = new Map<string, Withheld>();
   /** The pod that was last chosen for eviction for each signal, by `podKey`. */
@@ -37,13 +39,13 @@ export class EvictionNotices {
     this.#reporter = reporter;
   }
 
-  /** Reports what dry-run would have evicted, and why evictions were withheld. */
+  /** Reports what dry-run would have evicted, and why evictions were withheld. Returns the decision with those reasons. */
   async decided(
     decision: EvictionDecision,
     state: EvictionState,
     { evictions, because }: Pick<EvictionRules, 'evictions' | 'because'>,
     isLookingAhead = false,
-  ): Promise<void> {
+  ): Promise<EvictionDecision> {
     // Near a threshold, a tick may choose no pod only because it has no new usage sample. Keep the last dry-run report in that
     // case, or the same eviction would be reported again with the next sample.
     const isBetweenSamples =
@@ -52,7 +54,10 @@ export class EvictionNotices {
         decision.thresholds.some(({ isDeferred }) => isDeferred) ||
         decision.withheld.some(({ waitsFor }) => waitsFor === 'sample'));
     if (evictions === 'dry' && !isBetweenSamples) await this.#wouldEvict(decision.evictions[0], because);
-    await this.#reportWithheld(decision, state);
+    this.#lastReasons = lastingReasons(decision.withheld, this.#lastReasons, evictions === 'on');
+    const reported = { ...decision, withheld: this.#lastReasons };
+    await this.#reportWithheld(reported, state);
+    return reported;
   }
 
   /** Reports evicted pods that have not terminated in time and that no evictor is waiting for, as after a restart. */

@@ -25,6 +25,8 @@ export interface EvictionRules {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or disabled. */
   readonly because?: string;
+  /** The settings ask for no evictions here. */
+  readonly isUnwanted?: boolean;
   /** Undefined if evictions for taints are turned off. */
   readonly taints?: TaintRules;
   /** Signal readings older than this are ignored. */

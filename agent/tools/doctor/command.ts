@@ -10,7 +10,7 @@ import { printDocument } from '../shared/print.ts';
 import { wrapText } from '../shared/wrap-text.ts';
 import { gatherFacts } from './gather.ts';
 import { CHECK_GROUPS, type CheckState, type DoctorCheck, type DoctorFeature } from './rules/check.ts';
-import { type DoctorReport, doctorReport, firstBlocker } from './rules/report.ts';
+import { type DoctorReport, doctorReport, firstBlocker, shownFeatures } from './rules/report.ts';
 
 export const doctorCommand = defineCommand({
   signature: 'doctor',
@@ -68,7 +68,8 @@ const TITLE_WIDTH = 30;
 const MIN_TEXT_COLUMNS = 24;
 
 /** The running agent, the features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
-export function doctorTable({ agent, checks, works, summary }: DoctorReport, view: DoctorView): string {
+export function doctorTable(report: DoctorReport, view: DoctorView): string {
+  const { agent, checks, summary } = report;
   const { ok, warning, missing, notKnown } = summary;
   const groups = Object.entries(CHECK_GROUPS).map(([group, title]) => [
     heading(title, view),
@@ -76,7 +77,7 @@ export function doctorTable({ agent, checks, works, summary }: DoctorReport, vie
   ]);
   const verdict = [
     heading('What will work', view),
-    ...works.flatMap(({ works: how, title, because }) => row(how, title, because, view)),
+    ...shownFeatures(report).flatMap(({ works: how, title, because }) => row(how, title, because, view)),
   ];
   const running = agentLines(agent, view.nowMs).flatMap((text) => hanging('', text, view));
   const counts = `${checks.length} checks: ${ok} ok, ${warning} with a warning, ${missing} missing, ${notKnown} not known`;

@@ -13,7 +13,7 @@ import { liveCgroups } from '#agent/observe/node/machine.ts';
 import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
-import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
+import { AGENT_COMMAND, readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
@@ -138,7 +138,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
           workingSets: policy.protection === 'safe',
         });
   const coverage = coverageOf(node);
-  const { journal, warnings = [] } = journalForPlan(node);
+  const { journal, keepsReliefs, warnings = [] } = journalForPlan(node);
   const plan = memoryQosPlan({
     pods: node.pods,
     kubelet,
@@ -150,6 +150,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
     snapshot,
     tree: root?.cgroups,
     journal,
+    keepsReliefs,
     hasAgent: node.hasAgent,
     withoutAgent: node.withoutAgent,
     isFake: root?.isFake,
@@ -181,6 +182,7 @@ function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
 function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   readonly journal?: Journal;
+  readonly keepsReliefs?: boolean;
   readonly warnings?: readonly Warning[];
 } {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
@@ -188,7 +190,9 @@ function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   const read = readJournalFile(directory, liveCgroups(root));
   if (read.kind === 'read') {
     const { journal } = read.reading;
-    return { journal, warnings: reliefWarnings(journal) };
+    const lock = readLockStatus(directory);
+    const keepsReliefs = lock.kind === 'taken' && lock.command === AGENT_COMMAND;
+    return { journal, keepsReliefs, warnings: keepsReliefs ? [] : reliefWarnings(journal) };
   }
   if (read.kind === 'missing' || policy.overrides === undefined) return {};
   return {
@@ -201,7 +205,7 @@ function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   };
 }
 
-/** Warns about containers whose memory.high the agent has raised, since the plan still shows the formula's value. */
+/** Warns about containers whose memory.high a stopped agent has left raised, since the plan would lower it again. */
 function reliefWarnings(journal: Journal): readonly Warning[] {
   return temporaryRecords(journal).flatMap((record) => {
     const { owner } = record;
@@ -209,7 +213,7 @@ function reliefWarnings(journal: Journal): readonly Warning[] {
     if (plannedBytes === undefined || owner === undefined) return [];
     const pod = ownerName(owner);
     const name = owner.container === null ? pod : `${pod} (${owner.container})`;
-    const message = `${name} is relieved: to prevent a stall, nodeqos run keeps its memory.high above the planned ${humanBytes(plannedBytes)} for now`;
+    const message = `${name} is relieved: to prevent a stall, nodeqos run raised its memory.high above the planned ${humanBytes(plannedBytes)} before it stopped`;
     return [podWarning('high-relieved', pod, message)];
   });
 }

@@ -2,7 +2,7 @@ import { type RequestOptions, request } from 'node:http';
 import { withDeadline } from '#agent/deadline.ts';
 import { AGENT_STATE, type AgentView, type ReportedAgentState } from '#agent/model/agent-state.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
-import { type LockStatus, lockPath, readLockStatus } from '#cgroup/disk/lock-owner.ts';
+import { AGENT_COMMAND, type LockStatus, lockPath, readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 
@@ -15,8 +15,6 @@ export type RunningAgent =
   | { readonly kind: 'silent'; readonly view: AgentView; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string };
 
-/** The command name of the agent in the lock; `apply` and `reset` also hold the lock briefly. */
-const AGENT_COMMAND = 'run';
 /** A busy agent answers between two ticks; one that needs longer is not waited for. */
 const DEADLINE_MS = 1000;
 const LARGEST_ANSWER_BYTES = 4 << 20;
@@ -79,10 +77,14 @@ async function fetchState(listen: string): Promise<AgentStateResponse | string> 
   if (typeof answer === 'string') return answer;
   const state = parseAs(AGENT_STATE, answer.text);
   if (state === undefined) return 'the response is not from an agent, or it has had no tick yet';
-  const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
+  const { agent, conditions, thresholds, forecasts, troubles, withheld, memoryQosSetup, memoryQos } = state;
   const { stateDir, ...known } = agent;
   const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
-  return { pid: agent.pid, stateDir, memory: { view, conditions, thresholds, forecasts } };
+  return {
+    pid: agent.pid,
+    stateDir,
+    memory: { view, conditions, thresholds, forecasts, memoryQosSetup, memoryQos },
+  };
 }
 
 interface HttpAnswer {

@@ -174,7 +174,7 @@ describe('a gap between memory.available of 400 and MemAvailable', () => {
 
   it.each([
     [401n, 'while memory could be reclaimed'],
-    [300n, 'reclaim would gain nothing'],
+    [300n, 'MemAvailable counts protected page cache as available'],
   ])('says whether reclaim would help, given an honest availability of %s', (honestBytes, effect) => {
     const evidence = { meminfo: new Map([['Active(file)', 200n]]), isFromSummary: false };
     expect(memoryGapNote({ available: 400n, capacity: 800n, honestBytes }, 600n, evidence)).toContain(effect);

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { FakeCriServer } from '#test/fakes/peers/cri-server.ts';
 import { KubeletHarness, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
-import { type AgentOnNode, beside, FLOUR, ORDERS, onCalmNode } from '../support/agent-on-node.ts';
+import { type AgentOnNode, beside, FLOUR, ORDERS, onCalmNode, type State } from '../support/agent-on-node.ts';
 
 const HARD_ONLY = 'eviction: {thresholds: {hard: {memory.available: 200Mi}}}';
 const FLOUR_UID = '5f0c1a10-0000-4000-8000-000000000004';
@@ -48,11 +48,11 @@ it(
 
     for (let sample = 0; sample < 3; sample += 1) {
       await rewrite(0);
-      await on.state(
-        agent,
-        (state) => JSON.stringify(state).includes('no new sample'),
-        'a tick between samples',
-      );
+      const tickOf = ({ agent: own }: State): unknown => own['lastTickAt'];
+      const sampled = tickOf(await on.state(agent, () => true, 'its state'));
+      on.node.writeCgroup('kubepods.slice/memory.events', 'oom_kill 0\n');
+      const between = await on.state(agent, (state) => tickOf(state) !== sampled, 'a tick between samples');
+      expect(between).toMatchObject({ withheld: [] });
     }
     expect(await gauges()).toEqual([
       'nodeqos_trouble{part="statistics"} 0',
@@ -67,7 +67,7 @@ it(
       'notice: statistics: recovered',
       'notice: no longer blind',
     ]);
-    expect(agent.stdout.match(/would evict|no eviction for/g)).toEqual(['would evict', 'no eviction for']);
+    expect(agent.stdout.match(/would evict|no eviction for/g)).toEqual(['would evict']);
   }),
 );
 

@@ -3,12 +3,14 @@ import {
   chooseEvictor,
   evictionMode,
   evictorSetting,
+  isEvictionUnwanted,
 } from '#agent/decide/node/eviction-mode.ts';
 import { cgroupWriteError } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 import { chosenSocket } from './runtime-checks.ts';
 
+const EVICTIONS: Feature = { id: 'evictions', title: 'Evictions' };
 const SIGNALS: Feature = { id: 'eviction-signals', title: 'Eviction: signals' };
 const WAKE_UP: Feature = { id: 'wake-up', title: 'Eviction: woken by PSI' };
 const BY_CGROUP: Feature = { id: 'evictor-cgroup', title: 'Evictor cgroup' };
@@ -16,6 +18,11 @@ const BY_RUNTIME: Feature = { id: 'evictor-cri', title: 'Evictor cri' };
 const BY_API: Feature = { id: 'evictor-api', title: 'Evictor api' };
 const FREEZING: Feature = { id: 'freezing', title: 'Freezing a leaking pod' };
 const BESIDE: Feature = { id: 'beside-kubelet', title: 'Beside a kubelet' };
+
+/** The IDs of `evictionFeatures`. */
+export const EVICTION_FEATURES: ReadonlySet<string> = new Set(
+  [SIGNALS, WAKE_UP, BY_CGROUP, BY_RUNTIME, BY_API, FREEZING, BESIDE].map(({ id }) => id),
+);
 
 /** Which eviction features will work. `blocker` is the failed prerequisite, if any. */
 export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined): readonly DoctorFeature[] {
@@ -29,6 +36,27 @@ export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined
     blocker === undefined ? freezingFeature(facts, evictor) : no(FREEZING, blocker),
     blocker === undefined ? besideFeature(facts, evictor) : no(BESIDE, blocker),
   ];
+}
+
+/**
+ * The one row that stands for the eviction features while nodeqos evicts no pod. Undefined if it does, or if the settings opt in
+ * beside a kubelet: each feature matters then.
+ */
+export function idleEvictions(facts: DoctorFacts): DoctorFeature | undefined {
+  const { own, kubelet } = facts;
+  const { eviction, mode } = own.settings;
+  if (own.agent?.evictions === 'on') return undefined;
+  const because = enforcedMode(facts, chosenEvictor(facts)).because ?? '';
+  if (!eviction.enabled) return no(EVICTIONS, because);
+  if (isEvictionUnwanted({ eviction, kubelet: kubelet.evidence }))
+    return yes(EVICTIONS, `only logged: ${because}`);
+  if ((own.agent?.mode ?? mode) === 'enforce' || eviction.alongsideKubelet === 'act') return undefined;
+  const enforced = besideFeature(facts, chosenEvictor(facts));
+  return {
+    ...enforced,
+    ...EVICTIONS,
+    because: `only logged in dry-run; in enforce mode: ${enforced.because}`,
+  };
 }
 
 /** The evictor that the agent would take, and whether it has an endpoint, as far as can be told without connecting. */

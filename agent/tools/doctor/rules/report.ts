@@ -1,7 +1,7 @@
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
-import { evictionFeatures } from './eviction-features.ts';
+import { EVICTION_FEATURES, evictionFeatures, idleEvictions } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
 import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
@@ -21,6 +21,8 @@ export interface DoctorReport {
   readonly agent?: AgentView;
   readonly checks: readonly DoctorCheck[];
   readonly works: readonly DoctorFeature[];
+  /** Set while nodeqos evicts no pod. The table shows it in place of the eviction features in `works`. */
+  readonly evictions?: DoctorFeature;
   readonly summary: {
     readonly ok: number;
     readonly warning: number;
@@ -67,6 +69,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)].map((feature) =>
       featureUnlessUnread(feature, facts),
     ),
+    evictions: noEvictions === undefined ? idleEvictions(facts) : undefined,
     summary: {
       ok: count('ok'),
       warning: count('warning'),
@@ -74,6 +77,13 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
       notKnown: count('not-known'),
     },
   };
+}
+
+/** The opening rows of the table. */
+export function shownFeatures({ works, evictions }: DoctorReport): readonly DoctorFeature[] {
+  return evictions === undefined
+    ? works
+    : [...works.filter(({ id }) => !EVICTION_FEATURES.has(id)), evictions];
 }
 
 /** The first missing prerequisite; undefined if all are met. */

@@ -56,6 +56,8 @@ const EXPLAINED_SIGNALS = [
 ] as const satisfies readonly Signal[];
 
 const SEE_ADVICE = 'Run nodeqos advise to check its request and limit.';
+const THROTTLING_REMEDY =
+  'If that slows it down, raise its limit or its request, either of which raises its memory.high.';
 const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on record.';
 
 interface PodExplanation extends PodFacts {
@@ -111,6 +113,14 @@ function withHiddenUse(history: PodHistory, node: LoadedNode): PodHistory {
   };
 }
 
+/** `advise` judges OOM kills, evictions and the limit, but not throttling below that. */
+function isOnlyThrottled({ strain, containers, oomKills, evictions }: PodPast): boolean {
+  const hasEnded =
+    containers.length + oomKills.length + evictions.length > 0 ||
+    strain.some((one) => one.oomKills !== undefined);
+  return !hasEnded && strain.some(({ highEvents = 0n }) => highEvents > 0n);
+}
+
 async function explainActive(
   pod: Pod,
   node: LoadedNode,
@@ -125,7 +135,10 @@ async function explainActive(
   const { facts, positions, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const past = {
     heading: 'What happened',
-    sentences: events.length > 0 ? [...events, SEE_ADVICE] : [NOTHING_HAPPENED],
+    sentences:
+      events.length > 0
+        ? [...events, isOnlyThrottled(happened) ? THROTTLING_REMEDY : SEE_ADVICE]
+        : [NOTHING_HAPPENED],
   };
   const outsideContainers = hiddenUseOn(node, [pod]);
   const hidden = outsideContainers && {

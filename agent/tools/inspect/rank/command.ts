@@ -199,7 +199,7 @@ function footnotes(ranking: Ranking): readonly string[] {
   const other = next.state === 'ahead' || isSame ? [] : [next];
   return [
     ...overLimit,
-    ...other.map(verdictSentence),
+    ...other.map((one) => verdictSentence(one)),
     ...imageLines([verdict, ...other]),
     ...assumptionLines(assumes),
   ];

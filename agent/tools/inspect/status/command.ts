@@ -26,12 +26,13 @@ import { wrapText } from '#agent/tools/shared/wrap-text.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { findAgentAlone } from './agent-alone.ts';
 import { type GapEvidence, memoryGapNote } from './memory-gap.rules.ts';
+import { evictorLine, memoryQosLines } from './memory-qos.rules.ts';
 import type { NodeStatus } from './status.rules.ts';
 import { readStatusWithHost, type StatusParams } from './status.ts';
 
 export const statusCommand = defineCommand({
   signature: 'status',
-  summary: 'Show the current signals, thresholds and conditions of a node',
+  summary: 'Show the Memory QoS, signals and thresholds of a node',
   positionals: {},
   options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...STATS_OPTIONS, ...ASK_OPTIONS, ...OUTPUT_OPTIONS },
   run: async (args, io) => {
@@ -64,6 +65,7 @@ export interface StatusView {
   readonly columns: number;
   readonly isTerminal?: boolean;
   readonly status: NodeStatus;
+  readonly isLive?: boolean;
   readonly host: HostFacts | undefined;
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence?: GapEvidence;
@@ -71,11 +73,12 @@ export interface StatusView {
   readonly nowMs: number;
 }
 
-/** The agent, the signals with their thresholds and the distance to each, then conditions, pressure and host. */
+/** The agent, Memory QoS, the signals with their thresholds and the distance to each, then conditions, pressure and host. */
 export function statusTable(view: StatusView): string {
   const { status } = view;
   const parts = [
     ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
+    ...openingLines(view).map((text) => line(view, text)),
     signalTable(view),
     ...basisLines(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
@@ -90,6 +93,13 @@ export function statusTable(view: StatusView): string {
     ...hostLine(view.host).map((text) => line(view, text)),
   ];
   return parts.join('');
+}
+
+function openingLines({ status, isLive = true }: StatusView): readonly string[] {
+  const { memoryQos, hasKubelet = false } = status;
+  if (memoryQos === undefined) return [];
+  const agent = isLive ? status.agent : undefined;
+  return [...memoryQosLines(memoryQos, agent), evictorLine(agent, hasKubelet), ''].map(visible);
 }
 
 /** One or more lines of text. */
@@ -141,11 +151,12 @@ function stateText(
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-function verdictLines({ verdict, overStorageLimit, assumes = [] }: NodeStatus): readonly string[] {
+function verdictLines({ verdict, overStorageLimit, assumes = [], agent }: NodeStatus): readonly string[] {
   if (verdict === undefined) return [];
+  const isHypothetical = agent !== null && agent !== undefined && agent.evictions !== 'on';
   return [
-    ...storageLimitLines(overStorageLimit),
-    verdictSentence(verdict),
+    ...storageLimitLines(overStorageLimit, isHypothetical),
+    verdictSentence(verdict, isHypothetical),
     ...imageLines([verdict]),
     ...assumptionLines(assumes),
   ].map(visible);

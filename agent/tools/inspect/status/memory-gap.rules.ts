@@ -72,7 +72,7 @@ function causeOf(
   const bytes = keys.reduce((sum, key) => sum + (meminfo.get(key) ?? 0n), 0n);
   if (!covers(bytes)) return undefined;
   const effect = isCacheProtected
-    ? 'but so much page cache is protected that reclaim would gain nothing'
+    ? 'and MemAvailable counts protected page cache as available'
     : 'so pods may be evicted while memory could be reclaimed';
   return gapBytes > 0n
     ? `${humanBytes(bytes)} of slab and other kernel memory are not in the kubelet's number, so memory can run out without the kubelet noticing`

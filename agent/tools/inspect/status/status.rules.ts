@@ -19,9 +19,13 @@ import {
   type Threshold,
 } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
+import type { MemoryQosStatus } from './memory-qos.rules.ts';
 
 /** NodeStatus without its envelope, in output order. */
 export interface NodeStatus {
+  readonly memoryQos?: MemoryQosStatus;
+  /** Whether the node is a kubelet's, which then evicts whatever nodeqos does. */
+  readonly hasKubelet?: boolean;
   readonly signals: readonly SignalEntry[];
   readonly thresholds: readonly ThresholdEntry[];
   readonly conditions: readonly NodeCondition[];

@@ -3,9 +3,12 @@ import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { reservationWarnings } from '#agent/decide/memory-qos/parent-limits.ts';
 import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
+import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { parseStatsSource } from '#agent/inputs/stats-source.ts';
+import type { ReportedAgentState } from '#agent/model/agent-state.ts';
 import type { HostFacts } from '#agent/model/node.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
 import { isPlainDirectory } from '#agent/observe/node/cgroup2.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
 import { readMeminfo } from '#agent/observe/node/machine.ts';
@@ -18,6 +21,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { defined } from '#config/text/defined.ts';
 import { fetchOverview } from './agent-overview.ts';
 import type { GapEvidence } from './memory-gap.rules.ts';
+import { readMemoryQosStatus } from './memory-qos.ts';
 import { type NodeMemoryPressure, type NodeStatus, nodeStatus, withAgentState } from './status.rules.ts';
 
 export interface StatusParams extends NodeParams {
@@ -30,6 +34,8 @@ export interface NodeStatusReport {
   readonly status: NodeStatus;
   readonly warnings: readonly Warning[];
   readonly root: NodeRoot | undefined;
+  /** False for a capture and away from the node, where a running agent cannot be seen. */
+  readonly isLive: boolean;
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence: GapEvidence | undefined;
 }
@@ -50,10 +56,20 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
   const ofLru = node.nodeqos.memoryQos.enabled ? lruWarnings(node) : [];
+  const answer = known.address === undefined ? undefined : await fetchOverview(known.address, context.signal);
+  const overview = typeof answer === 'string' ? undefined : answer;
+  const agent = {
+    isRunning: known.status.agent?.pid !== undefined,
+    state: known.state,
+    pods: overview?.pods,
+  };
   return {
     status: {
       ...known.status,
-      ...((await verdictOfAgent(known, params, context)) ?? ownVerdict(node, tick)),
+      ...(verdictOfAgent(overview, known.status, replacesInputs(params, context.env)) ??
+        ownVerdict(node, tick)),
+      memoryQos: readMemoryQosStatus(node, agent),
+      hasKubelet: kubeletOf(node) !== undefined,
     },
     warnings: [
       ...node.warnings,
@@ -65,6 +81,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...known.warnings,
     ],
     root: node.root,
+    isLive: stateDirectoryOf(node) !== undefined,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {
       meminfo: readMeminfo(node.root.files),
@@ -99,20 +116,19 @@ interface KnownStatus {
   readonly warnings: readonly Warning[];
   /** The address at which an agent answered. */
   readonly address?: string;
+  readonly state?: ReportedAgentState;
 }
 
 type StatusVerdict = Pick<NodeStatus, 'verdict' | 'overStorageLimit' | 'assumes'>;
 
-async function verdictOfAgent(
-  { address, status }: KnownStatus,
-  params: NodeParams,
-  { signal, env }: LoadContext,
-): Promise<StatusVerdict | undefined> {
+function verdictOfAgent(
+  overview: NodeOverview | undefined,
+  { agent }: NodeStatus,
+  hasOtherInputs: boolean,
+): StatusVerdict | undefined {
   // If the agent is withholding an eviction, its reasons are always shown, so use its verdict too: another could contradict them.
-  const isWithholding = (status.agent?.withheld ?? []).length > 0;
-  if (address === undefined || (replacesInputs(params, env) && !isWithholding)) return undefined;
-  const overview = await fetchOverview(address, signal);
-  if (typeof overview === 'string' || overview.verdict === undefined) return undefined;
+  const isWithholding = (agent?.withheld ?? []).length > 0;
+  if (overview?.verdict === undefined || (hasOtherInputs && !isWithholding)) return undefined;
   return {
     verdict: overview.verdict,
     overStorageLimit: overview.overStorageLimit,
@@ -147,6 +163,7 @@ async function withAgent(
       return {
         status: withAgentState(status, found.memory),
         address,
+        state: found.memory,
         warnings: found.doubt === undefined ? [] : [warning('agent-without-lock', found.doubt)],
       };
     case 'silent':

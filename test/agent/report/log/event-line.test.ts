@@ -96,6 +96,12 @@ describe('the line of an event', () => {
       'evictions: enabled; thresholds: none; evictor: cgroup; no kubelet runs here, so nodeqos kills pods itself',
     ],
     [
+      'evictions that the settings leave to the kubelet',
+      { kind: 'standing', ...DRY, isUnwanted: true },
+      'notice',
+      'evictions: dry-run only (a kubelet runs here)',
+    ],
+    [
       'evictions that are off',
       { kind: 'standing', evictions: 'off', because: 'eviction.enabled is false' },
       'warning',

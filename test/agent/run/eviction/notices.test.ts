@@ -28,3 +28,35 @@ it("a short disk is reported when the reason changes, and not whenever the pods'
     '12 inodes',
   ]);
 });
+
+it.each<[string, 'on' | 'dry', readonly (SkipReason['kind'] | undefined)[], readonly string[]]>([
+  [
+    'the last real reason stays',
+    'on',
+    ['no-statistics', 'same-sample', 'same-sample'],
+    ['no-statistics', 'no-statistics', 'no-statistics'],
+  ],
+  [
+    'an agent that has evicted waits',
+    'on',
+    ['no-statistics', undefined, 'same-sample'],
+    ['no-statistics', 'same-sample'],
+  ],
+  ['an agent that only logs has nothing to wait for', 'dry', [undefined, 'same-sample'], []],
+])('between two samples of a signal, %s', async (...[, evictions, kinds, shown]) => {
+  const logged: AgentEvent[] = [];
+  const reporter = { event: (event: AgentEvent) => Promise.resolve(void logged.push(event)) };
+  const notices = new EvictionNotices(reporter as unknown as EventReporter);
+  const reasons: unknown[] = [];
+  for (const kind of kinds) {
+    const withheld =
+      kind === undefined
+        ? []
+        : [{ signal: 'imagefs.available', ...withheldFor({ kind } as SkipReason) } as const];
+    const decision = { thresholds: [], thresholdsMet: [], conditions: [], evictions: [], withheld };
+    const reported = await notices.decided(decision, INITIAL_EVICTION_STATE, { evictions });
+    reasons.push(...reported.withheld.map(({ reason }) => reason));
+  }
+  expect(reasons).toEqual(shown);
+  expect(logged).toMatchObject([...new Set(shown)].map((reason) => ({ reason })));
+});

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { BOTH_LRUS } from '../kernels.ts';
-import { HAS_PSI, MIB, readCgroup, writeCgroup } from '../machine.ts';
+import { counter, HAS_PSI, MIB, readCgroup, writeCgroup } from '../machine.ts';
 import { withoutGenerations } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { makePod, onNode, removeCgroup, type TestNode } from '../test-node.ts';
@@ -26,6 +26,32 @@ async function readerIsNoHog(node: TestNode, notes: Notes): Promise<void> {
   notes(`memory.available ${Math.round(available / MIB)} MiB, MemAvailable ${Math.round(honestMib)} MiB`);
   assert.ok(honestMib - available / MIB > 100, 'both numbers are the same');
   assert.equal(status.psi !== null, HAS_PSI);
+}
+
+interface Ranked {
+  readonly pod: string;
+  readonly total: number;
+}
+
+/** The database's files fit its limit, but not its memory.high. */
+async function namesThrottledDatabase(node: TestNode, notes: Notes): Promise<void> {
+  const db = node.add({ name: 'db', class: 'Burstable', request: '16Mi', limit: '64Mi' });
+  const web = node.add({ name: 'web', class: 'Burstable', request: '16Mi', limit: '64Mi' });
+  node.configureKubelet({ memoryThrottlingFactor: 0.5 });
+  await node.document('apply');
+  await readFileAgain(web.container, 4);
+  await readFileAgain(db.container, 56);
+  const { memoryQos } = await node.document<{
+    readonly memoryQos: Readonly<Record<'throttledMost' | 'rereadMost', readonly Ranked[]>>;
+  }>('status');
+  const times = counter(db.container, 'memory.events', 'high');
+  notes(JSON.stringify(memoryQos));
+  assert.deepEqual(
+    memoryQos.throttledMost.map(({ pod, total }) => [pod.split('/')[1], total]),
+    [['db', times]],
+  );
+  assert.match(memoryQos.rereadMost[0]?.pod ?? '', /\/db$/);
+  assert.match((await node.nodeqos('status')).stdout, /^Throttled most: \S+\/db \(/m);
 }
 
 interface PlanDocument {
@@ -92,6 +118,10 @@ export const COMMAND_CASES: readonly KernelCase[] = [
     // Newer kernels keep such pages on another list.
     kernels: BOTH_LRUS,
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsNoHog(node, notes))),
+  },
+  {
+    name: 'status names a throttled database',
+    run: (notes) => onNode((node) => namesThrottledDatabase(node, notes)),
   },
   {
     name: 'a plan from a captured node is the plan of the node, entry by entry',

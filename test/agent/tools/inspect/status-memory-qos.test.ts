@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import type { AgentView } from '#agent/model/agent-state.ts';
+import type { OverviewPod } from '#agent/model/overview.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import {
+  evictorLine,
+  memoryQosLines,
+  strainedContainers,
+} from '#agent/tools/inspect/status/memory-qos.rules.ts';
+
+const setup = { enabled: true, reservationPolicy: 'Soft', throttlingFactor: null, protection: 'safe' };
+
+it('status names the containers that are throttled now before those that were, and at most three', () => {
+  const totals = { calm: 0, old: 9000, busy: 40, older: 800, oldest: 700 };
+  const containers = Object.entries(totals).map(([name, times]) => ({
+    pod: { namespace: 'n', name },
+    container: { name: 'c' },
+    latest: { highEvents: BigInt(times), refaultedBytes: 4096n },
+  })) as unknown as readonly WatchedContainer[];
+  const rated = Object.entries({ old: 0, busy: 12 }).map(([name, highHitsPerMinute]) => ({
+    namespace: 'n',
+    name,
+    containers: [{ name: 'c', highHitsPerMinute }],
+  })) as unknown as readonly OverviewPod[];
+  expect(memoryQosLines({ setup, ...strainedContainers(containers, rated) }, null).slice(1)).toEqual([
+    'Throttled most: n/busy (c) 40 times, now 12 times a minute; n/old (c) 9000 times, but not now; n/older (c) 800 times',
+    'Reread most: none',
+  ]);
+});
+
+it('status says why values are not written, and leaves out what is not known', () => {
+  expect(
+    memoryQosLines({ setup, values: { asPlanned: 5, toWrite: 2 } }, { pid: 3, mode: 'dry-run' }),
+  ).toEqual([
+    'Memory QoS: reservation policy Soft, throttling factor none, protection safe',
+    'Values: 5 of 7 are as planned; 2 to write, but the mode is dry-run',
+  ]);
+});
+
+it.each<[AgentView | null | undefined, boolean, string]>([
+  [{ pid: 3, evictions: 'on' }, true, 'by nodeqos, and by the kubelet'],
+  [{ pid: 3, evictions: 'on' }, false, 'by nodeqos'],
+  [{ pid: 3, evictions: 'off' }, true, 'by the kubelet; those of nodeqos are off'],
+  [{ pid: 3, evictions: 'dry' }, false, 'none, since no kubelet was found and nodeqos only logs them'],
+  [{ pid: 3 }, true, 'by the kubelet; whether nodeqos evicts is not known'],
+  [null, true, 'by the kubelet; no agent is running'],
+])('status says who evicts with the agent %j and a kubelet: %s', (agent, hasKubelet, text) => {
+  expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
+});

@@ -1,0 +1,124 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { beside, isWritten, type State } from '../support/agent-on-node.ts';
+import { answerOf } from '../support/http-answer.ts';
+
+const RUNNING = { running: {} };
+const FIXED = { memory: '2Gi', cpu: '1' };
+const ELASTIC = [{ memory: '200Mi' }, { memory: '1200Mi' }];
+
+function pod(
+  name: string,
+  resources: readonly PlainRecord[],
+  ...states: readonly PlainRecord[]
+): PlainRecord {
+  const containers = states.map((_, index) => container(`c${index}`, ...resources));
+  const containerStatuses = states.map((state, index) => ({
+    name: `c${index}`,
+    containerID: `containerd://c${index}`,
+    state,
+  }));
+  return runningPod(name, '', { spec: { containers }, status: { containerStatuses } });
+}
+
+/** The recommended setup beside a kubelet. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
+async function healthyNode(mode: string) {
+  const node = await BuiltNode.of({
+    pods: [
+      pod('ledger', [FIXED, FIXED], RUNNING),
+      pod('search', ELASTIC, RUNNING),
+      pod('pipeline', ELASTIC, { terminated: { exitCode: 0 } }, RUNNING, {
+        waiting: { reason: 'PodInitializing' },
+      }),
+      pod('idler', [], RUNNING),
+    ],
+    usage: { 'ledger/c0': '1500Mi', 'search/c0': '1040Mi', 'pipeline/c1': '90Mi', 'idler/c0': '5Mi' },
+  });
+  await run('fake-tree', '--dir', node.root, '--kubelet-state', 'running');
+  const socketPath = node.path('agent.sock');
+  const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
+  const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos: RECOMMENDED };
+  node.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
+  const agent = new RunningNodeqos(['run', '--root', node.root, '--interval', '100ms']);
+  onTestFinished(async () => {
+    await agent.kill();
+  });
+  const isReady = (state: State): boolean =>
+    mode === 'enforce' ? isWritten(state) : state.memoryQos !== null;
+  await agent.untilState(() => answerOf({ socketPath }, '/state', 'GET'), isReady, 'its values');
+  /** The output of a command. It is repeated if a busy agent has missed the command's deadline. */
+  const ask = async (...args: readonly string[]): Promise<string> => {
+    let text = '';
+    await agent.until(async () => {
+      const { status, stdout, stderr } = await beside([...args, '--root', node.root]);
+      text = `${stdout}${stderr}status ${status}`;
+      return !/does not answer|whose state is not known/.test(text);
+    }, 'an answer');
+    return text;
+  };
+  return { node, agent, ask };
+}
+
+const COMMANDS = [
+  'status',
+  'doctor',
+  'plan',
+  'apply --dry-run',
+  'check',
+  'rank',
+  'qos',
+  'advise',
+  'explain search',
+  'explain pipeline',
+  'taints',
+];
+
+it.each(['enforce', 'dry-run'])(
+  'a healthy node in %s mode has no warning in the log or in any command',
+  async (mode) => {
+    const { agent, ask } = await healthyNode(mode);
+    for (const command of COMMANDS) {
+      const text = await ask(...command.split(' '));
+      expect(text, command).not.toMatch(/^ *warning\b/m);
+      expect(text, command).toMatch(/status 0$/);
+    }
+    await agent.kill('SIGTERM');
+    expect(`${agent.stdout}${agent.stderr}`).not.toMatch(/Z (?:warning|error|crit):/);
+  },
+);
+
+it('plan keeps a memory.high that the running agent has raised, and lowers it once the agent is gone', async () => {
+  const { agent, ask } = await healthyNode('enforce');
+  expect(await ask('plan')).toMatch(/relieved: the agent has raised it from 1000Mi.*\n0 values to write/s);
+  await agent.kill();
+  expect(await ask('plan')).toMatch(/-> 1000Mi.*warning: default\/search \(c0\) is relieved/s);
+});
+
+it('status and doctor begin with Memory QoS, and leave the evictions to the kubelet', async () => {
+  const { node, ask } = await healthyNode('enforce');
+  const cgroup = 'sys/fs/cgroup/kubepods/podledger/c0';
+  node.edit(`${cgroup}/memory.stat`, (text) =>
+    text.replace(/(?<=^workingset_refault_file )\d+/m, `${(70 * MI) / 4096}`),
+  );
+  node.edit('sys/fs/cgroup/kubepods/burstable/podpipeline/c1/memory.events', (text) =>
+    text.replace('high 0', 'high 31'),
+  );
+  const status = (await ask('status')).replaceAll('\n  ', ' ');
+  expect(status.split('\n').slice(1, 7)).toEqual([
+    `Memory QoS: reservation policy ${RECOMMENDED.reservationPolicy}, throttling factor 0.8, protection safe`,
+    expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
+    expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
+    expect.stringMatching(/^Throttled most: default\/pipeline \(c1\) 31 times[^;]*$/),
+    expect.stringMatching(/^Reread most: default\/ledger \(c0\) 70Mi[^;]*$/),
+    'Evictions: by the kubelet; nodeqos only logs them',
+  ]);
+  expect(status).toContain('default/search would be evicted first');
+  expect(await ask('explain', 'pipeline')).not.toContain('nodeqos advise');
+  const [, rows = ''] = (await ask('doctor')).split('\n\n');
+  expect(rows.match(/(?<=^ {2}\w+ +)\S.*?(?= {2})/gm)?.slice(-2)).toEqual(['Drift repair', 'Evictions']);
+});
