@@ -37,7 +37,7 @@ it.each<[string, PlainRecord]>([
       ['run', '--once', '--listen', 'none'],
     ]) {
       const { stdout, stderr } = await node.run(...command, ...FACTOR);
-      expect(`${stdout}${stderr}`).not.toMatch(/warning|ruled out/);
+      expect(`${stdout}${stderr}`).not.toMatch(/warning|ruled out|\(missing\)/);
     }
   }
 });

@@ -29,6 +29,7 @@ import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings, sumKeys } from './plan-warnings.ts';
 import { qosPods } from './qos-pods.ts';
+import { stoppedContainerTest } from './skipped-containers.ts';
 import { areSumsIncomplete } from './unknown-requests.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
@@ -77,6 +78,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     ),
     tree,
   );
+  const isStopped = stoppedContainerTest(inputs.pods);
   const wanted = planEntries(
     desired.filter(({ file }) => !isOptionalFile(file)),
     snapshot,
@@ -84,7 +86,8 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     .map((entry) =>
       tree && journal && inputs.keepsReliefs === true ? withRelief(entry, journal, tree) : entry,
     )
-    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, journal, tree) : entry)));
+    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, journal, tree) : entry)))
+    .filter((entry) => entry.action !== 'missing' || !isStopped(entry));
   const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const entries = areSumsIncomplete(desired)
     ? raisesOnly(ofListed, 'a request is not known', sumKeys(policy, layout))

@@ -1,12 +1,12 @@
 import type { MemoryUse } from '#agent/model/memory-use.ts';
-import { isStopped } from '#agent/model/pod.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { ownerName, podName } from '../pods/pod.ts';
+import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
+import { stoppedContainerTest } from './skipped-containers.ts';
 
 /** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
 const OUTCOMES = ['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown'] as const;
@@ -44,12 +44,10 @@ export function throttlingOutlook(
     const measured = cgroup !== null && snapshot?.byCgroup.has(cgroup) ? useInTree(cgroup, tree) : undefined;
     return measured ?? (cgroupUid === undefined ? undefined : reportedMemory?.get(cgroupUid)?.get(container));
   };
-  const stopped = new Set(
-    pods.flatMap((pod) => pod.containers.filter(isStopped).map(({ name }) => `${podName(pod)}/${name}`)),
-  );
+  const isStopped = stoppedContainerTest(pods);
   const cgroups = entries
     .filter(({ file, desired }) => file === 'memory.high' && desired !== 'max')
-    .filter((entry) => !stopped.has(`${ownerName(entry)}/${entry.container ?? ''}`))
+    .filter((entry) => !isStopped(entry))
     .map((entry): ThrottledCgroup => {
       const { namespace, pod, uid, container, cgroup } = entry;
       const [highBytes, use] = [BigInt(entry.desired), useOf(entry)];

@@ -1,8 +1,9 @@
 import { isStopped, type Pod } from '#agent/model/pod.ts';
 import type { QosPod } from '#cgroup/memory-qos/model.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { childCgroups, type PlacementTree } from '#cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
-import { podName } from '../pods/pod.ts';
+import { ownerName, podName } from '../pods/pod.ts';
 
 /**
  * Warns of a pod whose containers have cgroups but no container IDs to match them with, as in a plain manifest. A starting pod
@@ -23,4 +24,12 @@ export function skippedContainerWarnings(
     return [];
   const message = `pod ${podName(pod)}: its status gives no ID of ${unknown.map(({ name }) => name).join(', ')}`;
   return [podWarning('container-skipped', podName(pod), message)];
+}
+
+/** Returns a test of whether a plan entry is for a container that is not running. */
+export function stoppedContainerTest(pods: readonly Pod[]): (entry: PlanEntry) => boolean {
+  const stopped = new Set(
+    pods.flatMap((pod) => pod.containers.filter(isStopped).map(({ name }) => `${podName(pod)}/${name}`)),
+  );
+  return (entry) => entry.container !== null && stopped.has(`${ownerName(entry)}/${entry.container}`);
 }

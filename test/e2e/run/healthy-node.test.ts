@@ -68,7 +68,6 @@ const COMMANDS = [
   'status',
   'doctor',
   'plan',
-  'apply --dry-run',
   'check',
   'rank',
   'qos',
