@@ -74,7 +74,14 @@ export const KINDS: Kinds = {
   },
   standing: {
     when: 'In enforce mode, evictions start as or become `on`, `dry` or `off`',
-    events: [{ kind: 'standing', ...MODE, setup: { thresholds: [], evictor: '', hasKubelet: false } }],
+    events: [
+      {
+        kind: 'standing',
+        ...MODE,
+        setup: { thresholds: [], evictor: '', hasKubelet: false },
+        isUnwanted: false,
+      },
+    ],
   },
   machine: {
     when: 'Memory or swap was added or taken, or the cgroup driver has changed',

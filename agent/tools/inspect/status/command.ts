@@ -65,7 +65,6 @@ export interface StatusView {
   readonly columns: number;
   readonly isTerminal?: boolean;
   readonly status: NodeStatus;
-  readonly isLive?: boolean;
   readonly host: HostFacts | undefined;
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence?: GapEvidence;
@@ -95,10 +94,9 @@ export function statusTable(view: StatusView): string {
   return parts.join('');
 }
 
-function openingLines({ status, isLive = true }: StatusView): readonly string[] {
-  const { memoryQos, hasKubelet = false } = status;
+function openingLines({ status }: StatusView): readonly string[] {
+  const { memoryQos, agent, hasKubelet = false } = status;
   if (memoryQos === undefined) return [];
-  const agent = isLive ? status.agent : undefined;
   return [...memoryQosLines(memoryQos, agent), evictorLine(agent, hasKubelet), ''].map(visible);
 }
 

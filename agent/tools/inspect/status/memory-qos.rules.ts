@@ -91,12 +91,7 @@ function setupText({ enabled, reservationPolicy, throttlingFactor, protection }:
 function valueLines({ values }: MemoryQosStatus, agent: AgentView | null | undefined): readonly string[] {
   if (values === undefined) return [];
   const { asPlanned, toWrite } = values;
-  const why =
-    agent === null
-      ? ', but no agent is running'
-      : agent?.mode === 'dry-run'
-        ? ', but the mode is dry-run'
-        : '';
+  const why = agent?.mode === 'dry-run' ? ', but the mode is dry-run' : '';
   const rest = toWrite === 0 ? '' : `; ${toWrite} to write${why}`;
   return [`Values: ${asPlanned} of ${asPlanned + toWrite} are as planned${rest}`];
 }
@@ -127,14 +122,14 @@ function containerLines(
   return [`${title}: ${texts.length === 0 ? 'none' : texts.join('; ')}`];
 }
 
-/** Who would evict a pod in a shortage. `agent` is null if none runs, and undefined if that is not known. */
+/** Who would evict a pod in a shortage. `agent` is null if none is seen, and undefined if its lock cannot be read. */
 export function evictorLine(agent: AgentView | null | undefined, hasKubelet: boolean): string {
   if (agent?.evictions === 'on') return `Evictions: by nodeqos${hasKubelet ? ', and by the kubelet' : ''}`;
   if (agent !== null && agent?.evictions === undefined)
     return `Evictions: ${hasKubelet ? 'by the kubelet' : 'no kubelet was found'}; whether nodeqos evicts is not known`;
   const own =
     agent === null
-      ? 'no agent is running'
+      ? 'no running agent is seen from here'
       : agent.evictions === 'dry'
         ? 'nodeqos only logs them'
         : 'those of nodeqos are off';

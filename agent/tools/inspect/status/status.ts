@@ -34,8 +34,6 @@ export interface NodeStatusReport {
   readonly status: NodeStatus;
   readonly warnings: readonly Warning[];
   readonly root: NodeRoot | undefined;
-  /** False for a capture and away from the node, where a running agent cannot be seen. */
-  readonly isLive: boolean;
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence: GapEvidence | undefined;
 }
@@ -69,7 +67,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...(verdictOfAgent(overview, known.status, replacesInputs(params, context.env)) ??
         ownVerdict(node, tick)),
       memoryQos: readMemoryQosStatus(node, agent),
-      hasKubelet: kubeletOf(node) !== undefined,
+      hasKubelet: (kubeletOf(node) ?? node.summary) !== undefined,
     },
     warnings: [
       ...node.warnings,
@@ -81,7 +79,6 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...known.warnings,
     ],
     root: node.root,
-    isLive: stateDirectoryOf(node) !== undefined,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {
       meminfo: readMeminfo(node.root.files),

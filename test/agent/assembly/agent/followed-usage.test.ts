@@ -364,11 +364,11 @@ describe('the profile protect', () => {
   it("raises the services' memory.low ahead of their growth, but only while they grow", () => {
     const node = new Node([pod('db')], { ...PROTECT, protectsServices: true });
     node.tree.write('system.slice/memory.low', '0\n').write('system.slice/memory.stat', 'inactive_file 0\n');
-    const lows = [100, 300, 300].map((mib) => {
+    const lows = [100, 180, 180].map((mib) => {
       node.tree.write('system.slice/memory.current', `${mib * MIB}\n`);
       return node.list(node.pods).mib('system.slice', 'memory.low');
     });
-    expect(lows).toEqual([132, 900, 332]);
+    expect(lows).toEqual([132, 420, 212]);
   });
 
   it('reads no pod while the usage of kubepods is unchanged', () => {

@@ -43,7 +43,7 @@ it.each<[AgentView | null | undefined, boolean, string]>([
   [{ pid: 3, evictions: 'off' }, true, 'by the kubelet; those of nodeqos are off'],
   [{ pid: 3, evictions: 'dry' }, false, 'none, since no kubelet was found and nodeqos only logs them'],
   [{ pid: 3 }, true, 'by the kubelet; whether nodeqos evicts is not known'],
-  [null, true, 'by the kubelet; no agent is running'],
+  [null, true, 'by the kubelet; no running agent is seen from here'],
 ])('status says who evicts with the agent %j and a kubelet: %s', (agent, hasKubelet, text) => {
   expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
 });

@@ -33,6 +33,14 @@ describe('status', () => {
     expect(JSON.parse(io.stdout)).toEqual({
       apiVersion: 'nodeqos.dev/v1alpha1',
       kind: 'NodeStatus',
+      memoryQos: {
+        setup: { enabled: true, reservationPolicy: 'None', throttlingFactor: null, protection: 'kubelet' },
+        values: { asPlanned: 12, toWrite: 0 },
+        protected: { podsBytes: 0, servicesBytes: 0 },
+        throttledMost: [],
+        rereadMost: [],
+      },
+      hasKubelet: false,
       signals: [
         {
           signal: 'allocatableMemory.available',
@@ -104,6 +112,13 @@ describe('status', () => {
     const io = await status('--root', node.root);
     expect(io.stdout).toBe(
       [
+        'Memory QoS: reservation policy None, throttling factor none, protection kubelet',
+        'Values: 12 of 12 are as planned',
+        'Protected: 0 bytes that pods use, and 0 bytes that system services use',
+        'Throttled most: none',
+        'Reread most: none',
+        'Evictions: none, since no kubelet was found and no running agent is seen from here',
+        '',
         'SIGNAL                       AVAILABLE  CAPACITY  THRESHOLD   DISTANCE  STATE',
         'allocatableMemory.available       64Mi       1Gi  hard 100Mi     -36Mi  MET',
         'allocatableMemory.available       64Mi       1Gi  soft 10%     -38.4Mi  met, in its grace period',
