@@ -74,7 +74,7 @@ const COMMANDS = [
   'advise',
   'explain search',
   'explain pipeline',
-  'taints',
+  'top --count 1',
 ];
 
 it.each(['enforce', 'dry-run'])(
@@ -83,7 +83,7 @@ it.each(['enforce', 'dry-run'])(
     const { agent, ask } = await healthyNode(mode);
     for (const command of COMMANDS) {
       const text = await ask(...command.split(' '));
-      expect(text, command).not.toMatch(/^ *warning\b/m);
+      expect(text, command).not.toMatch(/^ *warning\b|"warnings":\[\{/m);
       expect(text, command).toMatch(/status 0$/);
     }
     await agent.kill('SIGTERM');

@@ -265,6 +265,10 @@ const EVICTION_RANKING = fields({
 const taint = fields({ key: text, value: text, effect: text });
 const pressure = fields({ avg10: z.number(), avg60: z.number(), avg300: z.number(), totalUs: bytes });
 
+const rankedContainers = z.array(
+  fields({ pod: text, container: text, total: bytes, perMinute: bytes.optional() }),
+);
+
 const NODE_STATUS = z.looseObject({
   ...envelope('NodeStatus'),
   signals: z.array(
@@ -300,6 +304,19 @@ const NODE_STATUS = z.looseObject({
   agent: z.null(),
   verdict: verdict.optional(),
   assumes: assumes.optional(),
+  memoryQos: fields({
+    setup: fields({
+      enabled: z.boolean(),
+      reservationPolicy: text,
+      throttlingFactor: z.number().nullable(),
+      protection: text,
+    }),
+    values: fields({ asPlanned: z.int(), toWrite: z.int() }).optional(),
+    protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),
+    throttledMost: rankedContainers.optional(),
+    rereadMost: rankedContainers.optional(),
+  }),
+  hasKubelet: z.boolean(),
 });
 
 const POD_EXPLANATION = fields({
@@ -341,6 +358,13 @@ const POD_EXPLANATION = fields({
   warnings: warnings.optional(),
 });
 
+const feature = fields({
+  id: text.regex(/^[a-z0-9-]+$/),
+  title: text.min(1),
+  works: z.enum(['yes', 'partly', 'no']),
+  because: text.min(1),
+});
+
 const DOCTOR_REPORT = fields({
   ...envelope('DoctorReport'),
   checks: z.array(
@@ -354,14 +378,8 @@ const DOCTOR_REPORT = fields({
       remedy: text.min(1).nullable(),
     }),
   ),
-  works: z.array(
-    fields({
-      id: text.regex(/^[a-z0-9-]+$/),
-      title: text.min(1),
-      works: z.enum(['yes', 'partly', 'no']),
-      because: text.min(1),
-    }),
-  ),
+  works: z.array(feature),
+  evictions: feature.optional(),
   summary: fields({ ok: bytes, warning: bytes, missing: bytes, notKnown: bytes }),
 });
 
