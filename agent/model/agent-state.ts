@@ -60,6 +60,8 @@ export const AGENT_STATE = z.object({
   memoryQosSetup: setup.optional(),
   /** The counts of the last tick; null if Memory QoS is off, or the tree could not be read. */
   memoryQos: z.object({ write: z.number(), keep: z.number() }).nullish(),
+  /** `keptBytes` is absent unless the agent keeps memory free. */
+  keepFree: z.object({ keptBytes: integer.optional() }).optional(),
   /** Current failures, one message each. */
   troubles: listOf(text),
   /** Why the last tick evicted no pod for a threshold that is met. */
@@ -76,6 +78,9 @@ export interface AgentView
 
 /** The running agent's state, which a single sample cannot show. */
 export interface ReportedAgentState
-  extends Pick<AgentState, 'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos'> {
+  extends Pick<
+    AgentState,
+    'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos' | 'keepFree'
+  > {
   readonly view: AgentView;
 }

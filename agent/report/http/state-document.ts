@@ -45,6 +45,7 @@ export function stateDocument(
     tiers: record.tiers,
     memoryQosSetup: agent.memoryQosSetup,
     memoryQos: record.memoryQos ?? null,
+    keepFree: record.keepFree,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,
     taintEvictions: record.taints && taintEntry(record.taints, record),

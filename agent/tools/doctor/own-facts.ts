@@ -15,6 +15,7 @@ import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import { ignoresUsableSwap, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { findRunningAgent } from '../shared/running-agent.ts';
+import { hasUnattendedValues } from '../shared/unattended.ts';
 import type { DoctorContext } from './context.ts';
 import { probeStateDirectory } from './probes/access.ts';
 import { probeListenAddress } from './probes/listening.ts';
@@ -39,8 +40,7 @@ export async function ownFacts(
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
   const agent = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined;
-  const isEnforced =
-    lock?.kind === 'taken' && nodeqos.memoryQos.enabled && (agent?.mode ?? nodeqos.mode) === 'enforce';
+  const running = lock?.kind === 'taken' ? (agent ?? {}) : lock?.kind === 'free' ? null : undefined;
   return {
     configuration: context.nodeqosFacts,
     settings: nodeqos,
@@ -50,7 +50,7 @@ export async function ownFacts(
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
     policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy) },
-    lruLeak: lruLeak({ machine, policy, isUnattended: !isEnforced && hasLow(context, layout.kubepods) }),
+    lruLeak: lruLeak({ machine, policy, isUnattended: hasUnattendedValues(context, running) }),
     areServicesProtected: areServicesProtected(context),
     ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
@@ -89,11 +89,9 @@ function isSupported(version: string): boolean {
 }
 
 /** Judged by the current memory.low values, whoever wrote them. */
-function areServicesProtected(context: DoctorContext): boolean {
-  const cgroups = serviceCgroups(context.root.cgroups, context.layout, context.kubelet);
-  return cgroups.length > 0 && cgroups.every((cgroup) => hasLow(context, cgroup));
-}
-
-function hasLow({ root }: DoctorContext, cgroup: string): boolean {
-  return (parseLimit(textOf(root.cgroups, `${cgroup}/memory.low`)) ?? 0n) !== 0n;
+function areServicesProtected({ root, layout, kubelet }: DoctorContext): boolean {
+  const lows = serviceCgroups(root.cgroups, layout, kubelet).map(
+    (cgroup) => parseLimit(textOf(root.cgroups, `${cgroup}/memory.low`)) ?? 0n,
+  );
+  return lows.length > 0 && !lows.includes(0n);
 }

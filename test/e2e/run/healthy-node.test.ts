@@ -26,7 +26,7 @@ function pod(
   return runningPod(name, '', { spec: { containers }, status: { containerStatuses } });
 }
 
-/** The recommended setup beside a kubelet. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
+/** The recommended setup beside a kubelet, on the multi-generational LRU. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
 async function healthyNode(mode: string) {
   const node = await BuiltNode.of({
     pods: [
@@ -40,6 +40,7 @@ async function healthyNode(mode: string) {
     usage: { 'ledger/c0': '1500Mi', 'search/c0': '1040Mi', 'pipeline/c1': '90Mi', 'idler/c0': '5Mi' },
   });
   await run('fake-tree', '--dir', node.root, '--kubelet-state', 'running');
+  node.write({ 'sys/kernel/mm/lru_gen/enabled': '0x0007\n', 'proc/sys/kernel/osrelease': '6.12.9\n' });
   const socketPath = node.path('agent.sock');
   const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
   const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos: RECOMMENDED };
@@ -108,10 +109,11 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
     text.replace('high 0', 'high 31'),
   );
   const status = (await ask('status')).replaceAll('\n  ', ' ');
-  expect(status.split('\n').slice(1, 7)).toEqual([
+  expect(status.split('\n').slice(1, 8)).toEqual([
     `Memory QoS: reservation policy ${RECOMMENDED.reservationPolicy}, throttling factor 0.8, protection safe`,
     expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
     expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
+    'Kept free: 491.5Mi, so that the multi-generational LRU honours the protection',
     expect.stringMatching(/^Throttled most: default\/pipeline \(c1\) 31 times[^;]*$/),
     expect.stringMatching(/^Reread most: default\/ledger \(c0\) 70Mi[^;]*$/),
     'Evictions: by the kubelet; nodeqos only logs them',

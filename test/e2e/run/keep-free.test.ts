@@ -93,6 +93,7 @@ describe('on the multi-generational LRU', () => {
         state: 'warning',
         found: expect.stringContaining('nothing does because no agent is running in enforce mode'),
       });
+      expect((await beside(['status', '--root', on.node.root])).stderr).toMatch(/because no agent\s+is/);
     }),
   );
 });

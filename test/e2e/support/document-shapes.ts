@@ -313,6 +313,7 @@ const NODE_STATUS = z.looseObject({
     }),
     values: fields({ asPlanned: z.int(), toWrite: z.int() }).optional(),
     protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),
+    keptFreeBytes: bytes.optional(),
     throttledMost: rankedContainers.optional(),
     rereadMost: rankedContainers.optional(),
   }),

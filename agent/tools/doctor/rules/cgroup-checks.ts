@@ -221,7 +221,8 @@ export const NEWER_FILES = [
   {
     file: 'memory.reclaim',
     since: [5, 19],
-    consequence: 'without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits',
+    consequence:
+      'without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits',
   },
   {
     file: 'memory.peak',

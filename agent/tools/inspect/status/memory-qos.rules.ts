@@ -19,6 +19,8 @@ export interface MemoryQosStatus {
   readonly values?: { readonly asPlanned: number; readonly toWrite: number };
   /** The memory in use that memory.min or memory.low covers now. */
   readonly protected?: { readonly podsBytes: bigint; readonly servicesBytes: bigint };
+  /** What the running agent keeps free above the kernel's watermarks; absent where it does not do that. */
+  readonly keptFreeBytes?: bigint;
   /** Counted in times. */
   readonly throttledMost?: readonly RankedContainer[];
   /** Counted in bytes. */
@@ -77,6 +79,7 @@ export function memoryQosLines(
     `Memory QoS: ${setupText(status.setup)}`,
     ...valueLines(status, agent),
     ...protectionLines(status),
+    ...keptFreeLines(status),
     ...containerLines('Throttled most', status.throttledMost, times),
     ...containerLines('Reread most', status.rereadMost, humanBytes),
   ];
@@ -102,6 +105,13 @@ function protectionLines({ protected: amounts }: MemoryQosStatus): readonly stri
   return [
     `Protected: ${humanBytes(podsBytes)} that pods use, and ${humanBytes(servicesBytes)} that system services use`,
   ];
+}
+
+function keptFreeLines({ keptFreeBytes }: MemoryQosStatus): readonly string[] {
+  if (keptFreeBytes === undefined) return [];
+  return keptFreeBytes === 0n
+    ? ['Kept free: nothing, since there is too little unprotected page cache to reclaim']
+    : [`Kept free: ${humanBytes(keptFreeBytes)}, so that the multi-generational LRU honours the protection`];
 }
 
 function containerLines(

@@ -35,6 +35,7 @@ export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): Memory
       podsBytes: protectedPodBytes(root.cgroups, node),
       servicesBytes: protectedServiceBytes(root.cgroups, node),
     },
+    keptFreeBytes: agent.state?.keepFree?.keptBytes,
     ...(node.podSnapshot && strainedContainers(readContainers(sampled, node.pods, 0), agent.pods)),
   };
 }

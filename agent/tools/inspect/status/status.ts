@@ -17,6 +17,7 @@ import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { type FirstTick, firstTickOf, stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { addressInLock, findRunningAgent } from '#agent/tools/shared/running-agent.ts';
+import { hasUnattendedValues } from '#agent/tools/shared/unattended.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { defined } from '#config/text/defined.ts';
 import { fetchOverview } from './agent-overview.ts';
@@ -53,7 +54,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
-  const ofLru = node.nodeqos.memoryQos.enabled ? lruWarnings(node) : [];
+  const ofLru = lruWarnings({ ...node, isUnattended: hasUnattendedValues(node, known.status.agent) });
   const answer = known.address === undefined ? undefined : await fetchOverview(known.address, context.signal);
   const overview = typeof answer === 'string' ? undefined : answer;
   const agent = {
