@@ -11,7 +11,8 @@ import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 import { useWholeCluster } from './whole-cluster.ts';
 
 const DATABASE_MIB = 128;
-const FLOOD_MIB = 3072;
+const ARCHIVE_MIB = 768;
+const ROUNDS = 5;
 const AGENT_SET = '/apis/apps/v1/namespaces/nodeqos/daemonsets/nodeqos';
 
 function podWithData(name: string, script: string, resources: Resources = {}): Workload {
@@ -26,12 +27,12 @@ const DATABASE = podWithData(
   { requests: { memory: '192Mi' } },
 );
 
-/** Whenever /data/flood appears, it reads each part of a large file twice, and then removes that marker. */
+/** Whenever /data/flood appears, it goes round a large file, reading each part twice, and then removes that marker. */
 const NEIGHBOUR = podWithData(
   'neighbour',
   `while :; do
     until [ -e /data/flood ]; do sleep 1; done
-    for at in $(seq 0 32 ${FLOOD_MIB - 1}); do
+    for at in $(for round in $(seq ${ROUNDS}); do seq 0 32 ${ARCHIVE_MIB - 1}; done); do
       for pass in 1 2; do dd if=/data/archive of=/dev/null bs=1M skip=$at count=32 2>/dev/null; done
     done
     rm /data/flood
@@ -77,12 +78,16 @@ it.runIf(IS_LONG)(
         echo y >/sys/kernel/mm/lru_gen/enabled
         mkdir -p /var/data
         truncate -s ${DATABASE_MIB}M /var/data/tables
-        truncate -s ${FLOOD_MIB}M /var/data/archive`);
+        truncate -s ${ARCHIVE_MIB}M /var/data/archive`);
       await node.startPods([DATABASE, NEIGHBOUR]);
       await untilSucceeds(node, 'test -e /var/data/warm');
 
       await install(plane, node, 'mode=enforce');
       await untilSucceeds(node, `grep '"kind":"keep-free".*"started"' /var/lib/nodeqos/audit.jsonl`);
+      // The node then has room for about half of the archive.
+      await node.machine.succeed(
+        `fallocate -l $(awk '/^MemAvailable/ {print int($2 / 1024) - 700}' /proc/meminfo)M /ballast/taken`,
+      );
       const keptMib = await cacheMibAfterFlood(node);
       const metrics = await node.machine.succeed('busybox wget -qO- http://127.0.0.1:9477/metrics');
       const reclaimedMib = Number(/^nodeqos_keep_free_reclaimed_bytes_total (\d+)/m.exec(metrics)?.[1]) / MIB;
@@ -91,7 +96,7 @@ it.runIf(IS_LONG)(
 
       console.log({ keptMib, reclaimedMib, leftMib });
       expect(keptMib).toBeGreaterThan(0.75 * DATABASE_MIB);
-      expect(reclaimedMib).toBeGreaterThan(FLOOD_MIB / 4);
+      expect(reclaimedMib).toBeGreaterThan(ARCHIVE_MIB);
       expect(leftMib).toBeLessThan(0.5 * DATABASE_MIB);
     };
     await useWholeCluster(plane, 2048, act, { linux: 'psi' });

@@ -145,23 +145,20 @@ export async function readFileAgain(cgroup: string, mib: number): Promise<void> 
   for (let round = 0; round < 3; round += 1) await new Workload(cgroup, ['cat', path], false).ended();
 }
 
-/** Reads a file in steps of 4 MiB, each twice, with sendfile (40), and pauses after each. */
-const FLOOD = `($path, $mib, $pause) = @ARGV; open(FILE, "<", $path); open(SINK, ">", "/dev/null");
-for ($at = 0; $at < $mib; $at += 4) {
-  for (1 .. 2) { $offset = pack("q", $at * ${MIB}); syscall(40, fileno(SINK), fileno(FILE), $offset, ${4 * MIB}) > 0 or die "sendfile: $!" }
+/** Goes round a file in steps of 4 MiB, reads each twice with sendfile (40), and pauses. */
+const FLOOD = `($path, $size, $rounds, $pause) = @ARGV; open(FILE, "<", $path); open(SINK, ">", "/dev/null");
+for ($at = 0; $at < $rounds * $size; $at += 4) {
+  for (1 .. 2) { $offset = pack("q", $at % $size * ${MIB}); syscall(40, fileno(SINK), fileno(FILE), $offset, ${4 * MIB}) > 0 or die "sendfile: $!" }
   select(undef, undef, undef, $pause);
 }`;
 
-/** Reads so much of a new file into a cgroup's page cache, at no more than this pace. */
-export async function floodCache(cgroup: string, mib: number, mibPerSecond: number): Promise<void> {
-  const flood = new Workload(cgroup, [
-    'perl',
-    '-e',
-    FLOOD,
-    sparseFile(mib),
-    String(mib),
-    String(4 / mibPerSecond),
-  ]);
+/** Reads a new file into a cgroup's page cache again and again, at no more than this pace. */
+export async function floodCache(
+  cgroup: string,
+  { fileMib, rounds, mibPerSecond }: Readonly<Record<'fileMib' | 'rounds' | 'mibPerSecond', number>>,
+): Promise<void> {
+  const args = [sparseFile(fileMib), fileMib, rounds, 4 / mibPerSecond].map(String);
+  const flood = new Workload(cgroup, ['perl', '-e', FLOOD, ...args]);
   await flood.ended();
   if (flood.child.exitCode !== 0)
     throw new Error(`the flood failed (${flood.endedBy ?? flood.child.exitCode})`);

@@ -12,6 +12,8 @@ import { onNode, type TestNode } from '../test-node.ts';
 import { floodCache, hog, readFileAgain, readFileIn, Workload } from '../workload.ts';
 
 const DATABASE_MIB = 128;
+/** The kernel turns to protected cgroups only once a neighbour rereads what it has lost. */
+const FLOOD = { fileMib: 768, rounds: 4, mibPerSecond: 200 };
 const TIERED = { reservationPolicy: 'TieredReservation', protection: 'safe' };
 
 function configure(node: TestNode, memoryQos: object): void {
@@ -27,7 +29,7 @@ function cacheMib({ cgroup }: TestPod): number {
   return Math.round(counter(cgroup, 'memory.stat', 'file') / MIB);
 }
 
-/** A neighbour reads 1.5Gi at 100 MiB/s, on a node that has room for 400Mi of it. */
+/** The node has room for half of the neighbour's file. */
 async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void> {
   assert.notEqual(Number(readFileSync('/sys/kernel/mm/lru_gen/enabled', 'utf8')), 0);
   const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi', limit: '512Mi' });
@@ -39,11 +41,11 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void>
   await until(() => numberIn(node.kubepods, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
   await agent.recorded('keep-free');
 
-  await floodCache(neighbour.container, 1536, 100);
+  await floodCache(neighbour.container, FLOOD);
   const keptMib = cacheMib(database);
   configure(node, { ...RECOMMENDED, keepFree: 0 });
   await agent.recorded('keep-free', 2);
-  await floodCache(neighbour.container, 1536, 100);
+  await floodCache(neighbour.container, FLOOD);
   const leftMib = cacheMib(database);
 
   notes(`of ${DATABASE_MIB}Mi, the database kept ${keptMib}Mi, and ${leftMib}Mi with keepFree: 0`);
@@ -88,7 +90,7 @@ async function keepsCacheOnPackedNode(node: TestNode, notes: Notes): Promise<voi
   configure(node, TIERED);
   await (await node.startAgent()).settled();
   await sleep(1000);
-  await floodCache(neighbour.container, 900, 200);
+  await floodCache(neighbour.container, { ...FLOOD, fileMib: 300 });
   notes(`the database kept ${cacheMib(database)}Mi of 64Mi`);
   assert.ok(cacheMib(database) > 56);
 }
