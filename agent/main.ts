@@ -9,7 +9,7 @@ export async function main(): Promise<void> {
   const argv = process.argv.slice(2);
   // Loading the parser already grows the heap for good. `run` tunes V8 itself if this guess misses it.
   if (argv[0] === 'run' && !argv.includes('--once'))
-    (await import('./assembly/agent/v8-flags.ts')).tuneV8ForDaemon();
+    (await import('./assembly/agent/process/v8-flags.ts')).tuneV8ForDaemon();
   const status = await runProgram(argv, io);
   // Set early, since the deadline after a signal may expire while output is being flushed.
   process.exitCode = status;

@@ -18,7 +18,7 @@ import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { isMemoryQosOff, type MemoryQosPolicy, protectsRequests, statedThresholds } from '#config/policy.ts';
 import type { Daemon } from './agent/daemon.ts';
-import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/inputs.ts';
+import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/node/inputs.ts';
 
 /** Where the reconciler leaves the sums to the kubelet, its own warning says the same as these, with all the steps. */
 const HAND_OVER_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];

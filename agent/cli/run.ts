@@ -1,5 +1,5 @@
 import { checkPageAddress, parseListen } from '#config/nodeqos/listen-address.ts';
-import { ownsProcess, tuneV8ForDaemon } from '../assembly/agent/v8-flags.ts';
+import { ownsProcess, tuneV8ForDaemon } from '../assembly/agent/process/v8-flags.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { type RunParams } from '../inputs/params.ts';
 import { defineCommand } from './console/command.ts';

@@ -6,7 +6,7 @@ import { dirname } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Daemon } from '#agent/assembly/agent/daemon.ts';
-import { healthInput } from '#agent/assembly/agent/http.ts';
+import { healthInput } from '#agent/assembly/agent/report/http.ts';
 import { health, readiness } from '#agent/report/http/health.ts';
 import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
 import { run } from '../fakes/program/run-command.ts';

@@ -13,9 +13,9 @@ import { warningsInForce } from '../agent-warnings.ts';
 import { thawLeftFrozen } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
-import { evictionModeFollower } from './follow-eviction-mode.ts';
-import { nodeFollower } from './follow-node.ts';
-import type { AgentEnvironment, AgentInputs } from './inputs.ts';
+import { evictionModeFollower } from './eviction/follow-eviction-mode.ts';
+import { nodeFollower } from './node/follow-node.ts';
+import type { AgentEnvironment, AgentInputs } from './node/inputs.ts';
 import { mitigationRules } from './setup.ts';
 
 const NEEDS_CGROUP_STATS =

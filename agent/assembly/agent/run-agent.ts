@@ -8,12 +8,15 @@ import { health } from '#agent/report/http/health.ts';
 import { runLoop } from '#agent/run/loop.ts';
 import { statusOfFailures } from '../limits/write-session.ts';
 import { betweenTicks, mitigationUpdate, readChangedFiles } from './between-ticks.ts';
-import { attachCluster } from './cluster.ts';
 import type { Daemon } from './daemon.ts';
-import { attachEndpoints, healthInput } from './http.ts';
-import { closeClients } from './inputs.ts';
-import { lockProgram } from './lock-program.ts';
-import { loadOptionalParts } from './optional-parts.ts';
+import { warmUp } from './eviction/warm-up.ts';
+import { closeClients } from './node/inputs.ts';
+import { lockProgram } from './process/lock-program.ts';
+import { loadOptionalParts } from './process/optional-parts.ts';
+import { discardStartupCode, ownsProcess } from './process/v8-flags.ts';
+import { startWakeSources } from './process/wake.ts';
+import { attachCluster } from './report/cluster.ts';
+import { attachEndpoints, healthInput } from './report/http.ts';
 import {
   closeCluster,
   drain,
@@ -23,9 +26,6 @@ import {
   stopEvent,
 } from './shutdown.ts';
 import { createDaemon, reportStart } from './startup.ts';
-import { discardStartupCode, ownsProcess } from './v8-flags.ts';
-import { startWakeSources } from './wake.ts';
-import { warmUp } from './warm-up.ts';
 
 /** `nodeqos run` from startup to shutdown: until SIGINT or SIGTERM, or for one tick. Throws Failure: 64, 66, 69, 75, 77, 78. */
 export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {

@@ -16,9 +16,9 @@ import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
 import { followsUsage, statedThresholds } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
-import { desiredLimits } from './desired-limits.ts';
-import { dryEvictor, evictorNamed } from './evictors.ts';
-import type { AgentEnvironment, AgentInputs } from './inputs.ts';
+import { dryEvictor, evictorNamed } from './eviction/evictors.ts';
+import { desiredLimits } from './memory-qos/desired-limits.ts';
+import type { AgentEnvironment, AgentInputs } from './node/inputs.ts';
 import type { NodeWriteAccess } from './write-access.ts';
 
 /** A sample older than this many intervals is stale. */

@@ -7,7 +7,7 @@ import { liveCgroups } from '#agent/observe/node/machine.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { openLoans } from '#cgroup/write/loans.ts';
-import type { AgentEnvironment } from '../agent/inputs.ts';
+import type { AgentEnvironment } from '../agent/node/inputs.ts';
 import { withWriteSession, writablePaths } from './write-session.ts';
 
 const LEFT = 'a run that was killed has left memory.min lent to pods';

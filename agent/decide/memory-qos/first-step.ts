@@ -22,7 +22,7 @@ import {
   usageWarnings,
   withUsageBasedValues,
 } from './planner.ts';
-import { protectedServices } from './service-plan.ts';
+import { protectedServices } from './protected-services.ts';
 
 /** Applies the planner's first step to the values that follow from the requests. Returns the result and that step's warnings. */
 export function afterFirstStep(

@@ -15,7 +15,7 @@ import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
-import { missingServicesWarnings } from './service-plan.ts';
+import { missingServicesWarnings } from './protected-services.ts';
 import { unknownRequestWarnings } from './unknown-requests.ts';
 
 const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
-import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import { dryEvictor } from '#agent/assembly/agent/eviction/evictors.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { CgroupIdentity } from '#agent/ports.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';

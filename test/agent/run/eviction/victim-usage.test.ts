@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import { dryEvictor } from '#agent/assembly/agent/eviction/evictors.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';

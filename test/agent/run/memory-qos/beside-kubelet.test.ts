@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, renameSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { mountOf, openJournal, writablePaths } from '#agent/assembly/limits/write-session.ts';
 import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { loadRoot } from '#agent/inputs/root.ts';

@@ -1,3 +1,4 @@
+import type { WritablePaths } from '#agent/assembly/limits/write-session.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { type Configuration, loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { RunParams } from '#agent/inputs/params.ts';
@@ -9,7 +10,6 @@ import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
-import type { WritablePaths } from '../limits/write-session.ts';
 
 /** nodeqos.yaml with the command line's overrides applied. */
 export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): NodeQosSettings {

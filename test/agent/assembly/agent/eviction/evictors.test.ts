@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { evictorNamed } from '#agent/assembly/agent/evictors.ts';
+import { evictorNamed } from '#agent/assembly/agent/eviction/evictors.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { FakeRuntime } from '#test/fakes/peers/fake-runtime.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { savedSummary } from '#agent/assembly/agent/summary-reader.ts';
+import { savedSummary } from '#agent/assembly/agent/node/summary-reader.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 
 it('keeps the previous summary for at most two seconds while its file is rewritten in place', async () => {

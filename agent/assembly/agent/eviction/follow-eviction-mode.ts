@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
 import { derivesThresholds } from '#config/policy.ts';
-import type { Daemon } from './daemon.ts';
-import { withEvictionMode } from './inputs.ts';
-import { evictionRules, readerFor } from './setup.ts';
+import type { Daemon } from '../daemon.ts';
+import { withEvictionMode } from '../node/inputs.ts';
+import { evictionRules, readerFor } from '../setup.ts';
 
 /** Returns the step before each tick. It updates the mode whenever the node has been read, and at once for what cannot wait. */
 export function evictionModeFollower(daemon: Daemon): (hasReadNode: boolean) => void {

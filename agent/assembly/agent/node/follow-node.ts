@@ -5,7 +5,7 @@ import { Failure, orFailure } from '#agent/exit.ts';
 import { isMissing } from '#agent/inputs/named-files.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import { interruptibly } from '#agent/io.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 import { describeNode, isSameMachine, machineChanges } from './node-description.ts';
 import { reread } from './reread.ts';
 

@@ -5,8 +5,8 @@ import { Failure, orFailure } from '#agent/exit.ts';
 import { isSocket } from '#agent/observe/node/runtime-socket.ts';
 import type { CriClient } from '#agent/peers/cri/cri-client.ts';
 import type { EvictionTarget, Evictor } from '#agent/ports.ts';
-import type { AgentEnvironment, AgentInputs } from './inputs.ts';
-import type { NodeWriteAccess } from './write-access.ts';
+import type { AgentEnvironment, AgentInputs } from '../node/inputs.ts';
+import type { NodeWriteAccess } from '../write-access.ts';
 
 /** How long `--once` on a fake node waits for a simulated kernel to end the processes. */
 const FAKE_KILL_TIMEOUT_MS = 2000;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';

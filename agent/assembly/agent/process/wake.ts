@@ -8,7 +8,7 @@ import { cgroupWake } from '#agent/observe/wake/cgroup-events.ts';
 import { pressureWake } from '#agent/observe/wake/psi.ts';
 import { filesWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
 import type { WakeSource } from '#agent/ports.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** Only the files named at startup are watched. The next reading of the node notices a change of any other. */
 export function watchedPaths({

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { rehearseEviction } from '#agent/assembly/agent/warm-up.ts';
+import { rehearseEviction } from '#agent/assembly/agent/eviction/warm-up.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 

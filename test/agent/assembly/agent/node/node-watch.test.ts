@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { AgentInputs } from '#agent/assembly/agent/inputs.ts';
-import { NodeWatch } from '#agent/assembly/agent/node-watch.ts';
+import type { AgentInputs } from '#agent/assembly/agent/node/inputs.ts';
+import { NodeWatch } from '#agent/assembly/agent/node/node-watch.ts';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 // The watch imports this on demand, which would take longer than the fake clock waits.
 import '#agent/peers/api/own-node.ts';

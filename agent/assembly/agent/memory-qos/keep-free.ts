@@ -2,7 +2,7 @@ import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** Connects the keeper of free memory to the daemon's node and settings. `queue` has the writes of relief and of the ladder. */
 export function freeMemoryKeeper(daemon: Daemon, queue: WriteQueue): FreeMemoryKeeper {

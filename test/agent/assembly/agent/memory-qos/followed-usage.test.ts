@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { desiredLimits } from '#agent/assembly/agent/desired-limits.ts';
+import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { OVERRIDES_SCHEMA, overrideSettings } from '#config/nodeqos/overrides.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';

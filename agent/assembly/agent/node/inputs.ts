@@ -1,4 +1,5 @@
 import type { Processes } from '#agent/act/eviction/processes.ts';
+import { writablePaths } from '#agent/assembly/limits/write-session.ts';
 import {
   type ChosenEvictor,
   chooseEvictor,
@@ -30,7 +31,6 @@ import type { Wakeup } from '#agent/run/wakeup.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { writablePaths } from '../limits/write-session.ts';
 import type { SampleTimes } from './sample-times.ts';
 import { loadRunConfiguration, onHold, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';
 import type { SummarySource } from './summary-reader.ts';

@@ -2,7 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type SummaryOptions, savedSummary, summaryReader } from '#agent/assembly/agent/summary-reader.ts';
+import {
+  type SummaryOptions,
+  savedSummary,
+  summaryReader,
+} from '#agent/assembly/agent/node/summary-reader.ts';
 import type { CachedSummary } from '#agent/peers/kubelet/kubelet-summary.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { AgentEnvironment } from './inputs.ts';
+import type { AgentEnvironment } from '../node/inputs.ts';
 
 /** NODE_OPTIONS rejects most of these, so the service and the DaemonSet cannot set them. */
 const FLAGS = [

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { EvictionModeReporter } from '#agent/assembly/agent/eviction-mode.ts';
-import { dryEvictor } from '#agent/assembly/agent/evictors.ts';
+import { EvictionModeReporter } from '#agent/assembly/agent/eviction/eviction-mode.ts';
+import { dryEvictor } from '#agent/assembly/agent/eviction/evictors.ts';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import type { AgentEvent, AgentMode, ReportedEvictionMode } from '#agent/model/agent-event.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { lockProgram } from '#agent/assembly/agent/lock-program.ts';
+import { lockProgram } from '#agent/assembly/agent/process/lock-program.ts';
 
 const MAPS = `00400000-00402000 r--p 00000000 fe:01 77      /usr/lib/nodeqos/node
 00402000-00405000 r-xp 00002000 fe:01 77      /usr/lib/nodeqos/node

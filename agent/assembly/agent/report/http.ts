@@ -1,3 +1,4 @@
+import type { OverviewReader } from '#agent/assembly/overview/agent-view.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import { readServiceRefaults } from '#agent/observe/node/service-refaults.ts';
 import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
@@ -15,8 +16,7 @@ import { visibleJson } from '#agent/text/visible.ts';
 import { VERSION } from '#agent/version.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
-import type { OverviewReader } from '../overview/agent-view.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** What health is judged by at this moment. */
 export function healthInput({
@@ -44,13 +44,13 @@ export async function attachEndpoints(daemon: Daemon): Promise<readonly HttpEndp
   // The overview's code is loaded for its first viewer.
   let read: OverviewReader | undefined;
   const readOverview: OverviewReader = async () => {
-    const { agentOverviews } = await import('../overview/agent-view.ts');
+    const { agentOverviews } = await import('#agent/assembly/overview/agent-view.ts');
     read ??= agentOverviews(daemon);
     return await read();
   };
   const endpoints = listen === 'none' ? [] : [await attachHttp(listen, daemon, readOverview)];
   if (page.listen === 'none' || daemon.env.params.once) return endpoints;
-  const { attachPage } = await import('../page/endpoint.ts');
+  const { attachPage } = await import('#agent/assembly/page/endpoint.ts');
   return [...endpoints, attachPage(page.listen, daemon, readOverview)];
 }
 

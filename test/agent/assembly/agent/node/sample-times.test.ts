@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SampleTimes } from '#agent/assembly/agent/sample-times.ts';
+import { SampleTimes } from '#agent/assembly/agent/node/sample-times.ts';
 import type { Readings } from '#agent/model/node.ts';
 
 const READING = { available: 1n, capacity: 2n, source: 'node.memory of the summary' };

@@ -1,5 +1,5 @@
-import { hasSystemd } from '../limits/limit-writer.ts';
-import type { Daemon } from './daemon.ts';
+import { hasSystemd } from '#agent/assembly/limits/limit-writer.ts';
+import type { Daemon } from '../daemon.ts';
 
 /**
  * Imports the code that these settings may come to need, now and at each reload. Later `import()` calls then find it in memory,
@@ -19,7 +19,8 @@ export async function loadOptionalParts(daemon: Daemon): Promise<void> {
       await import('#agent/act/eviction/evict-cri.ts');
     }
     if (settings.mode === 'enforce' && hasSystemd(daemon.env.root))
-      await import('../limits/systemd-writer.ts');
-    if (settings.trace.enabled) daemon.trace ??= (await import('./trace.ts')).tracer(daemon, maxBytes);
+      await import('#agent/assembly/limits/systemd-writer.ts');
+    if (settings.trace.enabled)
+      daemon.trace ??= (await import('../report/trace.ts')).tracer(daemon, maxBytes);
   });
 }

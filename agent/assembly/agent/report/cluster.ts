@@ -3,7 +3,7 @@ import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
 import type { MarkSettings } from '#agent/report/cluster/node-marker.ts';
 import type { NodeWriterDependencies } from '#agent/report/cluster/node-writer.ts';
 import { pressureTransitionPeriodMs, roomTaintMs } from '#config/policy.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** Reports Events, conditions and taints to the API server, once one is known. The returned function waits briefly for queued requests. */
 export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>> {

@@ -1,7 +1,7 @@
 import { runningPodsOnly } from '#agent/decide/pods/list-coverage.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { TraceRing } from '#agent/report/trace/trace-ring.ts';
-import type { Daemon } from './daemon.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** Appends observations to the trace. The returned function gives an error message when a write fails. */
 export function tracer(daemon: Daemon, maxBytes: bigint): Daemon['trace'] {

@@ -15,7 +15,7 @@ import { jsonText } from '#agent/text/json-text.ts';
 import type { CgroupHandle, ControlFiles } from '#cgroup/tree/control-port.ts';
 import { GIB } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
-import type { AgentEnvironment } from './inputs.ts';
+import type { AgentEnvironment } from '../node/inputs.ts';
 
 const UID = '00000000-0000-4000-8000-000000000000';
 const OTHER_UID = '00000000-0000-4000-8000-000000000001';
