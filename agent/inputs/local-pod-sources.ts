@@ -4,7 +4,7 @@
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
 import { LastGood, type WatchedSource } from '../observe/files/last-good.ts';
-import { listeningKubelet, lookForKubelet } from '../observe/kubelet/sighting.ts';
+import { type KubeletSighting, listeningKubelet } from '../observe/kubelet/sighting.ts';
 import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
@@ -115,16 +115,13 @@ async function localKubelet(setup: PodSetup, clients: RemoteClients): Promise<Au
   const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
   const name = `kubelet:${url}`;
   const remote = await localPodSource({ kind: 'kubelet', url }, setup, clients);
-  let sighting = root?.kubelet;
+  const { lookForKubelet = (): KubeletSighting | undefined => root?.kubelet } = setup;
   return {
     name,
     list: async (signal) => {
       if (root === undefined || !(isOpen || hasKubeletCredentials(nodeqos.kubelet))) return undefined;
-      if (listeningKubelet(root.files) === undefined) {
-        sighting = lookForKubelet(root.files, sighting);
-        if (sighting.running === undefined) return undefined;
-      }
-      return await remote.list(signal);
+      const running = listeningKubelet(root.files) ?? lookForKubelet()?.running;
+      return running === undefined ? undefined : await remote.list(signal);
     },
   };
 }

@@ -4,6 +4,7 @@ import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
+import type { KubeletSighting } from '../observe/kubelet/sighting.ts';
 import { PODS_FILE } from '../observe/node/root.ts';
 import { identitiesInTree } from '../observe/pods/fake-identities.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
@@ -57,6 +58,8 @@ export interface PodOrigin {
 export interface PodSetup extends PodOrigin, Configuration {
   /** Whether a kubelet or the API server should also list finished pods, of which there can be thousands. */
   readonly withFinishedPods?: boolean;
+  /** The running agent's look for the kubelet. A command goes by the look with which it loaded `root`. */
+  readonly lookForKubelet?: () => KubeletSighting;
   /** Why the request for the Node has just failed. A command does not wait a second time for an API server that hangs. */
   readonly nodeFailure?: Failure;
 }

@@ -136,13 +136,14 @@ export function readSettings(
 /** Imports and creates the configured sources, without reading them. Throws Failure 64 and 78. */
 export async function openSources(
   read: AgentSettings,
-  { params, root, io, clock, wakeup, times }: AgentEnvironment,
+  { params, root, io, clock, wakeup, times, kubelet }: AgentEnvironment,
 ): Promise<AgentSources> {
   const { node, nodeName, settings } = read;
   const peers = createClients({ ...node, nodeName }, io.env, clock);
   const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
   try {
-    const pods = await watchedPods(node, peers, wakeup.wakeSoon, io.warn.bind(io));
+    const setup = { ...node, lookForKubelet: () => kubelet.look() };
+    const pods = await watchedPods(setup, peers, wakeup.wakeSoon, io.warn.bind(io));
     const summaries = node.stats.kind === 'cgroup' ? undefined : await import('./summary-reader.ts');
     return {
       ...read,

@@ -31,6 +31,25 @@ export function describeNode(read: AgentSettings | Failure, rejection?: string):
   return { ...described, kubepods: layout.kubepods, nameInCluster: read.nodeName, rejection };
 }
 
+/** The Node corrects the kubelet's thresholds and reservations at most starts, and no source of pods or statistics depends on those. */
+export function differsBeyondAmounts(before: AgentSettings, now: AgentSettings): boolean {
+  const { evictionThresholds, kubeReserved, kubeReservedCgroup, systemReserved, isReservationImplied } =
+    now.node.kubelet;
+  const amounts = {
+    evictionThresholds,
+    kubeReserved,
+    kubeReservedCgroup,
+    systemReserved,
+    isReservationImplied,
+  };
+  const withAmounts = (read: AgentSettings): NodeDescription =>
+    describeNode({
+      ...read,
+      node: { ...read.node, kubelet: { ...read.node.kubelet, ...amounts }, nodeCheck: {} },
+    });
+  return !isDeepStrictEqual(withAmounts(before), withAmounts(now));
+}
+
 export function isSameMachine(before: Machine, now: Machine): boolean {
   const lasting = (machine: Machine): Machine => ({ ...machine, memAvailableBytes: undefined });
   return isDeepStrictEqual(lasting(before), lasting(now));
