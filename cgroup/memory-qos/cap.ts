@@ -9,7 +9,7 @@ import { type CacheUse, readCacheUse, unreclaimableBytes } from './need.ts';
 import type { Parents } from './parent-lows.ts';
 import { plannedProtection } from './protection.ts';
 
-/** What stays unprotected for kswapd. */
+/** The page cache that stays unprotected for kswapd. */
 const MARGIN_BYTES = 64n * MIB;
 /** A cap stays until it is this far from its target. It may lie 1/128 of the target below it, since large nodes are noisier. */
 const BAND = { bytes: MARGIN_BYTES / 2n, divisor: 128n } as const;
@@ -22,9 +22,9 @@ export const REQUESTS_DO_NOT_FIT: Warning = warning(
 /** What pods claim of their parent's protection: the sum of min(usage, memory.low). */
 export interface Claim {
   readonly bytes: bigint;
-  /** The part of it that reclaim cannot take. What a pod holds beyond its own protection claims nothing. */
+  /** The part of the claim that reclaim cannot take. What a pod holds beyond its own protection claims nothing. */
   readonly heldBytes: bigint;
-  /** The part of it that is reclaimable slab. */
+  /** The part of the claim that is reclaimable slab. */
   readonly slabBytes: bigint;
 }
 

@@ -9,13 +9,13 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
-  /** Its spec states a request equal to its limit, although DRA claims may add more to the limit than to the request. */
+  /** The container's spec states a request equal to its limit, although DRA claims may add more to the limit than to the request. */
   readonly isEqualWithoutClaims?: true;
   /** The cgroup that holds the container's processes, relative to the mount; null if unknown, or under gVisor or Kata. */
   readonly cgroup: string | null;
   /** The parent of `cgroup`; set only if crun runs the container in a sub-cgroup. */
   readonly outerCgroup?: string;
-  /** The huge pages in its memory.current. */
+  /** The huge pages in the container's memory.current. */
   readonly hugetlbBytes?: bigint;
 }
 
@@ -36,7 +36,7 @@ export interface QosPod {
   readonly qosClass: QosClass;
   /** Aggregate or pod-level request, overhead included. */
   readonly requestBytes: bigint;
-  /** Its source cannot tell its requests, nor those of its containers, so they are given as 0. */
+  /** The pod's source cannot tell its requests, nor those of its containers, so they are given as 0. */
   readonly hasUnknownRequests?: true;
   /** `requestBytes` and `limitBytes` of this Guaranteed pod are only a lower bound. */
   readonly hasPartialRequest?: true;
@@ -55,7 +55,7 @@ export interface QosPod {
   /** Why the pod may reach its own limit while its containers are well below theirs. Absent if nothing suggests that. */
   readonly limitSharedBy?: LimitSharer;
   readonly workingSetBytes?: bigint;
-  /** It asks for huge pages. Only a mount with memory_hugetlb_accounting charges them, and `hugetlbBytes` has those. */
+  /** The pod asks for huge pages. Only a mount with memory_hugetlb_accounting charges them, and `hugetlbBytes` has those. */
   readonly hasHugePages?: true;
   readonly hugetlbBytes?: bigint;
   /** The pod is a static or mirror pod, or has a system-critical priority. */

@@ -24,7 +24,7 @@ export interface Claimant {
   /** What the request is called in the explanation shown to users, as in "pod request 1Gi". */
   readonly what: 'request' | 'pod request';
   readonly requestBytes: bigint;
-  /** null without a limit. `protection: safe` keeps memory.min below this. */
+  /** The memory limit, or null without one. `protection: safe` keeps memory.min below this. */
   readonly limitBytes: bigint | null;
   readonly hugetlbBytes?: bigint;
 }

@@ -45,7 +45,7 @@ export interface ServicePlan {
 
 export interface ServiceUsage {
   readonly cgroup: string;
-  /** The text of its memory.low. */
+  /** The text of the cgroup's memory.low. */
   readonly low: string;
   readonly currentBytes: bigint;
   readonly unreclaimableBytes: bigint;
@@ -163,7 +163,10 @@ function isMinorService({ cgroup, mappedBytes }: ServiceUsage): boolean {
   return cgroup.includes('/') && mappedBytes < MIN_MAPPED_BYTES;
 }
 
-/** Another writer's value stays, so the parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's. */
+/**
+ * How much of its parent's protection another writer's value takes. write/service-floors.ts keeps that value in its file, so the
+ * parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's.
+ */
 function claimOfFloor(
   { cgroup, low, currentBytes }: ServiceUsage,
   { floorOf, previous }: ServiceInputs,

@@ -23,9 +23,9 @@ export interface RequestedWrite extends LimitWrite, LimitOwner {
   /** The file's value at planning time; null if unknown. */
   readonly from: string | null;
   readonly reason: string;
-  /** It only undoes a reset for which no report is due. */
+  /** The write only undoes a reset for which no report is due. */
   readonly isRoutine?: boolean;
-  /** It only moves a value that follows usage, and that was in force. */
+  /** The write only adjusts a value that follows usage and was already in force. */
   readonly isAdjustment?: true;
   /** For a memory.high, the cgroup's limit when the write was requested. The write is dropped if that has been raised since. */
   readonly memoryMax?: string;

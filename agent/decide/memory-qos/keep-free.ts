@@ -24,7 +24,7 @@ export interface FreeMemory {
 export interface CgroupCache {
   readonly cgroup: string;
   readonly cleanCacheBytes: bigint;
-  /** The part of it beyond the effective protection. */
+  /** The part of that cache beyond the effective protection. */
   readonly unprotectedBytes: bigint;
 }
 

@@ -33,9 +33,9 @@ export interface PlanInputs {
   readonly machine: PlannedMachine;
   readonly nodeObject: NodeObject | undefined;
   readonly layout: CgroupLayout;
-  /** Undefined: offline. */
+  /** The cgroups' present values; undefined for an offline plan. */
   readonly snapshot: CgroupSnapshot | undefined;
-  /** For what the snapshot does not have, such as optional files and memory.stat. */
+  /** The cgroup tree, for what the snapshot does not have, such as optional files and memory.stat. */
   readonly tree?: FileTree;
   readonly journal?: Journal;
   /** The kubelet's statistics, for usage that the tree does not give. */

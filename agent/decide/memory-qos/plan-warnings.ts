@@ -103,7 +103,7 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
   );
 }
 
-/** Only for values that are written once: a mere plan shows what the agent would write. */
+/** Warns only where the values are written once, since a mere plan shows what the agent would write. */
 function safeWarning(inputs: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';

@@ -82,9 +82,9 @@ export function isStatCurrent(
 /** What a top-level cgroup itself shows of changes below it. */
 interface CacheMarks {
   readonly atMs: number;
-  /** Its page cache plus all that was ever reclaimed there, which grows with every page that is read. */
+  /** The cgroup's page cache plus all that was ever reclaimed there, which grows with every page that is read. */
   readonly turnoverBytes: bigint;
-  /** Its own memory.min plus memory.low. */
+  /** The cgroup's own memory.min plus memory.low. */
   readonly protectionBytes: bigint;
 }
 

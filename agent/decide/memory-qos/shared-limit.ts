@@ -13,7 +13,7 @@ import { podLevelMemoryLimitBytes, podMemoryLimitBytes } from '../pods/resources
 /** What every pod holds outside its containers, for its sandbox. */
 const SANDBOX_BYTES = MIB;
 
-/** What the pod's spec and status show. They tell before the memory is taken, and need no reading. */
+/** What shares the pod's limit, by its spec and status. Those show it before the memory is taken, and need no reading. */
 export function limitSharer(pod: Pod): LimitSharer | undefined {
   if (podMemoryLimitBytes(pod) === null) return undefined;
   if (podLevelMemoryLimitBytes(pod) !== null) return 'pod-level-limit';

@@ -28,7 +28,7 @@ interface ConfiguredNode {
   readonly layout: CgroupLayout;
 }
 
-/** Undefined if a kubelet with these settings writes no values of its own. */
+/** The files that a kubelet with these settings writes itself; undefined if it writes none. */
 export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): WritingKubelet | undefined {
   if (!writesMemoryQos(kubelet)) return undefined;
   const unset = { reservationPolicy: undefined, throttlingFactor: undefined, swap: undefined };

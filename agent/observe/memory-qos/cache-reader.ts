@@ -23,7 +23,7 @@ export class CacheReader {
     this.#machine = machine;
   }
 
-  /** Undefined if /proc/meminfo cannot be read. */
+  /** The node's free memory and clean page cache; undefined if /proc/meminfo cannot be read. */
   memory(atMs: number): FreeMemory | undefined {
     const { files } = this.#root;
     const meminfo = readMeminfo(files);

@@ -14,7 +14,7 @@ export class LowReader implements UsageReader {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
   #pods: readonly QosPod[] = [];
-  /** Undefined until there is a list of pods. */
+  /** The last usage of kubepods; undefined until there is a list of pods. */
   #kubepods: LastUsage | undefined;
   #claims: Parents<Claim> | undefined;
 

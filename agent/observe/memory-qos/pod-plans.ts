@@ -23,12 +23,12 @@ type Node = Pick<PlanInputs, 'layout' | 'policy' | 'machine'>;
 
 interface PlannedPod {
   readonly qos: QosPod;
-  /** Whether it depends on what its cgroups show: a memory.max in place of a limit, huge pages, or leftovers. */
+  /** Whether the plan depends on what the pod's cgroups show: a memory.max in place of a limit, huge pages, or leftovers. */
   readonly isAdjusted: boolean;
   readonly readAtMs: number;
   readonly values: readonly DesiredValue[];
   readonly warnings: readonly Warning[];
-  /** Of values that cannot reach the processes. */
+  /** Warnings about values that cannot reach the processes. */
   readonly ineffective: readonly Warning[];
 }
 
@@ -48,9 +48,9 @@ export interface PlannedPods extends Pick<PodSizes, 'sizeOf'> {
   readonly values: readonly DesiredValue[];
   /** The cgroups of the tiers, and of the pods that are not resolved from the list alone. */
   readonly snapshot: CgroupSnapshot;
-  /** Of limits that are not in force. */
+  /** Warnings about limits that are not in force. */
   readonly ofLimits: readonly Warning[];
-  /** Of pods and values that the plan cannot reach. */
+  /** Warnings about pods and values that the plan cannot reach. */
   readonly ineffective: readonly Warning[];
 }
 

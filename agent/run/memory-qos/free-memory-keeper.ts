@@ -41,9 +41,9 @@ export interface KeeperDependencies {
 export class FreeMemoryKeeper {
   readonly #deps: KeeperDependencies;
   #state: KeepFreeEvent['state'] = 'stopped';
-  /** What the settings ask for; undefined unless the agent enforces that. */
+  /** How much the settings ask to keep free; undefined unless the agent enforces that. */
   #keepFreeBytes: bigint | undefined;
-  /** What the unprotected page cache allowed at the last look. */
+  /** How much of that the unprotected page cache allowed at the last look. */
   #goalBytes = 0n;
   /** Until the next tick, the cgroups are read again only if free memory falls below this. */
   #enoughBytes = 0n;

@@ -10,7 +10,7 @@ const MAX_PAUSE_MS = 1000;
 
 interface MemoryQosInput {
   readonly atMs: number;
-  /** Undefined if there is no pod list. Nothing is reconciled then, whereas an empty list means that the node has no pods. */
+  /** The node's pods; undefined if there is no list. Nothing is reconciled then, whereas an empty list means that the node has no pods. */
   readonly pods: readonly Pod[] | undefined;
   readonly left?: MemoryLeft;
 }
@@ -22,7 +22,7 @@ interface MemoryQosInput {
  */
 export class MemoryQosStep {
   readonly #clock: Clock;
-  /** Undefined while Memory QoS is turned off. */
+  /** The reconciler in force; undefined while Memory QoS is turned off. */
   #reconciler: MemoryQosReconciler | undefined;
   /** The last reconciler, kept after Memory QoS is turned off because its writes in flight still have to be recorded. */
   #turnedOff: MemoryQosReconciler | undefined;

@@ -29,7 +29,7 @@ describe('allocatable memory', () => {
     ['10% as a 32-bit float', GI16, '512Mi', '512Mi', hard(percent('10%')), 16106127360n, 14388140416n],
     ['one reservation', 3973447680n, '1.5Gi', '0', HARD_100MI, 2362834944n, 2257977344n],
     [
-      'whether pods are enforced changes nothing',
+      'enforceNodeAllocatable does not change allocatable memory',
       GI16,
       '512Mi',
       '512Mi',
@@ -58,7 +58,7 @@ describe('allocatable memory', () => {
 
   const none = { kubeReserved: new Map(), systemReserved: new Map() };
 
-  it('only the hard threshold of memory.available counts, and not its copy', () => {
+  it('only the hard threshold of memory.available is subtracted, and not its copy for kubepods', () => {
     const others: Threshold[] = [
       { ...HARD_100MI, type: 'soft', value: { quantity: 500n } },
       { ...HARD_100MI, signal: 'nodefs.available', value: { quantity: 500n } },
@@ -68,7 +68,7 @@ describe('allocatable memory', () => {
     expect(statusAllocatableBytes(1000n, none, [...others, hard({ quantity: 7n })], 0n)).toBe(993n);
   });
 
-  it('huge pages are taken off the status, not off what the formula uses', () => {
+  it("huge pages are subtracted from the Node's allocatable memory, but not from the limit in the formula", () => {
     expect(statusAllocatableBytes(1000n, none, [], 400n)).toBe(600n);
     expect(statusAllocatableBytes(1000n, none, [], 1001n)).toBe(0n);
     expect(absoluteAllocatableBytes(1000n, none)).toBe(1000n);

@@ -24,7 +24,7 @@ function capsOver(budgetsMi: readonly number[], claims = DATABASE) {
   });
 }
 
-describe('the cap', () => {
+describe("the cap on the parents' memory.low", () => {
   it('applies only once less than 64Mi would be left to kswapd', () => {
     expect([664, 663, 500].flatMap((amountMi) => capsOver([amountMi]))).toEqual([undefined, 999, 836]);
   });

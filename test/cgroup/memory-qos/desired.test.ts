@@ -52,7 +52,7 @@ function values(pods: readonly QosPod[], given: QosInputs, cgroup: string): read
     .map(({ desired }) => desired);
 }
 
-describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () => {
+describe('the formula for memory.high, with a limit of 1000Mi, a factor of 0.9 and pages of 1Mi', () => {
   it.each([
     [0n, 900n],
     [100n, 910n],
@@ -65,7 +65,7 @@ describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () 
     [800n, 980n],
     [900n, 990n],
     [1000n, undefined],
-  ])('7.2: a request of %sMi gives %s', (request, high) => {
+  ])('gives a request of %sMi the value %s', (request, high) => {
     const bytes = memoryHighBytes(request * MI, 1000n * MI, 0.9, 1048576);
     expect(bytes === undefined ? undefined : bytes / MI).toBe(high);
   });
@@ -77,17 +77,17 @@ describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () 
     [500n, 0.8, 900n],
     [850n, 0.8, 970n],
     [500n, 0.4, 700n],
-  ])('7.2: a request of %sMi with factor %s gives %s', (request, factor, high) => {
+  ])('gives a request of %sMi with the factor %s the value %s', (request, factor, high) => {
     const bytes = memoryHighBytes(request * MI, 1000n * MI, factor, 1048576);
     expect(bytes === undefined ? undefined : bytes / MI).toBe(high);
   });
 
-  it('256Mi of 1Gi at 0.9 is 993211187, and 993210368 in whole pages', () => {
+  it('gives a request of 256Mi under a limit of 1Gi 993211187 bytes, rounded down to whole pages', () => {
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 1)).toBe(993211187n);
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 4096)).toBe(993210368n);
   });
 
-  it('is nothing below the request, at it, and at 0', () => {
+  it('gives no value if the result is 0 or not above the request', () => {
     expect(memoryHighBytes(8192n, 100n, 0.9, 4096)).toBeUndefined();
     expect(memoryHighBytes(4096n, 8191n, 1, 4096)).toBeUndefined();
     expect(memoryHighBytes(4096n, 8192n, 1, 4096)).toBe(8192n);
@@ -98,7 +98,7 @@ describe('memoryHighBytes (7.2, limit 1000 and factor 0.9 in pages of 1Mi)', () 
 
 const MIXED_PODS = [pod('Guaranteed', 128n), withLimit('Burstable', 128n, 256n), pod('Burstable', 256n)];
 
-describe('node and tier (7.3)', () => {
+describe('the protection of kubepods and the Burstable tier', () => {
   it.each([
     ['Guaranteed and Burstable', MIXED_PODS, 'TieredReservation', [536870912n, 402653184n, 402653184n]],
     ['BestEffort alone', [pod('BestEffort', 0n)], 'TieredReservation', [0n, 0n, 0n]],
@@ -106,7 +106,7 @@ describe('node and tier (7.3)', () => {
     ['no pods', [], 'TieredReservation', [0n, 0n, 0n]],
     ['policy None', MIXED_PODS, 'None', [0n, 0n, 0n]],
     [
-      'a BestEffort pod with a request of its runtime class adds nothing',
+      'the RuntimeClass overhead of a BestEffort pod adds nothing',
       [pod('BestEffort', 9n)],
       'TieredReservation',
       [0n, 0n, 0n],
@@ -117,7 +117,7 @@ describe('node and tier (7.3)', () => {
     expect(values(pods, given, 'kubepods.slice/kubepods-burstable.slice')).toEqual([tierLow]);
   });
 
-  it('the gate is not asked; what policy None says is what it would reset to', () => {
+  it('the reservation policy None gives 0, whatever the feature gate says', () => {
     expect(lines([], inputs({ policy: { memoryReservationPolicy: 'None' } }))).toEqual([
       'kubepods.slice memory.min 0: memoryReservationPolicy is None',
       'kubepods.slice memory.low 0: memoryReservationPolicy is None',
@@ -153,7 +153,7 @@ describe('pods and containers, each value with its reason', () => {
   const of = (given: QosPod, changes: Parameters<typeof inputs>[0] = {}) =>
     lines([given], inputs(changes)).filter((line) => line.startsWith('pod'));
 
-  it('a Burstable pod with a limit', () => {
+  it('a Burstable pod with a limit gets memory.low and memory.high', () => {
     expect(of(withLimit('Burstable', 256n, 1024n))).toEqual([
       'pod memory.min 0: a Burstable pod is protected by memory.low',
       'pod memory.low 268435456: pod request 256Mi',
@@ -164,7 +164,7 @@ describe('pods and containers, each value with its reason', () => {
     ]);
   });
 
-  it('a Guaranteed pod', () => {
+  it('a Guaranteed pod gets only memory.min', () => {
     expect(of(withLimit('Guaranteed', 1n, 1n))).toEqual([
       'pod memory.min 1048576: pod request 1Mi',
       'pod memory.low 0: a Guaranteed pod is protected by memory.min',
@@ -175,7 +175,7 @@ describe('pods and containers, each value with its reason', () => {
     ]);
   });
 
-  it('a BestEffort pod', () => {
+  it('a BestEffort pod gets only memory.high', () => {
     expect(of(pod('BestEffort', 0n))).toEqual([
       'pod memory.min 0: a BestEffort pod is not protected',
       'pod memory.low 0: a BestEffort pod is not protected',
@@ -186,14 +186,14 @@ describe('pods and containers, each value with its reason', () => {
     ]);
   });
 
-  it('a Burstable pod without a memory request', () => {
+  it('a Burstable pod without a memory request gets no protection', () => {
     expect(of(pod('Burstable', 0n)).slice(0, 2)).toEqual([
       'pod memory.min 0: no memory request',
       'pod memory.low 0: no memory request',
     ]);
   });
 
-  it('policy None without a factor says so everywhere', () => {
+  it('without a policy and a factor, every reason names the missing setting', () => {
     const policy = { memoryReservationPolicy: 'None', memoryThrottlingFactor: null } as const;
     expect(of(withLimit('Burstable', 1n, 2n), { policy })).toEqual([
       'pod memory.min 0: memoryReservationPolicy is None',
@@ -207,7 +207,7 @@ describe('pods and containers, each value with its reason', () => {
 
   const high = (given: QosPod, changes: Parameters<typeof inputs>[0] = {}) => of(given, changes).at(-1);
 
-  it('why there is no memory.high', () => {
+  it('the reason says why a container gets no memory.high', () => {
     expect(high(withLimit('Burstable', 1n, 1n))).toBe('pod/app memory.high max: request equals limit (1Mi)');
     expect(high(pod('Burstable', 1n), { node: { allocatableBytes: undefined } })).toBe(
       'pod/app memory.high max: no limit, and node allocatable is not known',
@@ -248,7 +248,7 @@ describe('pods and containers, each value with its reason', () => {
     );
   });
 
-  it('says whose each value is', () => {
+  it('each value names its pod and container', () => {
     const owners = desiredMemoryQos([pod('Burstable', 1n)], inputs()).map((value) => ({
       level: value.level,
       namespace: value.namespace,

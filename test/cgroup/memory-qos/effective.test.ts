@@ -111,7 +111,7 @@ describe('effectiveOfChildren', () => {
     expect(expected.map((bytes) => bytes / MI)).toEqual([39n, 20n]);
   });
 
-  it('claims that are exactly the parent are not cut', () => {
+  it("claims that add up to the parent's protection are not cut", () => {
     const children = [
       { usage: 5n, value: 5n },
       { usage: 9n, value: 2n },
@@ -119,7 +119,7 @@ describe('effectiveOfChildren', () => {
     expect(effectiveOfChildren({ usage: 14n, effective: 7n }, children, true)).toEqual([5n, 2n]);
   });
 
-  it('nothing flows where the parent uses no more than is claimed', () => {
+  it('no surplus is shared out if the parent uses no more than its children claim', () => {
     const children = [
       { usage: 5n, value: 5n },
       { usage: 3n, value: 0n },
@@ -128,7 +128,7 @@ describe('effectiveOfChildren', () => {
     expect(effectiveOfChildren({ usage: 6n, effective: 7n }, children, true)).toEqual([5n, 6n]);
   });
 
-  it('a child that uses what it claims gets nothing on top', () => {
+  it('a child that uses no more than it claims gets none of the surplus', () => {
     const children = [
       { usage: 4n, value: 4n },
       { usage: 4n, value: 0n },
@@ -136,7 +136,7 @@ describe('effectiveOfChildren', () => {
     expect(effectiveOfChildren({ usage: 8n, effective: 6n }, children, true)).toEqual([4n, 2n]);
   });
 
-  it('no children have nothing', () => {
+  it('a parent without children gives an empty result', () => {
     expect(effectiveOfChildren({ usage: 8n, effective: 6n }, [], true)).toEqual([]);
   });
 });
@@ -177,13 +177,13 @@ describe('effectiveProtection', () => {
     expect(effective(cgroups, '/', undefined)).toEqual(effective(cgroups, '/', false));
   });
 
-  it('a child of the mount has its own value, whatever it uses', () => {
+  it('a top-level cgroup has its full value, whatever it uses', () => {
     expect(effective({ kubepods: { min: 500n, low: 'max', current: 3n } }, '/', true)).toEqual([
       { cgroup: 'kubepods', min: 500n, low: 9223372036854771712n },
     ]);
   });
 
-  it('a nested kubepods shares what the directories above have', () => {
+  it("a nested kubepods shares its ancestors' protection", () => {
     const cgroups = {
       a: { min: 60n, current: 92n },
       'a/b': { min: 60n, current: 61n },
@@ -199,7 +199,7 @@ describe('effectiveProtection', () => {
     ]);
   });
 
-  it('a nested kubepods below an unprotected directory has nothing', () => {
+  it('a nested kubepods below an unprotected ancestor has no protection', () => {
     const cgroups = { a: { current: 9n }, 'a/kubepods': { min: 9n, low: 9n, current: 9n } };
     expect(effective(cgroups, '/a', true)).toEqual([{ cgroup: 'a/kubepods', min: 0n, low: 0n }]);
   });
@@ -222,7 +222,7 @@ describe('effectiveProtection', () => {
     ]);
   });
 
-  it('without kubepods there is nothing', () => {
+  it('is empty without kubepods', () => {
     expect(effective({ 'system.slice': { min: 9n } }, '/', true)).toEqual([]);
   });
 

@@ -51,12 +51,12 @@ describe('protection safe', () => {
     expect(minOf([guaranteed()], 'pod')).toBe(formula.replace('request', 'pod request'));
   });
 
-  it('a limit far above the request leaves the request whole', () => {
+  it('the whole request is protected if the limit is far above it', () => {
     const pod = guaranteed({ limitBytes: 200n * PAGE });
     expect(minOf([pod], 'pod')).toBe('409600: pod request 400Ki');
   });
 
-  it('the result is floored to a page', () => {
+  it('memory.min is rounded down to a page', () => {
     const pod = guaranteed({ requestBytes: 8191n, limitBytes: 100n * PAGE });
     expect(minOf([pod], 'pod')).toBe('4096: pod request 8Ki');
   });
@@ -69,7 +69,7 @@ describe('protection safe', () => {
     expect(minOf([guaranteed({ containers })], 'pod/app')).toBe('409600: request 400Ki');
   });
 
-  it('the root follows the working sets of Guaranteed pods, at most their own memory.min', () => {
+  it('the memory.min of kubepods follows the working sets of Guaranteed pods, up to their own memory.min', () => {
     const pods = [
       guaranteed({ workingSetBytes: 10n * PAGE + 7n }),
       guaranteed({ workingSetBytes: 300n * PAGE }),
@@ -95,7 +95,7 @@ describe('protection safe', () => {
     expect(minOf([guaranteed()], 'kubepods', current)).toBe(expected);
   });
 
-  it('policy None clears the root', () => {
+  it('the reservation policy None clears the protection of kubepods', () => {
     const value = desiredMemoryQos([guaranteed()], {
       node: {
         allocatableBytes: 1n,

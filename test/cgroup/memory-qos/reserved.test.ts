@@ -19,7 +19,7 @@ describe('reservedCgroups', () => {
     ['kube-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['pods', 'kube-reserved'] }, [KUBE]],
     ['system-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['system-reserved'] }, [SYSTEM]],
     [
-      'the compressible twins touch no memory',
+      'enforcing only the compressible reservations protects no memory',
       { ...SETTINGS, enforceNodeAllocatable: ['kube-reserved-compressible', 'system-reserved-compressible'] },
       [],
     ],
@@ -34,7 +34,7 @@ describe('reservedCgroups', () => {
     expect(reservedCgroups(settings, cgroupLayout('systemd', '/'))).toEqual(cgroups);
   });
 
-  it('a cgroup that is not named is left out', () => {
+  it('a reservation without a named cgroup is left out', () => {
     const unnamed: ReservationSettings = {
       enforceNodeAllocatable: SETTINGS.enforceNodeAllocatable,
       kubeReserved: SETTINGS.kubeReserved,
@@ -44,7 +44,7 @@ describe('reservedCgroups', () => {
     expect(reservedCgroups(unnamed, cgroupLayout('systemd', '/'))).toEqual([SYSTEM]);
   });
 
-  it('cgroupfs takes the whole path', () => {
+  it("under the cgroupfs driver, the reserved cgroup's whole path counts", () => {
     expect(reservedCgroups(SETTINGS, cgroupLayout('cgroupfs', '/'))).toEqual([
       KUBE,
       { ...SYSTEM, cgroup: 'a/system.slice' },

@@ -29,7 +29,7 @@ async function parentLowMib(
   return Math.round(Number(node.read('sys/fs/cgroup/podruntime/memory.low')) / MI);
 }
 
-/** It needs 130Mi, and claims 138Mi with its room to grow. */
+/** This service needs 130Mi, and claims 138Mi with its room to grow. */
 const STREAMING = { anon: 80, mapped: 50, cache: 2000 };
 
 it.each([

@@ -9,7 +9,7 @@ import {
 
 /** Limit files of which some writes block, as lowering memory.high does in a kernel, until they are let through. */
 export class GatedFiles implements LimitFiles {
-  /** The places of the writes that have begun and not ended. */
+  /** The files whose writes are in progress. */
   readonly writing = new Set<string>();
   /** The most writes of memory.high that were going on at once. */
   mostHighs = 0;

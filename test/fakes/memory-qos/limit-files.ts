@@ -23,13 +23,13 @@ export class FakeLimitFiles implements LimitFiles {
   readonly unreadable = new Map<string, LimitRead & { kind: 'failed' }>();
   private readonly cgroups = new Map<string, FakeCgroup>();
 
-  /** Adds a cgroup, or makes it anew. */
+  /** Adds a cgroup, or recreates it. */
   with(cgroup: string, inode: bigint, files: Readonly<Record<string, string>>): this {
     this.cgroups.set(cgroup, { inode, files: new Map(Object.entries(files)) });
     return this;
   }
 
-  /** Somebody else writes: whatever the files read before, they read this now. */
+  /** Sets a cgroup's files, as another writer would. */
   put(cgroup: string, texts: Readonly<Record<string, string>>): void {
     for (const [file, text] of Object.entries(texts)) this.cgroups.get(cgroup)?.files.set(file, text);
   }

@@ -28,7 +28,7 @@ function treeOver(files: FakeLimitFiles, inodes: ReadonlyMap<string, bigint>): F
   };
 }
 
-/** A value that is wanted; the last argument is whose it is: namespace, pod, container. */
+/** A desired value. The last argument is its owner: namespace, pod and container. */
 export function want(
   cgroup: string | null,
   file: MemoryFile,
@@ -49,7 +49,7 @@ export function want(
   };
 }
 
-/** Memory QoS on a tree that is held in memory, and what is told of it. */
+/** A reconciler on a tree in memory, with the events that it reports. */
 export class MemoryQosHarness {
   readonly files = new FakeLimitFiles();
   readonly journal = new FakeJournal(emptyJournal('boot'), this.files.calls);
@@ -102,7 +102,7 @@ export class MemoryQosHarness {
     this.loop.use(this.rules);
   }
 
-  /** One turn and the end of all that it began, with what is told of it. */
+  /** Runs one pass, and waits until its writes have finished and are reported. */
   async turn(atMs: number, pods: readonly Pod[] = PODS): Promise<readonly AgentEvent[]> {
     this.events.length = 0;
     await this.loop.reconcile(pods, atMs);
@@ -111,5 +111,5 @@ export class MemoryQosHarness {
   }
 }
 
-/** The limits of a cgroup as it is made. */
+/** The limit files of a new cgroup. */
 export const UNTOUCHED = { 'memory.min': '0\n', 'memory.low': '0\n', 'memory.high': 'max\n' };

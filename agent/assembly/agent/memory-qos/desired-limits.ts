@@ -71,7 +71,7 @@ class DesiredLimits {
   readonly #tree: FileTree;
   readonly #inputs: QosInputs;
   readonly #pods: PodPlans;
-  /** Empty if no value follows usage. */
+  /** The readers of the usage that values follow; empty if none does. */
   readonly #readers: readonly UsageReader[];
   #plan = NO_USAGE_PLAN;
   #told: readonly Shortfall[] = [];

@@ -35,7 +35,7 @@ function node(isGated: (key: string) => boolean = () => false) {
 
 type Node = ReturnType<typeof node>;
 
-/** Lets everything that can go on go on. */
+/** Waits until every write that is not blocked has finished. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 60; turn += 1) {
     await Promise.resolve();

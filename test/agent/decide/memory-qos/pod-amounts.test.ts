@@ -3,7 +3,7 @@ import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
 
-/** A container by its memory; cpu makes no difference where it is not said. */
+/** A container with this memory request and limit. Its CPU matters only where a row states it. */
 function memory(requests: PlainValue | undefined, limits?: PlainValue): PlainValue {
   return container(
     'c',

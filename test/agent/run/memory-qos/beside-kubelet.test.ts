@@ -124,7 +124,7 @@ describe('during a resize, memory.high is not set to the value for the old, smal
     expect(get(HIGH)).toBe(highMib);
   });
 
-  it('if systemd has reset it', async () => {
+  it('after systemd has reset memory.high', async () => {
     const { tick, resize, get, set } = await beside('default', OWN_FACTOR);
     await tick();
     resize(240, 600);
@@ -150,7 +150,7 @@ describe('during a resize, memory.high is not set to the value for the old, smal
   it.each([
     [400, 300],
     [600, Infinity],
-  ])('nor left behind by a stopping agent, with a new limit of %d', async (limitMib, highMib) => {
+  ])('when the agent stops, with a new limit of %d', async (limitMib, highMib) => {
     const { tick, resize, get, ports } = await beside('default', OWN_FACTOR);
     await tick();
     resize(200, limitMib);
@@ -168,7 +168,7 @@ describe('reset', () => {
     [240, 600, 564],
     [100, 200, 190],
     [300, 400, 390],
-  ])('after a resize to %d/%d', (requestMib, limitMib, highMib) => {
+  ])('restores the values for the new size after a resize to %d/%d', (requestMib, limitMib, highMib) => {
     it.each([true, false])("leaves the kubelet's values (the agent still runs: %s)", async (isRunning) => {
       const { tick, resize, get, reset } = await beside('tiered', {
         ...OWN_FACTOR,

@@ -309,7 +309,7 @@ describe('page cache', () => {
   });
 });
 
-describe('the profile protect', () => {
+describe('the reservation policy Soft with protection: safe', () => {
   const databases = () =>
     new Node([pod('db'), pod('b', 500, 2000)], PROTECT)
       .use('db', { anon: 100, active: 300 })
