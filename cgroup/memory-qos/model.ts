@@ -24,6 +24,7 @@ export type LimitSharer =
   | 'pod-level-limit'
   | 'memory-volume'
   | 'ephemeral-container'
+  | 'unlimited-container'
   | 'restart'
   | 'leftovers';
 

@@ -51,6 +51,7 @@ const SHARED_LIMIT: Readonly<Record<LimitSharer, string>> = {
   'pod-level-limit': 'the containers share a pod-level limit',
   'memory-volume': 'a volume in memory can fill the pod',
   'ephemeral-container': 'an ephemeral container can fill the pod',
+  'unlimited-container': 'a container without a limit can fill the pod',
   restart: 'an earlier run may have left files in memory',
   leftovers: 'the pod holds memory outside its containers',
 };

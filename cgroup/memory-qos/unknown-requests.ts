@@ -3,7 +3,7 @@
 
 import { MIB } from '#config/numbers/bytes.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
-import { lowProtection, minProtection, podClaimant } from './protection.ts';
+import { isSafe, lowProtection, minProtection, podClaimant } from './protection.ts';
 
 /** Marks a value of this pod or its containers if it depends on their requests. */
 export function markedIfUnknown(value: DesiredValue, pod: QosPod, inputs: QosInputs): DesiredValue {
@@ -12,12 +12,19 @@ export function markedIfUnknown(value: DesiredValue, pod: QosPod, inputs: QosInp
     : value;
 }
 
-function dependsOnRequest({ file, isOuter }: DesiredValue, pod: QosPod, inputs: QosInputs): boolean {
+function dependsOnRequest({ file, level, isOuter }: DesiredValue, pod: QosPod, inputs: QosInputs): boolean {
   const { policy } = inputs;
   const { overrides = {} } = pod;
   const withRequest = { ...podClaimant(pod), requestBytes: MIB };
   switch (file) {
     case 'memory.min':
+      if (
+        level === 'container' &&
+        pod.sandbox === undefined &&
+        pod.limitSharedBy !== undefined &&
+        isSafe(pod, inputs)
+      )
+        return false;
       return minProtection(pod, withRequest, inputs).limit !== 0n;
     case 'memory.low':
       return lowProtection(pod, withRequest, inputs).limit !== 0n;

@@ -61,10 +61,7 @@ export class ReclaimableScan {
 
   /** The clean page cache in a top-level cgroup that its effective protection covers when the whole node is short. */
   protectedCleanCache(top: string): bigint {
-    return sumOf(this.#leavesOf(this.#configured(top), undefined), ({ cgroup, min, low }) => {
-      const cache = cleanCacheIn(this.#text(cgroup, 'memory.stat'));
-      return cache - within(this.#usage(cgroup) - greatest(min, low), cache);
-    });
+    return this.#cleanCacheUnder(this.#configured(top));
   }
 
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
@@ -92,18 +89,46 @@ export class ReclaimableScan {
 
   #leavesOf(parent: Protection, except: string | undefined): readonly Protection[] {
     if ((parent.min === 0n && parent.low === 0n) || parent.cgroup === except) return [];
+    const { children } = this.#sharedOut(parent);
+    return children.length === 0 ? [parent] : children.flatMap((child) => this.#leavesOf(child, except));
+  }
+
+  #cleanCacheUnder(parent: Protection): bigint {
+    if (parent.min === 0n && parent.low === 0n) return 0n;
+    const { children, rest } = this.#sharedOut(parent);
+    const ofChildren = sumOf(children, (child) => this.#cleanCacheUnder(child));
+    const restBytes = children.length === 0 ? greatest(parent.min, parent.low) : greatest(rest.min, rest.low);
+    if (restBytes === 0n) return ofChildren;
+    const cleanIn = ({ cgroup }: Protection): bigint => cleanCacheIn(this.#text(cgroup, 'memory.stat'));
+    const cache = greatest(cleanIn(parent) - sumOf(children, cleanIn), 0n);
+    return ofChildren + cache - within(rest.usage - restBytes, cache);
+  }
+
+  /**
+   * The effective protection of a cgroup's children, and of the `rest` of its usage. That is charged to removed children, such as a
+   * container's earlier run, and they share a surplus like any other.
+   */
+  #sharedOut(parent: Protection): {
+    readonly children: readonly Protection[];
+    readonly rest: Readonly<Record<'usage' | 'min' | 'low', bigint>>;
+  } {
     const children = this.#children(parent.cgroup).map((child) => this.#configured(child));
-    if (children.length === 0) return [parent];
+    const usage = this.#usage(parent.cgroup);
+    const restUsage = greatest(usage - sumOf(children, (child) => this.#usage(child.cgroup)), 0n);
     const shares = (knob: 'min' | 'low'): readonly bigint[] =>
       effectiveOfChildren(
-        { usage: this.#usage(parent.cgroup), effective: parent[knob] },
-        children.map((child) => ({ usage: this.#usage(child.cgroup), value: child[knob] })),
+        { usage, effective: parent[knob] },
+        [
+          ...children.map((child) => ({ usage: this.#usage(child.cgroup), value: child[knob] })),
+          { usage: restUsage, value: 0n },
+        ],
         this.#isRecursive,
       );
     const [mins, lows] = [shares('min'), shares('low')];
-    return children.flatMap(({ cgroup }, at) =>
-      this.#leavesOf({ cgroup, min: mins[at] ?? 0n, low: lows[at] ?? 0n }, except),
-    );
+    return {
+      children: children.map(({ cgroup }, at) => ({ cgroup, min: mins[at] ?? 0n, low: lows[at] ?? 0n })),
+      rest: { usage: restUsage, min: mins.at(-1) ?? 0n, low: lows.at(-1) ?? 0n },
+    };
   }
 
   #configured(cgroup: string): Protection {

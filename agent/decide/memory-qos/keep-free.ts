@@ -40,20 +40,26 @@ export interface Reclaim {
   readonly requests: readonly ReclaimRequest[];
 }
 
-/** The requests that bring free memory up to `keepFreeBytes`, or as near as the unprotected page cache allows. */
+/**
+ * The requests that bring free memory up to `keepFreeBytes`, or as near as the unprotected page cache allows. The `paused`
+ * cgroups cannot be asked for now.
+ */
 export function reclaimToKeepFree(
   keepFreeBytes: bigint,
   { freeBytes, cleanCacheBytes }: FreeMemory,
   cgroups: readonly CgroupCache[],
+  paused: ReadonlySet<string> = new Set(),
 ): Reclaim {
-  const unprotectedBytes = sumOf(cgroups, (one) => one.unprotectedBytes);
-  // The root cgroup's own cache, or that of the host around a node that is a container. Nothing can be asked for it, so it would
-  // grow into whatever the cgroups give up.
-  const unreachableBytes = cleanCacheBytes - sumOf(cgroups, (one) => one.cleanCacheBytes);
+  const askable = cgroups.filter(({ cgroup }) => !paused.has(cgroup));
+  const unprotectedBytes = sumOf(askable, (one) => one.unprotectedBytes);
+  // This includes the root cgroup's own cache, and that of the host around a node that is a container. It would grow into
+  // whatever the others give up.
+  const unreachableBytes =
+    cleanCacheBytes - unprotectedBytes - sumOf(cgroups, (one) => one.cleanCacheBytes - one.unprotectedBytes);
   if (unprotectedBytes <= greatest(unreachableBytes, 0n)) return { goalBytes: 0n, requests: [] };
   const goalBytes = greatest(least(keepFreeBytes, (freeBytes + unprotectedBytes) / ROOM_DIVISOR), 0n);
   const lackBytes = least(goalBytes - freeBytes, unprotectedBytes);
-  const requests = cgroups.flatMap(({ cgroup, unprotectedBytes: ownBytes }) =>
+  const requests = askable.flatMap(({ cgroup, unprotectedBytes: ownBytes }) =>
     requestsOf(cgroup, (lackBytes * ownBytes) / unprotectedBytes),
   );
   return { goalBytes, requests };

@@ -8,6 +8,7 @@ import { containerMin, isSafe } from '#cgroup/memory-qos/protection.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { greatest, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { hasMemoryVolume } from '../pods/pod.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
 import { podLevelMemoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
 
 /** What every pod holds outside its containers, for its sandbox. */
@@ -15,7 +16,9 @@ const SANDBOX_BYTES = MIB;
 
 /** What shares the pod's limit, by its spec and status. Those show it before the memory is taken, and need no reading. */
 export function limitSharer(pod: Pod): LimitSharer | undefined {
-  if (podMemoryLimitBytes(pod) === null) return undefined;
+  // A runtime lists an ephemeral container like any other, and shows no pod-level limit. The pod's class still shows that it has one.
+  if (podMemoryLimitBytes(pod) === null)
+    return qosClassInForce(pod) === 'Guaranteed' ? 'unlimited-container' : undefined;
   if (podLevelMemoryLimitBytes(pod) !== null) return 'pod-level-limit';
   if (hasMemoryVolume(pod)) return 'memory-volume';
   if (pod.containers.some(({ type }) => type === 'ephemeral')) return 'ephemeral-container';

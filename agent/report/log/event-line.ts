@@ -69,7 +69,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'oom-kill':
       return { level: 'warning', text: oomText(event) };
     case 'keep-free':
-      return keepFreeLine(event);
+      return keepFreeLine(event, mode);
     case 'reclaim':
       return reclaimLine(event);
     case 'ladder':
@@ -106,9 +106,12 @@ function forecastLine(event: EventOf<'forecast'>): Line {
   return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
 }
 
-function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>): Line {
+function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>, mode: AgentMode): Line {
   if (state === 'stopped')
-    return { level: 'notice', text: `memory is no longer kept free, because ${because}` };
+    return {
+      level: 'notice',
+      text: `memory ${mode === 'enforce' ? 'is no longer' : 'would not be'} kept free, because ${because}`,
+    };
   const what = `up to ${humanBytes(bytes)} of memory free by reclaiming unprotected page cache, so that memory.low holds under the multi-generational LRU`;
   return { level: 'info', text: `${state === 'wanted' ? 'would keep' : 'keeping'} ${what}` };
 }

@@ -52,8 +52,10 @@ export class FreeMemoryKeeper {
   #isWriting = false;
   /** Ends the looks that the last tick has started. */
   #looks: AbortController | undefined;
-  /** The cgroup whose memory.reclaim could not be written. */
-  #failedCgroup: string | undefined;
+  /** The cgroups that are not asked again before the next tick. */
+  readonly #paused = new Set<string>();
+  /** Why the last write to a cgroup's memory.reclaim has failed, by cgroup. */
+  readonly #failures = new Map<string, string>();
   #bug: { readonly error: unknown } | undefined;
 
   constructor(deps: KeeperDependencies) {
@@ -73,6 +75,7 @@ export class FreeMemoryKeeper {
     const hasKept = this.#keepFreeBytes !== undefined;
     this.#keepFreeBytes = mode === 'enforce' ? bytes : undefined;
     this.#enoughBytes = bytes ?? 0n;
+    this.#paused.clear();
     // The first look waits for a tick, by which time the protection has been written.
     if (hasKept) this.#restartLooks();
     else this.#goalBytes = bytes ?? 0n;
@@ -80,7 +83,7 @@ export class FreeMemoryKeeper {
     if (state === this.#state) return;
     this.#state = state;
     await this.#deps.reporter.event({ kind: 'keep-free', state, bytes, because: keepFree.because });
-    await this.#reportFailure(undefined);
+    for (const cgroup of this.#failures.keys()) this.#noteFailure(cgroup, undefined);
   }
 
   #restartLooks(): void {
@@ -105,47 +108,53 @@ export class FreeMemoryKeeper {
 
   /** Resolves with what is free once it has reclaimed; undefined if the next look has to wait for a tick. */
   async #look(atMs: number): Promise<bigint | undefined> {
-    const { reader } = this.#deps;
+    const { reader, signal } = this.#deps;
     const keepFreeBytes = this.#keepFreeBytes;
     const memory = keepFreeBytes === undefined ? undefined : reader.memory(atMs);
     if (keepFreeBytes === undefined || memory === undefined) return undefined;
     const { freeBytes } = memory;
     if (!isLacking(keepFreeBytes, freeBytes)) this.#goalBytes = keepFreeBytes;
     if (!isLacking(this.#enoughBytes, freeBytes)) return freeBytes;
-    const { goalBytes, requests } = reclaimToKeepFree(keepFreeBytes, memory, reader.cgroups(atMs));
+    const { goalBytes, requests } = reclaimToKeepFree(
+      keepFreeBytes,
+      memory,
+      reader.cgroups(atMs),
+      this.#paused,
+    );
     const reachedBytes = freeBytes + sumOf(requests, ({ bytes }) => bytes);
     this.#goalBytes = goalBytes;
     this.#enoughBytes = least(goalBytes, reachedBytes);
     if (goalBytes === 0n) return undefined;
-    for (const request of requests) if (!(await this.#write(request))) return undefined;
+    for (const request of requests) {
+      if (this.#keepFreeBytes === undefined || signal.aborted || this.#deps.mustYield()) return undefined;
+      // The other cgroups are asked at the next look, by their new proportions.
+      if (!(await this.#write(request))) return freeBytes;
+    }
     return reachedBytes;
   }
 
-  /** Resolves with whether the next request may follow at once. */
+  /** Resolves with whether the kernel has done just what was asked. Otherwise the cgroup is paused. */
   async #write(request: ReclaimRequest): Promise<boolean> {
     const deps = this.#deps;
     const { cgroup, bytes } = request;
-    if (this.#keepFreeBytes === undefined || deps.signal.aborted || deps.mustYield()) return false;
     const lowEvents = deps.reader.lowEvents(cgroup);
     this.#isWriting = true;
     const result = await deps.reclaim(request);
     this.#isWriting = false;
-    if (result.kind === 'failed') {
-      void this.#reportFailure({ cgroup, error: result.error });
-      return false;
-    }
-    if (cgroup === this.#failedCgroup) void this.#reportFailure(undefined);
+    this.#noteFailure(cgroup, result.kind === 'failed' ? result.error : undefined);
     if (result.kind === 'reclaimed') this.#reclaimedBytes += bytes;
-    // Otherwise the cgroup had less unprotected cache than it seemed.
     const isAsExpected = result.kind === 'reclaimed' && deps.reader.lowEvents(cgroup) === lowEvents;
-    if (!isAsExpected) deps.reader.forget(cgroup);
+    if (!isAsExpected) this.#paused.add(cgroup);
+    // The cgroup had less unprotected cache than it seemed.
+    if (!isAsExpected && result.kind !== 'failed') deps.reader.forget(cgroup);
     return isAsExpected;
   }
 
-  #reportFailure(failure: { readonly cgroup: string; readonly error: string } | undefined): Promise<void> {
-    this.#failedCgroup = failure?.cgroup;
-    const message =
-      failure && `${failure.error}; protected pods can lose page cache while the node is full; ${REMEDY}`;
-    return this.#deps.reporter.reportFailure('keep-free', message);
+  #noteFailure(cgroup: string, error: string | undefined): void {
+    if (error === undefined) this.#failures.delete(cgroup);
+    else this.#failures.set(cgroup, error);
+    const [first] = this.#failures.values();
+    const message = first && `${first}; protected pods can lose page cache while the node is full; ${REMEDY}`;
+    void this.#deps.reporter.reportFailure('keep-free', message);
   }
 }

@@ -6,7 +6,10 @@ const MIB = 2 ** 20;
 const bytes = (mib: number) => BigInt(mib * MIB);
 
 /** Each cgroup has 500Mi of protected cache besides its unprotected cache. Amounts are in Mi. */
-function decided({ keepFree = 100, free = 0, elsewhere = 0 }, unprotected: Record<string, number>) {
+function decided(
+  { keepFree = 100, free = 0, elsewhere = 0, paused = '' },
+  unprotected: Record<string, number>,
+) {
   const cgroups = Object.entries(unprotected).map(([cgroup, mib]) => ({
     cgroup,
     cleanCacheBytes: bytes(500 + mib),
@@ -14,7 +17,7 @@ function decided({ keepFree = 100, free = 0, elsewhere = 0 }, unprotected: Recor
   }));
   const cleanCacheBytes = cgroups.reduce((sum, one) => sum + one.cleanCacheBytes, bytes(elsewhere));
   const memory = { freeBytes: bytes(free), cleanCacheBytes };
-  const { goalBytes, requests } = reclaimToKeepFree(bytes(keepFree), memory, cgroups);
+  const { goalBytes, requests } = reclaimToKeepFree(bytes(keepFree), memory, cgroups, new Set([paused]));
   const asked: Record<string, number> = {};
   for (const request of requests)
     asked[request.cgroup] = (asked[request.cgroup] ?? 0) + Number(request.bytes) / MIB;
@@ -45,6 +48,12 @@ describe('keeping memory free', () => {
   it('keeps nothing free while most unprotected cache lies where it cannot ask', () => {
     expect(decided({ elsewhere: 401 }, { kubepods: 400 })).toMatchObject({ goal: 0, asked: {} });
     expect(decided({ elsewhere: 399 }, { kubepods: 400 })).toMatchObject({ goal: 100 });
+  });
+
+  it('goes on without a paused cgroup, unless that has most of the unprotected cache', () => {
+    const unprotected = { 'init.scope': 30, kubepods: 900 };
+    expect(decided({ paused: 'init.scope' }, unprotected).asked).toEqual({ kubepods: 100 });
+    expect(decided({ paused: 'kubepods' }, unprotected).asked).toEqual({});
   });
 
   it('keeps nothing free if all cache is protected', () => {

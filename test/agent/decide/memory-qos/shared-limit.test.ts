@@ -64,6 +64,20 @@ describe("a container's memory.min under protection: safe", () => {
     expect(mins(parts)).toEqual([180, 180]);
   });
 
+  it('is removed from a pod whose debug container the runtime lists, although the requests are then not known', () => {
+    const listed = podOf({
+      metadata: { uid: 'u1' },
+      spec: { containers: [container('app', SIZE, SIZE), container('debugger')] },
+      status: { qosClass: 'Guaranteed', containerStatuses: [RUNNING] },
+    });
+    const pod = { ...listed, hasUnknownRequests: true } as const;
+    const written = (policy: object) =>
+      desiredLimits(planInputs([], { policy: { ...SAFE, ...policy } }), treeOf([listed]))([pod], 0)
+        .values.filter((one) => one.pod !== null && one.cgroup !== null && one.file === 'memory.min')
+        .map((one) => [one.container, one.desired]);
+    expect([written({}), written({ protection: 'kubelet' })]).toEqual([[['app', 0n]], []]);
+  });
+
   it('is left to a Burstable pod under Hard only if that pod has a limit to reach', () => {
     const burstable = (limits: object) =>
       mins({

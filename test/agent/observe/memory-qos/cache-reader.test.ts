@@ -57,6 +57,20 @@ describe('unprotected page cache', () => {
     expect(unprotected()).toEqual({ kubepods: mib, 'system.slice': 80 });
   });
 
+  it.each([
+    [true, 0],
+    [false, 900],
+  ])(
+    "counts the cache of a container's earlier run as its pod's, with memory_recursiveprot %s",
+    (memoryRecursiveProt, mib) => {
+      const { set, unprotected } = node({ memoryRecursiveProt });
+      set('kubepods', { anon: 100, cache: 950, low: 1100 });
+      set('kubepods/db', { anon: 100, cache: 950, low: 2000 });
+      set('kubepods/db/app', { anon: 100, cache: 50, low: 2000 });
+      expect(unprotected()).toEqual({ kubepods: mib });
+    },
+  );
+
   it('is not known for a cgroup without the memory controller', () => {
     const { cgroups, unprotected } = node();
     cgroups.write('other/cgroup.procs', '');
