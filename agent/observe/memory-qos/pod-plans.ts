@@ -7,7 +7,7 @@ import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
 import { skippedContainerWarnings } from '#agent/decide/memory-qos/skipped-containers.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
-import type { Pod } from '#agent/model/pod.ts';
+import { isStopped, type Pod } from '#agent/model/pod.ts';
 import { podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
@@ -73,7 +73,7 @@ export class PodPlans {
     const planned = entries.flatMap((entry) => entry.planned);
     return {
       pods: planned.map(({ qos }) => qos),
-      values: planned.flatMap(({ values }) => values),
+      values: entries.flatMap(writableValues),
       snapshot,
       sizeOf: sizesIn(entries),
       ofLimits: planned.flatMap(({ warnings }) => warnings),
@@ -129,6 +129,13 @@ export class PodPlans {
       ineffective: ineffectiveValueWarnings(qos, context),
     };
   }
+}
+
+/** A container that is not running has no cgroup, so its values would only count as missing. */
+function writableValues({ pod, planned }: ResolvedPod): readonly DesiredValue[] {
+  const values = planned.flatMap((one) => one.values);
+  const stopped = pod.containers.filter(isStopped).map(({ name }) => name);
+  return stopped.length === 0 ? values : values.filter(({ container }) => !stopped.includes(container ?? ''));
 }
 
 function unresolvedCgroups(

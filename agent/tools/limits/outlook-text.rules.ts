@@ -100,7 +100,8 @@ function outlookText(one: ThrottledCgroup): string {
   const high = `a memory.high of ${preciseBytes(highBytes)}`;
   if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
   const atLeast = neededAtMostBytes === undefined ? '' : 'at least ';
-  const needs = neededBytes === undefined ? '' : ` and it needs ${atLeast}${preciseBytes(neededBytes)}`;
+  const needs =
+    neededBytes === undefined ? '' : `, of which it cannot give up ${atLeast}${preciseBytes(neededBytes)}`;
   const uses = `its memory.current is ${preciseBytes(usedBytes)}${needs}`;
   switch (outcome) {
     case 'stalls':

@@ -51,7 +51,12 @@ async function healthyNode(mode: string) {
   });
   const isReady = (state: State): boolean =>
     mode === 'enforce' ? isWritten(state) : state.memoryQos !== null;
-  await agent.untilState(() => answerOf({ socketPath }, '/state', 'GET'), isReady, 'its values');
+  const state = await agent.untilState(
+    () => answerOf({ socketPath }, '/state', 'GET'),
+    isReady,
+    'its values',
+  );
+  expect(state.memoryQos?.missing).toBe(0);
   /** The output of a command. It is repeated if a busy agent has missed the command's deadline. */
   const ask = async (...args: readonly string[]): Promise<string> => {
     let text = '';

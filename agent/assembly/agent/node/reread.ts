@@ -45,7 +45,7 @@ export function reread(agent: RunningAgent): Reread {
   return {
     ...own,
     awaited: whole.awaited,
-    error: `${whole.error}; changes to nodeqos.yaml still take effect`,
+    error: `this concerns only the kubelet's settings, and changes to nodeqos.yaml still take effect: ${whole.error}`,
   };
 }
 

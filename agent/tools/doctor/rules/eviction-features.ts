@@ -47,7 +47,8 @@ export function idleEvictions(facts: DoctorFacts): DoctorFeature | undefined {
   const { eviction, mode } = own.settings;
   if (own.agent?.evictions === 'on') return undefined;
   const because = enforcedMode(facts, chosenEvictor(facts)).because ?? '';
-  if (!eviction.enabled) return no(EVICTIONS, because);
+  if (!eviction.enabled)
+    return no(EVICTIONS, kubelet.evidence === undefined ? because : `${because}; the kubelet still evicts`);
   if (isEvictionUnwanted({ eviction, kubelet: kubelet.evidence }))
     return yes(EVICTIONS, `only logged: ${because}`);
   if ((own.agent?.mode ?? mode) === 'enforce' || eviction.alongsideKubelet === 'act') return undefined;

@@ -151,7 +151,7 @@ function stateText(
 
 function verdictLines({ verdict, overStorageLimit, assumes = [], agent }: NodeStatus): readonly string[] {
   if (verdict === undefined) return [];
-  const isHypothetical = agent !== null && agent !== undefined && agent.evictions !== 'on';
+  const isHypothetical = agent?.evictions !== 'on';
   return [
     ...storageLimitLines(overStorageLimit, isHypothetical),
     verdictSentence(verdict, isHypothetical),

@@ -66,7 +66,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The configuration on disk is invalid, so the next start will fail
+            summary: The configuration on disk is invalid, so the next start may fail
         - alert: NodeqosDown
           expr: up{job=~"(.+/)?nodeqos"} == 0
           for: 5m
