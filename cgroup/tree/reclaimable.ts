@@ -59,9 +59,12 @@ export class ReclaimableScan {
     return { minBytes, lowBytes, cacheUnderMin };
   }
 
-  /** The clean page cache in a top-level cgroup that its effective protection covers when the whole node is short. */
-  protectedCleanCache(top: string): bigint {
-    return this.#cleanCacheUnder(this.#configured(top));
+  /**
+   * The clean page cache in a top-level cgroup that its effective protection covers. Without `countsSurplus`, the part of its own
+   * value that no child claims protects nothing, as in a write to its memory.reclaim.
+   */
+  protectedCleanCache(top: string, countsSurplus: boolean): bigint {
+    return this.#cleanCacheUnder(this.#configured(top), countsSurplus && this.#isRecursive);
   }
 
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
@@ -93,9 +96,9 @@ export class ReclaimableScan {
     return children.length === 0 ? [parent] : children.flatMap((child) => this.#leavesOf(child, except));
   }
 
-  #cleanCacheUnder(parent: Protection): bigint {
+  #cleanCacheUnder(parent: Protection, sharesSurplus = this.#isRecursive): bigint {
     if (parent.min === 0n && parent.low === 0n) return 0n;
-    const { children, rest } = this.#sharedOut(parent);
+    const { children, rest } = this.#sharedOut(parent, sharesSurplus);
     const ofChildren = sumOf(children, (child) => this.#cleanCacheUnder(child));
     const restBytes = children.length === 0 ? greatest(parent.min, parent.low) : greatest(rest.min, rest.low);
     if (restBytes === 0n) return ofChildren;
@@ -108,7 +111,10 @@ export class ReclaimableScan {
    * The effective protection of a cgroup's children, and of the `rest` of its usage. That is charged to removed children, such as a
    * container's earlier run, and they share a surplus like any other.
    */
-  #sharedOut(parent: Protection): {
+  #sharedOut(
+    parent: Protection,
+    sharesSurplus = this.#isRecursive,
+  ): {
     readonly children: readonly Protection[];
     readonly rest: Readonly<Record<'usage' | 'min' | 'low', bigint>>;
   } {
@@ -122,7 +128,7 @@ export class ReclaimableScan {
           ...children.map((child) => ({ usage: this.#usage(child.cgroup), value: child[knob] })),
           { usage: restUsage, value: 0n },
         ],
-        this.#isRecursive,
+        sharesSurplus,
       );
     const [mins, lows] = [shares('min'), shares('low')];
     return {

@@ -1,6 +1,7 @@
 import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free.ts';
 import { isSurveyCurrent, type Survey } from '#agent/decide/memory-qos/rest.ts';
 import { directoriesIn, textOf } from '#cgroup/tree/file-tree.ts';
+import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { cleanCacheIn, ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { greatest, sumOf } from '#config/numbers/bytes.ts';
@@ -11,16 +12,21 @@ import type { NodeRoot } from '../node/root.ts';
 /** The watermarks change only with a sysctl or the size of the memory, and reading them takes each zone's lock. */
 const WATERMARKS_TTL_MS = 30_000;
 
+interface CacheNode {
+  readonly machine: Machine;
+  readonly layout: Pick<CgroupLayout, 'kubepods'>;
+}
+
 /** Reads what keeping memory free needs. A look at free memory is one read, and the tree is walked only when a survey is outdated. */
 export class CacheReader {
   readonly #root: Pick<NodeRoot, 'files' | 'cgroups'>;
-  readonly #machine: () => Machine;
+  readonly #node: () => CacheNode;
   #floor: { readonly bytes: bigint; readonly atMs: number } | undefined;
   #surveys: ReadonlyMap<string, Survey> = new Map();
 
-  constructor(root: Pick<NodeRoot, 'files' | 'cgroups'>, machine: () => Machine) {
+  constructor(root: Pick<NodeRoot, 'files' | 'cgroups'>, node: () => CacheNode) {
     this.#root = root;
-    this.#machine = machine;
+    this.#node = node;
   }
 
   /** The node's free memory and clean page cache; undefined if /proc/meminfo cannot be read. */
@@ -30,7 +36,7 @@ export class CacheReader {
     const freeBytes = meminfo.get('MemFree');
     if (freeBytes === undefined) return undefined;
     if (this.#floor === undefined || atMs - this.#floor.atMs >= WATERMARKS_TTL_MS)
-      this.#floor = { bytes: readKswapdFloorBytes(files, meminfo, this.#machine()), atMs };
+      this.#floor = { bytes: readKswapdFloorBytes(files, meminfo, this.#node().machine), atMs };
     const total = (...keys: readonly string[]): bigint => sumOf(keys, meminfo.get);
     return {
       freeBytes: freeBytes - this.#floor.bytes,
@@ -57,7 +63,8 @@ export class CacheReader {
 
   #read(cgroup: string, atMs: number): { readonly cache: CgroupCache; readonly survey: Survey } | undefined {
     const { cgroups } = this.#root;
-    const { pageSizeBytes, memoryRecursiveProt = false } = this.#machine();
+    const { machine, layout } = this.#node();
+    const { pageSizeBytes, memoryRecursiveProt = false } = machine;
     const stat = textOf(cgroups, `${cgroup}/memory.stat`);
     if (stat === '') return undefined;
     const cleanCacheBytes = cleanCacheIn(stat);
@@ -70,7 +77,12 @@ export class CacheReader {
     };
     let survey = this.#surveys.get(cgroup);
     if (survey === undefined || !isSurveyCurrent(survey, now)) {
-      const protectedBytes = new ReclaimableScan(cgroups, memoryRecursiveProt).protectedCleanCache(cgroup);
+      // The surplus of kubepods is its pods' room to grow. Whoever floods the cache only borrows it.
+      const countsSurplus = cgroup !== layout.kubepods;
+      const protectedBytes = new ReclaimableScan(cgroups, memoryRecursiveProt).protectedCleanCache(
+        cgroup,
+        countsSurplus,
+      );
       survey = { ...now, protectedBytes, unprotectedBytes: cleanCacheBytes - protectedBytes };
     }
     const unprotectedBytes = greatest(cleanCacheBytes - survey.protectedBytes, 0n);

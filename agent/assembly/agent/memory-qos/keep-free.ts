@@ -19,7 +19,7 @@ export function freeMemoryKeeper(daemon: Daemon, queue: WriteQueue): FreeMemoryK
         : { because: 'Memory QoS is turned off' };
       return { mode: settings.mode, keepFree };
     },
-    reader: new CacheReader(root, () => daemon.inputs.node.machine),
+    reader: new CacheReader(root, () => daemon.inputs.node),
     reclaim: async ({ cgroup, bytes }) => {
       const inode = root.cgroups.inodeOf(cgroup);
       if (inode === undefined) return { kind: 'vanished', error: `${cgroup} is gone` };

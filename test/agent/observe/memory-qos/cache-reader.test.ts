@@ -6,7 +6,10 @@ const MIB = 2 ** 20;
 
 function node({ memoryRecursiveProt = true } = {}) {
   const [files, cgroups] = [new FakeTree(), new FakeTree()];
-  const reader = new CacheReader({ files, cgroups }, () => ({ pageSizeBytes: 4096, memoryRecursiveProt }));
+  const reader = new CacheReader({ files, cgroups }, () => ({
+    machine: { pageSizeBytes: 4096, memoryRecursiveProt },
+    layout: { kubepods: 'kubepods' },
+  }));
   /** Amounts are in Mi, and include those of the descendants. */
   const set = (cgroup: string, { anon = 0, cache = 0, dirty = 0, min = 0, low = 0, stolen = 0 }) => {
     const stat = { inactive_file: cache * MIB, file_dirty: dirty * MIB, pgsteal: stolen * 256 };
@@ -51,7 +54,8 @@ describe('unprotected page cache', () => {
   ])('goes by the effective protection, with memory_recursiveprot %s', (memoryRecursiveProt, mib) => {
     const { set, unprotected } = node({ memoryRecursiveProt });
     set('kubepods', { cache: 100, low: 100 });
-    set('kubepods/db', { cache: 100 });
+    set('kubepods/db', { cache: 100, low: 100 });
+    set('kubepods/db/app', { cache: 100 });
     set('system.slice', { cache: 80 });
     set('system.slice/containerd.service', { cache: 80, low: 80 });
     expect(unprotected()).toEqual({ kubepods: mib, 'system.slice': 80 });
@@ -70,6 +74,14 @@ describe('unprotected page cache', () => {
       expect(unprotected()).toEqual({ kubepods: mib });
     },
   );
+
+  it('includes what a flood borrows of the room that kubepods has for its pods to grow', () => {
+    const { set, unprotected } = node();
+    set('kubepods', { cache: 250, low: 200 });
+    set('kubepods/db', { cache: 100, low: 500 });
+    set('kubepods/flood', { cache: 150 });
+    expect(unprotected()).toEqual({ kubepods: 150 });
+  });
 
   it('is not known for a cgroup without the memory controller', () => {
     const { cgroups, unprotected } = node();
