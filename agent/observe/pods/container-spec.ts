@@ -80,7 +80,8 @@ function statusesByName(statuses: readonly Fields[]): ReadonlyMap<string, Contai
 function statusOf(status: Fields): ContainerStatus {
   const containerId = containerIdOf(status.text('containerID') ?? '');
   const state = status.map('state');
-  const [terminated, isWaiting] = [state.has('terminated'), state.has('waiting')];
+  const terminated = state.has('terminated');
+  const isWaiting = !terminated && state.has('waiting');
   const requests = readStatusRequests(status);
   return { containerId, terminated, isWaiting, requests, past: readContainerPast(status) };
 }

@@ -149,9 +149,11 @@ function stateText(
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-function verdictLines({ verdict, overStorageLimit, assumes = [], agent }: NodeStatus): readonly string[] {
+function verdictLines(status: NodeStatus): readonly string[] {
+  const { verdict, overStorageLimit, assumes = [], agent, hasKubelet } = status;
   if (verdict === undefined) return [];
-  const isHypothetical = agent?.evictions !== 'on';
+  // Without a running agent, the thresholds are the kubelet's to act on, if there is one.
+  const isHypothetical = agent ? agent.evictions !== 'on' : hasKubelet !== true;
   return [
     ...storageLimitLines(overStorageLimit, isHypothetical),
     verdictSentence(verdict, isHypothetical),

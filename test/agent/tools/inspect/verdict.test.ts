@@ -24,7 +24,9 @@ describe('on a node whose listed pods are all within their requests', () => {
   it.each([['rank'], ['explain', 'default/web'], ['status']])('%s names no victim', async (...command) => {
     const node = await shortNode();
     const text = unwrapped((await node.run(...command, '--pods', node.list(WITHIN))).stdout);
-    expect(text).toContain(`Now that memory.available meets its hard threshold, no pod is evicted: ${why}`);
+    // Only status knows that this node has neither a kubelet nor an agent to evict anything.
+    const evicted = command[0] === 'status' ? 'would be evicted' : 'is evicted';
+    expect(text).toContain(`Now that memory.available meets its hard threshold, no pod ${evicted}: ${why}`);
     expect(text).toContain(ASSUMED);
     expect(text).not.toMatch(/evicted first|first to be evicted/);
   });
