@@ -14,6 +14,16 @@ export interface ProtectedCache {
   readonly cacheUnderMin: ReadonlyMap<string, bigint>;
 }
 
+export interface PageCache {
+  /** Reclaim can drop it without waiting for the disk. */
+  readonly cleanBytes: bigint;
+  /** Dirty or under writeback. */
+  readonly dirtyBytes: bigint;
+}
+
+/** The part of a cgroup's page cache that is being counted. */
+type CacheIn = (cache: PageCache) => bigint;
+
 interface Protection {
   readonly cgroup: string;
   readonly min: bigint;
@@ -60,11 +70,14 @@ export class ReclaimableScan {
   }
 
   /**
-   * The clean page cache in a top-level cgroup that its effective protection covers. Without `countsSurplus`, the part of its own
-   * value that no child claims protects nothing, as in a write to its memory.reclaim.
+   * The page cache in a top-level cgroup that its effective protection covers. Without `countsSurplus`, the part of its own value
+   * that no child claims protects nothing, as in a write to its memory.reclaim.
    */
-  protectedCleanCache(top: string, countsSurplus: boolean): bigint {
-    return this.#cleanCacheUnder(this.#configured(top), countsSurplus && this.#isRecursive);
+  protectedPageCache(top: string, countsSurplus: boolean): PageCache {
+    const covered = (cacheIn: CacheIn): bigint =>
+      this.#cacheUnder(this.#configured(top), cacheIn, countsSurplus && this.#isRecursive);
+    const cleanBytes = covered((cache) => cache.cleanBytes);
+    return { cleanBytes, dirtyBytes: covered((cache) => cache.cleanBytes + cache.dirtyBytes) - cleanBytes };
   }
 
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
@@ -96,14 +109,14 @@ export class ReclaimableScan {
     return children.length === 0 ? [parent] : children.flatMap((child) => this.#leavesOf(child, except));
   }
 
-  #cleanCacheUnder(parent: Protection, sharesSurplus = this.#isRecursive): bigint {
+  #cacheUnder(parent: Protection, cacheIn: CacheIn, sharesSurplus = this.#isRecursive): bigint {
     if (parent.min === 0n && parent.low === 0n) return 0n;
     const { children, rest } = this.#sharedOut(parent, sharesSurplus);
-    const ofChildren = sumOf(children, (child) => this.#cleanCacheUnder(child));
+    const ofChildren = sumOf(children, (child) => this.#cacheUnder(child, cacheIn));
     const restBytes = children.length === 0 ? greatest(parent.min, parent.low) : greatest(rest.min, rest.low);
     if (restBytes === 0n) return ofChildren;
-    const cleanIn = ({ cgroup }: Protection): bigint => cleanCacheIn(this.#text(cgroup, 'memory.stat'));
-    const cache = greatest(cleanIn(parent) - sumOf(children, cleanIn), 0n);
+    const held = ({ cgroup }: Protection): bigint => cacheIn(pageCacheIn(this.#text(cgroup, 'memory.stat')));
+    const cache = greatest(held(parent) - sumOf(children, held), 0n);
     return ofChildren + cache - within(rest.usage - restBytes, cache);
   }
 
@@ -183,10 +196,11 @@ export class ReclaimableScan {
   }
 }
 
-/** The page cache in a memory.stat that reclaim can drop without waiting for the disk. */
-export function cleanCacheIn(stat: string): bigint {
+/** The page cache in a memory.stat. */
+export function pageCacheIn(stat: string): PageCache {
   const total = (...keys: readonly string[]): bigint => sumOf(keys, (key) => flatKeyedValue(stat, key));
-  return greatest(total('active_file', 'inactive_file') - total('file_dirty', 'file_writeback'), 0n);
+  const dirtyBytes = total('file_dirty', 'file_writeback');
+  return { cleanBytes: greatest(total('active_file', 'inactive_file') - dirtyBytes, 0n), dirtyBytes };
 }
 
 /** `bytes`, but no less than 0 and no more than `most`. */

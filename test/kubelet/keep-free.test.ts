@@ -12,7 +12,7 @@ import { useWholeCluster } from './whole-cluster.ts';
 
 const DATABASE_MIB = 128;
 const ARCHIVE_MIB = 768;
-const ROUNDS = 5;
+const ROUNDS = 4;
 const AGENT_SET = '/apis/apps/v1/namespaces/nodeqos/daemonsets/nodeqos';
 
 function podWithData(name: string, script: string, resources: Resources = {}): Workload {
@@ -27,13 +27,17 @@ const DATABASE = podWithData(
   { requests: { memory: '192Mi' } },
 );
 
-/** Whenever /data/flood appears, it goes round a large file, reading each part twice, and then removes that marker. */
+/**
+ * Whenever /data/flood appears, it goes round a large file, reading each part twice, and then removes that marker. The file is
+ * sparse, so the pauses stand in for a disk.
+ */
 const NEIGHBOUR = podWithData(
   'neighbour',
   `while :; do
     until [ -e /data/flood ]; do sleep 1; done
-    for at in $(for round in $(seq ${ROUNDS}); do seq 0 32 ${ARCHIVE_MIB - 1}; done); do
-      for pass in 1 2; do dd if=/data/archive of=/dev/null bs=1M skip=$at count=32 2>/dev/null; done
+    for at in $(for round in $(seq ${ROUNDS}); do seq 0 8 ${ARCHIVE_MIB - 1}; done); do
+      for pass in 1 2; do dd if=/data/archive of=/dev/null bs=1M skip=$at count=8 2>/dev/null; done
+      sleep 0.03
     done
     rm /data/flood
   done`,

@@ -26,6 +26,8 @@ export interface CgroupCache {
   readonly cleanCacheBytes: bigint;
   /** The part of that cache beyond the effective protection. */
   readonly unprotectedBytes: bigint;
+  /** Unprotected cache that cannot be asked for until it has been written back. */
+  readonly unprotectedDirtyBytes: bigint;
 }
 
 /** One write to a cgroup's memory.reclaim. */
@@ -57,7 +59,9 @@ export function reclaimToKeepFree(
   const unreachableBytes =
     cleanCacheBytes - unprotectedBytes - sumOf(cgroups, (one) => one.cleanCacheBytes - one.unprotectedBytes);
   if (unprotectedBytes <= greatest(unreachableBytes, 0n)) return { goalBytes: 0n, requests: [] };
-  const goalBytes = greatest(least(keepFreeBytes, (freeBytes + unprotectedBytes) / ROOM_DIVISOR), 0n);
+  // A pod that writes fills most of that room with dirty pages. Without them, next to nothing would be kept free beside it.
+  const roomBytes = freeBytes + unprotectedBytes + sumOf(askable, (one) => one.unprotectedDirtyBytes);
+  const goalBytes = greatest(least(keepFreeBytes, roomBytes / ROOM_DIVISOR), 0n);
   const lackBytes = least(goalBytes - freeBytes, unprotectedBytes);
   const requests = askable.flatMap(({ cgroup, unprotectedBytes: ownBytes }) =>
     requestsOf(cgroup, (lackBytes * ownBytes) / unprotectedBytes),

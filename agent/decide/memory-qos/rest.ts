@@ -3,6 +3,7 @@ import { STEPS } from '#cgroup/memory-qos/followed.ts';
 import type { FollowedNode } from '#cgroup/memory-qos/followed-node.ts';
 import { mostLentBytes } from '#cgroup/memory-qos/loans.ts';
 import { type CacheUse, idleBytes, type Need } from '#cgroup/memory-qos/need.ts';
+import type { PageCache } from '#cgroup/tree/reclaimable.ts';
 import { greatest, MIB, magnitude } from '#config/numbers/bytes.ts';
 import type { UsagePlan } from './planner.ts';
 
@@ -88,9 +89,10 @@ interface CacheMarks {
   readonly protectionBytes: bigint;
 }
 
-/** How much of a top-level cgroup's clean page cache is protected, which takes a walk over all of its descendants. */
+/** How much of a top-level cgroup's page cache is protected, which takes a walk over all of its descendants. */
 export interface Survey extends CacheMarks {
-  readonly protectedBytes: bigint;
+  readonly protectedCache: PageCache;
+  /** The clean cache beyond that. */
   readonly unprotectedBytes: bigint;
 }
 

@@ -3,7 +3,7 @@ import { isSurveyCurrent, type Survey } from '#agent/decide/memory-qos/rest.ts';
 import { directoriesIn, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
-import { cleanCacheIn, ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
+import { pageCacheIn, ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { greatest, sumOf } from '#config/numbers/bytes.ts';
 import { readKswapdFloorBytes } from '../node/available-memory.ts';
 import { type Machine, readMeminfo } from '../node/machine.ts';
@@ -67,7 +67,7 @@ export class CacheReader {
     const { pageSizeBytes, memoryRecursiveProt = false } = machine;
     const stat = textOf(cgroups, `${cgroup}/memory.stat`);
     if (stat === '') return undefined;
-    const cleanCacheBytes = cleanCacheIn(stat);
+    const { cleanBytes: cleanCacheBytes, dirtyBytes } = pageCacheIn(stat);
     const now = {
       atMs,
       turnoverBytes: cleanCacheBytes + (flatKeyedValue(stat, 'pgsteal') ?? 0n) * BigInt(pageSizeBytes),
@@ -79,13 +79,14 @@ export class CacheReader {
     if (survey === undefined || !isSurveyCurrent(survey, now)) {
       // The surplus of kubepods is its pods' room to grow. Whoever floods the cache only borrows it.
       const countsSurplus = cgroup !== layout.kubepods;
-      const protectedBytes = new ReclaimableScan(cgroups, memoryRecursiveProt).protectedCleanCache(
+      const protectedCache = new ReclaimableScan(cgroups, memoryRecursiveProt).protectedPageCache(
         cgroup,
         countsSurplus,
       );
-      survey = { ...now, protectedBytes, unprotectedBytes: cleanCacheBytes - protectedBytes };
+      survey = { ...now, protectedCache, unprotectedBytes: cleanCacheBytes - protectedCache.cleanBytes };
     }
-    const unprotectedBytes = greatest(cleanCacheBytes - survey.protectedBytes, 0n);
-    return { cache: { cgroup, cleanCacheBytes, unprotectedBytes }, survey };
+    const unprotectedBytes = greatest(cleanCacheBytes - survey.protectedCache.cleanBytes, 0n);
+    const unprotectedDirtyBytes = greatest(dirtyBytes - survey.protectedCache.dirtyBytes, 0n);
+    return { cache: { cgroup, cleanCacheBytes, unprotectedBytes, unprotectedDirtyBytes }, survey };
   }
 }

@@ -7,13 +7,14 @@ const bytes = (mib: number) => BigInt(mib * MIB);
 
 /** Each cgroup has 500Mi of protected cache besides its unprotected cache. Amounts are in Mi. */
 function decided(
-  { keepFree = 100, free = 0, elsewhere = 0, paused = '' },
+  { keepFree = 100, free = 0, elsewhere = 0, dirty = 0, paused = '' },
   unprotected: Record<string, number>,
 ) {
   const cgroups = Object.entries(unprotected).map(([cgroup, mib]) => ({
     cgroup,
     cleanCacheBytes: bytes(500 + mib),
     unprotectedBytes: bytes(mib),
+    unprotectedDirtyBytes: bytes(dirty),
   }));
   const cleanCacheBytes = cgroups.reduce((sum, one) => sum + one.cleanCacheBytes, bytes(elsewhere));
   const memory = { freeBytes: bytes(free), cleanCacheBytes };
@@ -43,6 +44,11 @@ describe('keeping memory free', () => {
 
   it('keeps at most a quarter of what is free or unprotected', () => {
     expect(decided({ free: 8 }, { kubepods: 112 })).toMatchObject({ goal: 30, asked: { kubepods: 22 } });
+  });
+
+  it("counts a writer's dirty pages for that quarter, but asks only for clean ones", () => {
+    expect(decided({ dirty: 100 }, { kubepods: 60 })).toMatchObject({ goal: 40, asked: { kubepods: 40 } });
+    expect(decided({ dirty: 150 }, { kubepods: 10 })).toMatchObject({ goal: 40, asked: { kubepods: 10 } });
   });
 
   it('keeps nothing free while most unprotected cache lies where it cannot ask', () => {

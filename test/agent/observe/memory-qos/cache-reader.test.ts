@@ -40,6 +40,16 @@ describe('unprotected page cache', () => {
     expect(unprotected()).toEqual({ kubepods: 50 + 400 + 70, 'user.slice': 30 });
   });
 
+  it("has the dirty pages of a flood apart, without those that a database's request covers", () => {
+    const { set, reader } = node();
+    set('kubepods', { cache: 350, dirty: 160, low: 200 });
+    set('kubepods/db', { cache: 200, dirty: 60, low: 200 });
+    set('kubepods/flood', { cache: 150, dirty: 100 });
+    expect(reader.cgroups(0)).toMatchObject([
+      { unprotectedBytes: BigInt(50 * MIB), unprotectedDirtyBytes: BigInt(100 * MIB) },
+    ]);
+  });
+
   it('leaves out what the asked cgroup itself protects, although the kernel would reclaim that too', () => {
     const { set, unprotected } = node();
     set('init.scope', { anon: 10, cache: 30, low: 35 });

@@ -45,7 +45,9 @@ class Node {
       cgroups: () => {
         this.cgroupReadings += 1;
         const bytes = BigInt(this.unprotectedMib * MIB);
-        return [{ cgroup: 'kubepods', cleanCacheBytes: bytes, unprotectedBytes: bytes }];
+        return [
+          { cgroup: 'kubepods', cleanCacheBytes: bytes, unprotectedBytes: bytes, unprotectedDirtyBytes: 0n },
+        ];
       },
       lowEvents: () => this.lowEvents,
       forget: (cgroup) => void this.forgotten.push(cgroup),
