@@ -74,13 +74,20 @@ export function memoryQosPolicy(
         ? 'kubelet'
         : protection,
     headroom: own.headroom,
-    ...(isSafe && own.protectServices && { protectsServices: true }),
-    ...(isSafe && { keepFree: own.keepFree ?? 'default' }),
+    ...(isSafe && safeguards(own)),
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,
     ...(kubeletMinor !== DEFAULT_MINOR && { kubeletMinor }),
   };
+}
+
+/** What `safe` does besides protecting the pods' requests. */
+function safeguards({
+  protectServices,
+  keepFree,
+}: NodeQosSettings['memoryQos']): Pick<MemoryQosPolicy, 'protectsServices' | 'keepFree'> {
+  return { ...(protectServices && { protectsServices: true }), keepFree: keepFree ?? 'default' };
 }
 
 /** Whether the kubelet's own configuration protects requests. */

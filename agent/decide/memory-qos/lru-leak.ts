@@ -32,7 +32,7 @@ export type KeepFree = { readonly bytes: bigint; readonly because?: undefined } 
  * Whether the kernel reclaims cgroups that are within their memory.low. Linux 6.1 does not take cgroups in turn yet; an older
  * release with this LRU has a backport, which may.
  */
-export function reclaimsBelowMemoryLow({ lru, kernelRelease = '' }: Kernel): boolean {
+function reclaimsBelowMemoryLow({ lru, kernelRelease = '' }: Kernel): boolean {
   return lru === 'multi-generational' && !/^6\.1(?![0-9])/.test(kernelRelease);
 }
 

@@ -1,11 +1,22 @@
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
-import type { Daemon } from '../daemon.ts';
+import type { AgentEnvironment, AgentInputs } from '../node/inputs.ts';
+import type { NodeWriteAccess } from '../write-access.ts';
+
+interface DaemonParts {
+  readonly env: AgentEnvironment;
+  /** Replaced by a reload. */
+  readonly inputs: AgentInputs;
+  readonly reporter: EventReporter;
+  readonly access: NodeWriteAccess;
+  readonly stopping: AbortController;
+}
 
 /** Connects the keeper of free memory to the daemon's node and settings. `queue` has the writes of relief and of the ladder. */
-export function freeMemoryKeeper(daemon: Daemon, queue: WriteQueue): FreeMemoryKeeper {
+export function freeMemoryKeeper(daemon: DaemonParts, queue: WriteQueue): FreeMemoryKeeper {
   const { env, reporter, access, stopping } = daemon;
   const { root, clock, ownReclaims } = env;
   return new FreeMemoryKeeper({
