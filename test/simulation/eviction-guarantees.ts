@@ -52,6 +52,8 @@ export class EvictionGuarantees {
   readonly #noEviction = new Map<string, string>();
   readonly #conditions = new Set<string>();
   #blindTicks = 0;
+  /** A dry run has chosen a pod, and that answer stands until the next sample is judged. */
+  #isChoiceStanding = false;
   seen: () => Seen = nothingSeen;
   isEnding = false;
 
@@ -217,8 +219,10 @@ export class EvictionGuarantees {
       const isOnRecord = one.waitsFor === undefined ? isSame : recorded !== undefined;
       if (!isOnRecord) this.#break(`no record says of ${one.signal}: ${one.why}`);
     }
+    if (decision.evictions.length > 0) this.#isChoiceStanding = this.#parts.duties().rules.evictions !== 'on';
+    else if (decision.thresholdsMet.every(({ signal }) => said.has(signal))) this.#isChoiceStanding = false;
     // If a recheck cancelled one eviction, the others follow with the next tick.
-    if (decision.evictions.length > 0 || this.seen().signals.length > 1) return;
+    if (decision.evictions.length > 0 || this.#isChoiceStanding || this.seen().signals.length > 1) return;
     for (const { id, signal } of decision.thresholdsMet) {
       if (!said.has(signal)) this.#break(`${id} is past its grace, nobody goes, and nothing says why`);
     }
