@@ -26,6 +26,7 @@ function statesOf({ checks }: DoctorReport, ids: readonly string[]): readonly (s
 const MISTAKES = [
   {
     file: 'nodeqos.yaml',
+    scope: '',
     make: (on: AgentOnNode) => {
       on.configure(...SETTINGS.slice(1), 'mode: dry-run', 'eviction: {enabled: nope}');
     },
@@ -33,6 +34,7 @@ const MISTAKES = [
   },
   {
     file: 'config.yaml',
+    scope: "this concerns only the kubelet's settings, and changes to nodeqos.yaml still take effect: ",
     make: (on: AgentOnNode) => {
       on.node.write(KUBELET_FILE, `${on.node.read(KUBELET_FILE)}\nmaxPods: [many\n`);
     },
@@ -40,7 +42,7 @@ const MISTAKES = [
   },
 ];
 
-describe.each(MISTAKES)('with a mistake in $file', ({ file, make, unknown }) => {
+describe.each(MISTAKES)('with a mistake in $file', ({ file, scope, make, unknown }) => {
   it.each(['kubelet', 'protect'])('status and doctor begin with the agent of profile %s', async (profile) => {
     const { on, ask, report } = nodeWithSettings();
     const agent = await on.started(['--profile', profile]);
@@ -51,7 +53,7 @@ describe.each(MISTAKES)('with a mistake in $file', ({ file, make, unknown }) => 
     const [status, doctor] = [await ask('status'), await ask('doctor')];
     expect([status.status, doctor.status]).toEqual([65, 69]);
     for (const { text, stderr } of [status, doctor]) {
-      expect(text).toMatch(new RegExp(`^Agent: enforce, PID \\d+.*? ${REJECTED}\\S*${file}`));
+      expect(text).toMatch(new RegExp(`^Agent: enforce, PID \\d+.*? ${REJECTED}${scope}\\S*${file}`));
       expect(stderr).toContain(file);
     }
     const seen = { agent: { mode: 'enforce', configurationValid: false } };
