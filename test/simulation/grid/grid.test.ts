@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { IS_FULL } from '#test/tools/sizes.ts';
 import { Player } from './referee.ts';
 import { hasToLast, type Scene, scenesOf } from './scenes.ts';
 
@@ -26,7 +25,8 @@ it.each([
   },
 );
 
-describe.each(Object.entries(scenesOf(IS_FULL)))('%s scenes', (_, scenes) => {
+// The sample. `npm run grid` plays the full size.
+describe.each(Object.entries(scenesOf(false)))('%s scenes', (_, scenes) => {
   const player = new Player();
 
   it.each(inBatches(scenes))('keep the guarantees, from scene $from', async ({ batch }) => {
