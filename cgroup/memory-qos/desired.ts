@@ -123,7 +123,7 @@ export function containerValues(
   };
   const claimant = containerClaimant(pod, container);
   const values: DesiredValue[] = [];
-  push(values, owner, 'memory.min', containerMin(pod, container, inputs));
+  push(values, owner, 'memory.min', containerMin(pod, claimant, inputs));
   push(values, owner, 'memory.low', lowProtection(pod, claimant, inputs));
   push(values, owner, 'memory.high', containerHigh(pod, container, inputs));
   push(values, owner, 'memory.swap.max', swapMax(pod, container, inputs));

@@ -1,15 +1,14 @@
 // Turns the usage-based memory.min computed in followed-node.ts into the values to write, each with its reason.
 import { humanLimit, sumOf } from '#config/numbers/bytes.ts';
-import { floorToPage, type MemoryFile } from '../tree/memory-files.ts';
+import { floorToPage } from '../tree/memory-files.ts';
 import type { FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
 import { plannedProtection } from './protection.ts';
 import { releaseRules } from './releases.ts';
 
 type FollowedValue = Pick<DesiredValue, 'desired' | 'reason' | 'followsUsage' | 'loan'>;
-type Files = Readonly<Partial<Record<MemoryFile, FollowedValue>>>;
-/** The usage-based values, by cgroup and then by file. */
-export type FollowedValues = ReadonlyMap<string, Files>;
+/** The usage-based values of one file, by cgroup. */
+export type FollowedValues = ReadonlyMap<string, FollowedValue>;
 
 /** The pod's planned protection as a one-element array; empty if the pod is BestEffort, unprotected or without a cgroup. */
 export function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
@@ -33,7 +32,7 @@ export function followedValues(node: FollowedNode, inputs: QosInputs): FollowedV
   const values = new Map(sumValues(node, inputs));
   for (const [cgroup, pod] of node.pods) {
     const min = podMin(pod, inputs.node.pageSizeBytes);
-    if (min !== undefined) values.set(cgroup, { 'memory.min': min });
+    if (min !== undefined) values.set(cgroup, min);
   }
   return values;
 }
@@ -55,13 +54,13 @@ function podMin(
 function sumValues(
   { sums, isBounded }: FollowedNode,
   { layout, node, policy }: QosInputs,
-): readonly (readonly [string, Files])[] {
-  const minOf = (...classes: readonly ('Guaranteed' | 'Burstable')[]): Files => {
+): readonly (readonly [string, FollowedValue])[] {
+  const minOf = (...classes: readonly ('Guaranteed' | 'Burstable')[]): FollowedValue => {
     const parts = classes.map((name) => (name === 'Guaranteed' ? sums.guaranteed : sums.burstable).sum);
     const desired = sumOf(parts, ({ bytes }) => floorToPage(bytes, node.pageSizeBytes));
     const wantedBytes = sumOf(parts, (part) => part.wantedBytes);
     const reason = `follows what ${classes.join(' and ')} pods use of their protection: ${humanLimit(wantedBytes)}, plus room to grow`;
-    return { 'memory.min': { desired, reason, followsUsage: true, ...(isBounded && { loan: 'bounded' }) } };
+    return { desired, reason, followsUsage: true, ...(isBounded && { loan: 'bounded' }) };
   };
   if (releaseRules(policy).isTiered) return [[layout.kubepods, minOf('Guaranteed')]];
   return [

@@ -57,12 +57,12 @@ const SHARED_LIMIT: Readonly<Record<LimitSharer, string>> = {
 };
 
 /**
- * memory.min of a container. At a pod's own limit, the kernel ignores the pod's memory.min but honours those of its containers, and
- * kills if they cover all page cache. So where the headroom may be used up, `protection: safe` gives the containers none. With
- * memory_recursiveprot they then share their pod's.
+ * memory.min of a container. At a pod's own limit, the kernel ignores the pod's memory.min but
+ * honours those of its containers, and kills if they cover all page cache. So where the headroom may be used up, `protection: safe`
+ * gives the containers none. With memory_recursiveprot they then share their pod's.
  */
-export function containerMin(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
-  const value = minProtection(pod, containerClaimant(pod, container), inputs);
+export function containerMin(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
+  const value = minProtection(pod, claimant, inputs);
   if (pod.limitSharedBy === undefined || value.limit === 0n || !isSafe(pod, inputs)) return value;
   return { limit: 0n, reason: `left to the pod's memory.min, since ${SHARED_LIMIT[pod.limitSharedBy]}` };
 }

@@ -4,7 +4,7 @@
 
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
-import { floorToPage, type Limit, parseLimit } from '../tree/memory-files.ts';
+import { floorToPage, type Limit } from '../tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
 import { servicesIn } from '../tree/service-cgroups.ts';
 import { type Warning, warning } from '../warning.ts';
@@ -33,9 +33,11 @@ export interface ServiceInputs {
   readonly node: QosInputs['node'];
   /** The agent's last plan. Without one, the values in the files are used. */
   readonly previous?: ServicePlan['byCgroup'];
-  /** The memory.low that another writer has set. By default, that is any value in the file but the last planned one. */
-  readonly floorOf?: (cgroup: string, current: string) => Limit | undefined;
+  readonly floorClaimOf: FloorClaim;
 }
+
+/** The bytes that another writer's memory.low protects in this cgroup (write/service-floors.ts), given the agent's last value. */
+export type FloorClaim = (usage: ServiceUsage, planned: Limit | undefined) => bigint;
 
 export interface ServicePlan {
   readonly values: readonly DesiredValue[];
@@ -139,10 +141,10 @@ function withDescendants(plan: CgroupPlan): readonly CgroupPlan[] {
 }
 
 function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | readonly [] {
-  const { node, previous } = inputs;
+  const { node, previous, floorClaimOf } = inputs;
   const { cgroup, low, currentBytes, unreclaimableBytes, mappedBytes } = usage;
   const known = previous?.get(cgroup)?.value;
-  const floorBytes = claimOfFloor(usage, inputs);
+  const floorBytes = floorClaimOf(usage, known?.desired);
   const current = known?.desired ?? parseCounter(low);
   const lowBytes = typeof current === 'bigint' ? current : 0n;
   if (lowBytes + floorBytes === 0n && isMinorService(usage)) return [];
@@ -161,19 +163,6 @@ function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | re
 
 function isMinorService({ cgroup, mappedBytes }: ServiceUsage): boolean {
   return cgroup.includes('/') && mappedBytes < MIN_MAPPED_BYTES;
-}
-
-/**
- * How much of its parent's protection another writer's value takes. write/service-floors.ts keeps that value in its file, so the
- * parent has to cover it: the kernel scales down all claims if their sum exceeds the parent's.
- */
-function claimOfFloor(
-  { cgroup, low, currentBytes }: ServiceUsage,
-  { floorOf, previous }: ServiceInputs,
-): bigint {
-  const floor = floorOf === undefined ? parseLimit(low) : floorOf(cgroup, low);
-  if (floor === undefined || floor === previous?.get(cgroup)?.value.desired) return 0n;
-  return floor === 'max' ? currentBytes : least(floor, currentBytes);
 }
 
 function sumOf<Key extends string>(items: readonly Readonly<Record<Key, bigint>>[], key: Key): bigint {

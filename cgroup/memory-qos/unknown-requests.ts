@@ -3,7 +3,7 @@
 
 import { MIB } from '#config/numbers/bytes.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
-import { isSafe, lowProtection, minProtection, podClaimant } from './protection.ts';
+import { containerMin, lowProtection, minProtection, podClaimant } from './protection.ts';
 
 /** Marks a value of this pod or its containers if it depends on their requests. */
 export function markedIfUnknown(value: DesiredValue, pod: QosPod, inputs: QosInputs): DesiredValue {
@@ -17,15 +17,10 @@ function dependsOnRequest({ file, level, isOuter }: DesiredValue, pod: QosPod, i
   const { overrides = {} } = pod;
   const withRequest = { ...podClaimant(pod), requestBytes: MIB };
   switch (file) {
-    case 'memory.min':
-      if (
-        level === 'container' &&
-        pod.sandbox === undefined &&
-        pod.limitSharedBy !== undefined &&
-        isSafe(pod, inputs)
-      )
-        return false;
-      return minProtection(pod, withRequest, inputs).limit !== 0n;
+    case 'memory.min': {
+      const minOf = level === 'container' && pod.sandbox === undefined ? containerMin : minProtection;
+      return minOf(pod, withRequest, inputs).limit !== 0n;
+    }
     case 'memory.low':
       return lowProtection(pod, withRequest, inputs).limit !== 0n;
     case 'memory.high': {

@@ -1,5 +1,9 @@
 // The services' cgroups belong to the node's administrator, so nodeqos never goes below a memory.low that someone else has set there.
+// That value is the cgroup's floor. The planner adds it to the parent's memory.low. The cgroup's own value is raised to it only just
+// before a write, since the administrator may have set it after the plan was made.
 
+import { least } from '#config/numbers/bytes.ts';
+import type { FloorClaim } from '../memory-qos/services.ts';
 import { type Differences, type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
@@ -7,38 +11,46 @@ import { compareLimits, formatLimit, type Limit, parseLimit } from '../tree/memo
 import { type Journal } from './journal.ts';
 import { isOwnValue } from './journal-record.ts';
 
-type Inodes = Pick<FileTree, 'inodeOf'>;
+/** Tells nodeqos' own values from those of another writer. */
+export interface OwnValues {
+  readonly journal: Journal | undefined;
+  readonly tree: Pick<FileTree, 'inodeOf'>;
+}
 
 /** The last memory.low that another writer has left in this cgroup. Without a journal, every value is another writer's. */
-export function serviceFloor(
-  cgroup: string,
-  current: string,
-  journal: Journal | undefined,
-  tree: Inodes,
-): Limit | undefined {
-  const record = journal?.records.get(targetKey({ cgroup, file: 'memory.low' }));
-  const isOwn = record !== undefined && record.inode === tree.inodeOf(cgroup) && isOwnValue(record, current);
+function floorOf(cgroup: string, current: string, own: OwnValues | undefined): Limit | undefined {
+  const record = own?.journal?.records.get(targetKey({ cgroup, file: 'memory.low' }));
+  const isOwn =
+    record !== undefined && record.inode === own?.tree.inodeOf(cgroup) && isOwnValue(record, current);
   return parseLimit(isOwn ? record.before : current);
 }
 
-/** The entry, raised to the other writer's value if that is higher. */
-export function withServiceFloor(entry: PlanEntry, journal: Journal | undefined, tree: Inodes): PlanEntry {
+/**
+ * Returns how much of its parent's protection a cgroup's floor takes. The parent has to cover that, because the kernel scales down
+ * all claims if their sum exceeds the parent's. A running agent needs no journal here: it knows the value that it planned last.
+ */
+export function floorClaim(own?: OwnValues): FloorClaim {
+  return ({ cgroup, low, currentBytes }, planned) => {
+    const floor = floorOf(cgroup, low, own);
+    if (floor === undefined || floor === planned) return 0n;
+    return floor === 'max' ? currentBytes : least(floor, currentBytes);
+  };
+}
+
+/** The entry, raised to its cgroup's floor if that is higher. */
+export function withServiceFloor(entry: PlanEntry, own: OwnValues): PlanEntry {
   const { isService, action, cgroup, current } = entry;
   if (isService !== true || action !== 'write' || cgroup === null || current === null) return entry;
-  const [floor, planned] = [serviceFloor(cgroup, current, journal, tree), parseLimit(entry.desired)];
+  const [floor, planned] = [floorOf(cgroup, current, own), parseLimit(entry.desired)];
   if (floor === undefined || planned === undefined || compareLimits(floor, planned) <= 0) return entry;
   const desired = formatLimit(floor);
   const reason = `${entry.reason}; another writer's higher value stays`;
   return { ...entry, desired, reason, action: desired === current ? 'keep' : 'write' };
 }
 
-/** The same for the agent's pending writes. */
-export function withServiceFloors(
-  found: Differences,
-  journal: Journal | undefined,
-  tree: Inodes,
-): Differences {
-  const entries = found.differing.map((entry) => withServiceFloor(entry, journal, tree));
+/** The agent's pending writes, each raised to its cgroup's floor. A write that would then change nothing is dropped. */
+export function withServiceFloors(found: Differences, own: OwnValues): Differences {
+  const entries = found.differing.map((entry) => withServiceFloor(entry, own));
   if (entries.every((entry, index) => entry === found.differing[index])) return found;
   const differing = entries.filter(({ action }) => action === 'write');
   const { summary } = found;

@@ -10,7 +10,6 @@ import { leftToAgent } from '#cgroup/memory-qos/safe-plan.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import type { Warning } from '#cgroup/warning.ts';
-import { serviceFloor } from '#cgroup/write/service-floors.ts';
 import { isSafeSoft } from '#config/policy.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import {
@@ -54,7 +53,7 @@ function firstReading(pods: readonly QosPod[], inputs: PlanInputs, formulas: Qos
     claims: mayCap ? readClaims(tree, pods, formulas) : undefined,
     services: {
       usage: readServices(tree, protectedServices(inputs, tree), machine.pageSizeBytes),
-      floorOf: (cgroup, current) => serviceFloor(cgroup, current, journal, tree),
+      own: { journal, tree },
     },
   };
 }

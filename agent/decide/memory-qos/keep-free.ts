@@ -6,7 +6,7 @@ import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 /** A write to memory.reclaim cannot be interrupted, so each asks for little. */
 const MAX_REQUEST_BYTES = 16n * MIB;
 const MIN_REQUEST_BYTES = MIB;
-/** What is kept free is lost to unprotected page cache, so a tight node gives up only a quarter of that room. */
+/** Free memory and unprotected page cache share one room. What is kept free is lost to the cache, so it gets a quarter at most. */
 const ROOM_DIVISOR = 4n;
 /** The next look comes before a flood of 1 GiB/s could have used up what is free. */
 const FLOOD_BYTES_PER_MS = 2 ** 30 / 1000;
@@ -59,7 +59,7 @@ export function reclaimToKeepFree(
   const unreachableBytes =
     cleanCacheBytes - unprotectedBytes - sumOf(cgroups, (one) => one.cleanCacheBytes - one.unprotectedBytes);
   if (unprotectedBytes <= greatest(unreachableBytes, 0n)) return { goalBytes: 0n, requests: [] };
-  // A pod that writes fills most of that room with dirty pages. Without them, next to nothing would be kept free beside it.
+  // A pod that writes fills most of the room with dirty pages. Without them, next to nothing would be kept free beside it.
   const roomBytes = freeBytes + unprotectedBytes + sumOf(askable, (one) => one.unprotectedDirtyBytes);
   const goalBytes = greatest(least(keepFreeBytes, roomBytes / ROOM_DIVISOR), 0n);
   const lackBytes = least(goalBytes - freeBytes, unprotectedBytes);

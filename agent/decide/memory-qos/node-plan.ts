@@ -86,7 +86,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     .map((entry) =>
       tree && journal && inputs.keepsReliefs === true ? withRelief(entry, journal, tree) : entry,
     )
-    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, journal, tree) : entry)))
+    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, { journal, tree }) : entry)))
     .filter((entry) => entry.action !== 'missing' || !isStopped(entry));
   const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const entries = areSumsIncomplete(desired)

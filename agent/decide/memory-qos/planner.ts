@@ -18,14 +18,14 @@ import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import {
   isProtectionFutile,
   planServices,
-  type ServiceInputs,
   type ServicePlan,
   type ServiceUsage,
   withoutProtection,
 } from '#cgroup/memory-qos/services.ts';
 import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
-import type { Limit } from '#cgroup/tree/memory-files.ts';
+import type { Limit, MemoryFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
+import { floorClaim, type OwnValues } from '#cgroup/write/service-floors.ts';
 import type { MemoryLeft } from './spare.ts';
 
 /**
@@ -61,7 +61,7 @@ export interface UsageReading {
   /** The last reading of how much memory the pods' memory.low protects. Without it there is no cap. */
   readonly claims?: Parents<Claim>;
   readonly parents?: ParentsReading;
-  readonly services?: Pick<ServiceInputs, 'floorOf'> & { readonly usage: readonly ServiceUsage[] };
+  readonly services?: { readonly usage: readonly ServiceUsage[]; readonly own?: OwnValues };
   readonly mins?: { readonly node: NodeReading; readonly written: WrittenProtection };
 }
 
@@ -99,7 +99,7 @@ function nextServices(before: UsagePlan, { services }: UsageReading, { node }: Q
   return planServices(services.usage, {
     node,
     previous: before.services.byCgroup,
-    floorOf: services.floorOf,
+    floorClaimOf: floorClaim(services.own),
   });
 }
 
@@ -127,10 +127,12 @@ export function withUsageBasedValues(
   plan: UsagePlan,
   inputs: QosInputs,
 ): readonly DesiredValue[] {
-  const lows = parentValues(plan, inputs);
+  const byFile: Partial<Record<MemoryFile, FollowedValues>> = {
+    'memory.low': parentValues(plan, inputs),
+    'memory.min': plan.mins?.values,
+  };
   return requested.map((value) => {
-    const followed = value.file === 'memory.low' ? lows : plan.mins?.values;
-    const replacement = followed?.get(value.cgroup ?? '')?.[value.file];
+    const replacement = byFile[value.file]?.get(value.cgroup ?? '');
     return replacement === undefined ? value : { ...value, ...replacement };
   });
 }
@@ -144,7 +146,7 @@ function parentValues({ parents, cap }: UsagePlan, { layout, policy }: QosInputs
   if (parents === undefined) return new Map();
   const low = (parent: keyof typeof parents) => {
     const { limit, reason } = capped(parents[parent], cap?.[parent]);
-    return { 'memory.low': { desired: limit, reason, followsUsage: true } } as const;
+    return { desired: limit, reason, followsUsage: true } as const;
   };
   const values = new Map([[layout.burstable, low('burstableLow')]]);
   return releaseRules(policy).hasRootLow ? values.set(layout.kubepods, low('rootLow')) : values;
@@ -186,9 +188,9 @@ function areSameServices({ values: some }: ServicePlan, { values: others }: Serv
 function areSameMins(some: FollowedValues | undefined, others: FollowedValues | undefined): boolean {
   if (some === others) return true;
   if (some === undefined || some.size !== others?.size) return false;
-  for (const [cgroup, files] of some) {
-    const [one, other] = [files['memory.min'], others.get(cgroup)?.['memory.min']];
-    if (one?.desired !== other?.desired || one?.loan !== other?.loan) return false;
+  for (const [cgroup, one] of some) {
+    const other = others.get(cgroup);
+    if (one.desired !== other?.desired || one.loan !== other.loan) return false;
   }
   return true;
 }

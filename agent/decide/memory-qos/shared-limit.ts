@@ -4,7 +4,7 @@
 import type { Pod } from '#agent/model/pod.ts';
 import type { LimitSharer, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { readCacheUse, unreclaimableBytes } from '#cgroup/memory-qos/need.ts';
-import { containerMin, isSafe } from '#cgroup/memory-qos/protection.ts';
+import { containerClaimant, containerMin, isSafe } from '#cgroup/memory-qos/protection.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { greatest, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { hasMemoryVolume } from '../pods/pod.ts';
@@ -35,7 +35,7 @@ export function withLeftovers(pod: QosPod, inputs: QosInputs, tree: Pick<FileTre
   const isLocated = cgroup !== null && containers.every((one) => one.cgroup !== null);
   if (!isLocated || limitBytes === null || !isSafe(pod, inputs)) return pod;
   const minBytes = sumOf(containers, (container) => {
-    const { limit } = containerMin(pod, container, inputs);
+    const { limit } = containerMin(pod, containerClaimant(pod, container), inputs);
     return limit === 'max' ? limitBytes : limit;
   });
   if (minBytes === 0n) return pod;

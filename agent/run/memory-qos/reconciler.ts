@@ -258,8 +258,8 @@ export class MemoryQosReconciler {
       tree,
       wanted.left,
     );
-    // A service's minimum memory.low changes its desired value, which all later steps compare with.
-    const read = withServiceFloors(this.#cache.differences(values, atMs), journal, tree);
+    // A service's floor changes its desired value, which all later steps compare with.
+    const read = withServiceFloors(this.#cache.differences(values, atMs), { journal, tree });
     // The next two steps add writes that only correct the journal. They come before the steps that remove writes, so that a
     // temporary or postponed memory.high is not written just for the journal's sake.
     const due = this.#rules.mode === 'enforce' ? refreshRecords(read, values, wanted, journal) : read;

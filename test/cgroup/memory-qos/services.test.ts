@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { planServices, type ServiceUsage } from '#cgroup/memory-qos/services.ts';
+import { floorClaim } from '#cgroup/write/service-floors.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 
 /** In Mi. */
@@ -60,7 +61,7 @@ it.each([
     services: [],
   });
   const node = { allocatableBytes: undefined, capacityBytes: 2n ** 38n, pageSizeBytes: 4096, reserved: [] };
-  const previous = planServices([usage(200)], { node }).byCgroup;
-  const [value] = planServices([usage(200 + stepMib)], { node, previous }).values;
+  const previous = planServices([usage(200)], { node, floorClaimOf: floorClaim() }).byCgroup;
+  const [value] = planServices([usage(200 + stepMib)], { node, previous, floorClaimOf: floorClaim() }).values;
   expect(value?.desired).toBe(BigInt((300 + stepMib + roomMib) * MI));
 });
