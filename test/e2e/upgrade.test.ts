@@ -66,6 +66,7 @@ const RELEASES = [
   '0.10.0',
   '0.11.0',
   '0.12.0',
+  '0.13.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -159,6 +160,7 @@ describe.each([
   ['0.10.0', 9534],
   ['0.11.0', 9838],
   ['0.12.0', 9815],
+  ['0.13.0', 9983],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);
