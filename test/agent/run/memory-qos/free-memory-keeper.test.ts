@@ -120,7 +120,7 @@ describe('the keeper of free memory', () => {
     ['gives less than was asked', () => ({ kind: 'partial' })],
     [
       'counts a low event',
-      (node) => {
+      (node: { lowEvents: bigint }) => {
         node.lowEvents += 1n;
         return { kind: 'reclaimed' };
       },

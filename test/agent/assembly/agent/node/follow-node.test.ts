@@ -130,10 +130,20 @@ const DROP_INS = 'etc/kubelet.d';
 const NAMED = [`kubeletConfiguration: {file: /${KUBELET_FILE}, dropInDir: /${DROP_INS}}`];
 
 it.each<[string, (node: LivingNode) => unknown]>([
-  ['its file is gone', (node) => node.delete(KUBELET_FILE)],
+  [
+    'its file is gone',
+    (node) => {
+      node.delete(KUBELET_FILE);
+    },
+  ],
   ['its file is empty', (node) => node.write(KUBELET_FILE, '')],
   ['its file is half written', (node) => node.write(KUBELET_FILE, '{"kind": "KubeletConf')],
-  ['its file is of another kind', (node) => node.writeKubeletFile(KUBELET_FILE, { kind: 'Pod' })],
+  [
+    'its file is of another kind',
+    (node) => {
+      node.writeKubeletFile(KUBELET_FILE, { kind: 'Pod' });
+    },
+  ],
   [
     'its file cannot be read',
     (node) => {
@@ -143,10 +153,17 @@ it.each<[string, (node: LivingNode) => unknown]>([
   ],
   [
     'its file reserves more than the node has',
-    (node) => node.writeKubeletFile(KUBELET_FILE, { kubeReserved: { memory: '3Ti' } }),
+    (node) => {
+      node.writeKubeletFile(KUBELET_FILE, { kubeReserved: { memory: '3Ti' } });
+    },
   ],
   ['a drop-in is invalid', (node) => node.write(`${DROP_INS}/20.conf`, 'evictionHard: [')],
-  ['its drop-in directory is gone', (node) => node.delete(DROP_INS)],
+  [
+    'its drop-in directory is gone',
+    (node) => {
+      node.delete(DROP_INS);
+    },
+  ],
   [
     'its files and credentials are all gone',
     (node) => {
