@@ -40,20 +40,12 @@ function tree() {
 }
 
 describe('memoryQosPlan', () => {
-  it('omits, with a warning, the container that nodeqos runs in if the kernel forbids writing its limits', () => {
+  it('omits, without a warning, the container that nodeqos runs in if the kernel forbids writing its limits', () => {
     const whole = planOn(tree(), [WEB]);
     const plan = planOn(tree(), [WEB], { machine: { ...MACHINE, ownNamespaceRoot: CONTAINER } });
     expect(whole.entries.filter(({ cgroup }) => cgroup === CONTAINER)).toHaveLength(3);
     expect(plan.entries).toEqual(whole.entries.filter(({ cgroup }) => cgroup !== CONTAINER));
-    expect(plan.warnings).toEqual([
-      {
-        code: 'own-container-left-out',
-        message: `${CONTAINER} is the container that nodeqos itself runs in: the kernel does not let it write limits of that one; those of its pod are written`,
-        cgroup: CONTAINER,
-        pod: null,
-      },
-      ...whole.warnings,
-    ]);
+    expect(plan.warnings).toEqual(whole.warnings);
     const elsewhere = { ...MACHINE, ownNamespaceRoot: 'kubepods.slice/other.scope' };
     expect(planOn(tree(), [WEB], { machine: elsewhere })).toEqual(whole);
   });

@@ -136,6 +136,7 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
         'kubelet-configuration',
         'kubelet-read-only-port',
         'unit-drop-ins',
+        'plan-ancestor-unprotected',
       ]);
 
     // Page cache fills the container to its limit.

@@ -166,11 +166,11 @@ export function desiredValues(inputs: PlanInputs): {
   ];
   const pods = inForce?.map(({ pod }) => pod) ?? listed.pods;
   const desired = desiredMemoryQos(pods, formulas);
+  // Under nsdelegate, the kernel forbids writes to the container that nodeqos runs in. Its pod's values protect it.
   const own = machine.ownNamespaceRoot;
   const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
-  const leftOut = writable.length === desired.length ? [] : [ownContainerWarning(own ?? '')];
   const step = afterFirstStep(writable, pods, inputs, formulas);
-  return { desired: step.values, warnings: [...warnings, ...leftOut, ...step.warnings] };
+  return { desired: step.values, warnings: [...warnings, ...step.warnings] };
 }
 
 /** What the formulas need besides the pods. */
@@ -190,11 +190,6 @@ export function qosInputs(inputs: PlanInputs): QosInputs {
     policy,
     layout,
   };
-}
-
-function ownContainerWarning(cgroup: string): Warning {
-  const message = `${cgroup} is the container that nodeqos itself runs in: the kernel does not let it write limits of that one; those of its pod are written`;
-  return { ...warning('own-container-left-out', message), cgroup };
 }
 
 function plannedNode(inputs: PlanInputs): PlannedNode {

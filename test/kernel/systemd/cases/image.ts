@@ -107,14 +107,11 @@ async function writesLimits({ node, cart, agent }: Deployed): Promise<void> {
   assert.equal(await agent.answer('/readyz'), 'ok\n');
   const plan = JSON.parse(await agent.exec('plan', ...MOUNTS, '-o', 'json')) as {
     readonly node: object;
-    readonly warnings: readonly { readonly code: string; readonly cgroup: string | null }[];
+    readonly entries: readonly { readonly cgroup: string | null }[];
   };
   assert.deepEqual({ memoryRecursiveProt: true, ...plan.node }, plan.node, 'the mount of the host is seen');
-  const left = plan.warnings.filter(({ code }) => code === 'own-container-left-out');
-  assert.deepEqual(
-    left.map(({ cgroup }) => cgroup),
-    [agent.pod.container],
-  );
+  const own = plan.entries.filter(({ cgroup }) => cgroup === agent.pod.container);
+  assert.deepEqual(own, [], "the plan leaves out the agent's own container");
 }
 
 async function evicts({ pods, cart, batch, agent }: Deployed): Promise<void> {
