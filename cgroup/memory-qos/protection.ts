@@ -57,9 +57,9 @@ const SHARED_LIMIT: Readonly<Record<LimitSharer, string>> = {
 };
 
 /**
- * memory.min of a container. At a pod's own limit, the kernel ignores the pod's memory.min but
- * honours those of its containers, and kills if they cover all page cache. So where the headroom may be used up, `protection: safe`
- * gives the containers none. With memory_recursiveprot they then share their pod's.
+ * memory.min of a container. At a pod's own limit, the kernel ignores the pod's memory.min but honours those of its containers, and
+ * kills if they cover all page cache. So where the headroom may be used up, `protection: safe` gives the containers none. With
+ * memory_recursiveprot they then share their pod's.
  */
 export function containerMin(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const value = minProtection(pod, claimant, inputs);

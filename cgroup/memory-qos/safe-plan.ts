@@ -84,7 +84,7 @@ function isApplied(pod: QosPod, inputs: QosInputs): boolean {
     return (
       current === undefined ||
       container.cgroup === inputs.node.unwritable ||
-      (current.min === containerMin(pod, containerClaimant(pod, container), inputs).limit &&
+      (current.min === containerMin(pod, claimant, inputs).limit &&
         current.low === lowProtection(pod, claimant, inputs).limit)
     );
   });
