@@ -28,10 +28,20 @@ export interface MemoryQosStats {
   readonly inFlight: number;
 }
 
+/**
+ * `little-cache`: the node has too little unprotected page cache. `unreachable-cache`: most of that cache lies where the agent
+ * cannot ask for it. `unprotected-pods`: the pods' protection has not been written yet.
+ */
+export type KeepFreeLimit = 'little-cache' | 'unreachable-cache' | 'unprotected-pods';
+
 /** The state of keeping memory free after a tick. */
 export interface KeepFreeStats {
-  /** What is kept free above the kernel's watermarks; absent unless the agent enforces that. */
+  /** The goal: how much should be free above the kernel's watermarks. Absent unless the agent keeps memory free. */
   readonly keptBytes?: bigint;
+  /** How much was free above the watermarks at the last look; 0 below them. */
+  readonly freeBytes?: bigint;
+  /** Why the goal is lower than the setting. */
+  readonly limitedBy?: KeepFreeLimit;
   /** The sum of the requests that the kernel has met in full, since the agent started. */
   readonly reclaimedBytes: bigint;
 }
