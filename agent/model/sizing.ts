@@ -1,4 +1,5 @@
 import type { Container, Pod } from './pod.ts';
+import type { PodSample, Rereads } from './rereads.ts';
 
 /** One reading of a container's cgroup. */
 export interface ContainerSample {
@@ -47,6 +48,9 @@ export interface WatchedContainer {
   readonly missedBytes?: bigint;
   /** What its pod is charged beyond all its running containers: the shared memory and page cache of those that have ended. */
   readonly inheritedBytes?: bigint;
+  /** Its pod, as last read. The events are those at the pod's own limits. */
+  readonly podSample?: PodSample;
+  readonly rereads?: Rereads;
   /** It started while the node was watched. */
   readonly isNew?: boolean;
   /** When it was found to be gone, monotonic. */

@@ -1,3 +1,4 @@
+import { nextRereads, wasReclaimed, withoutCause } from '#agent/decide/rereads/cause.ts';
 import { heldBytes, nextMinute } from '#agent/decide/sizing/samples.ts';
 import {
   hasMoved,
@@ -9,6 +10,7 @@ import {
   type Sampling,
 } from '#agent/decide/sizing/sampling.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { LimitEvents, PodSample } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
@@ -20,6 +22,8 @@ import {
   readInheritedBytes,
   readLimitHits,
   readPeakBytes,
+  readPodEvents,
+  readPodUsageBytes,
   readSample,
   type SampledNode,
 } from './read-sample.ts';
@@ -63,6 +67,11 @@ export class ContainerWatch {
   #scannedAtMs = -Infinity;
   #sweptAtMs = -Infinity;
   #viewedUntilMs = -Infinity;
+  #isEnforced = false;
+  /** Samples from before this time belong to an earlier mode. */
+  #modeChangedAtMs = -Infinity;
+  /** The last reading for any of a pod's containers, so that one of them is not later blamed for the old events of another. */
+  readonly #podEvents = new WeakMap<Pod, LimitEvents>();
 
   /** The containers that run, and those that ended within the last minute or two. */
   get all(): readonly WatchedContainer[] {
@@ -75,6 +84,16 @@ export class ContainerWatch {
     // Catch up on the small moves since each container's last sample.
     if (atMs > this.#viewedUntilMs) this.#kubepods = undefined;
     this.#viewedUntilMs = atMs + MINUTE_MS;
+  }
+
+  /** Says whether the agent's values are enforced. After a change, rereads have no cause until the next reclaim. */
+  noteMode(isEnforced: boolean, atMs: number): void {
+    if (isEnforced === this.#isEnforced) return;
+    this.#isEnforced = isEnforced;
+    this.#modeChangedAtMs = atMs;
+    // The next update samples every container, whether or not kubepods has moved.
+    this.#kubepods = undefined;
+    this.#scannedAtMs = -Infinity;
   }
 
   /** Returns whether `all` has changed. Throws nothing. */
@@ -90,7 +109,7 @@ export class ContainerWatch {
     this.#sweep({
       node,
       atMs,
-      outdatedBeforeMs: outdatedBeforeMs(this.#activity, atMs),
+      outdatedBeforeMs: Math.max(outdatedBeforeMs(this.#activity, atMs), this.#modeChangedAtMs),
       checksAll: hasJumped || isViewed || !isFarFromThresholds,
       isViewed,
     });
@@ -143,7 +162,8 @@ export class ContainerWatch {
     this.#listed.forEach((placed, key) => {
       const first = this.#entries.has(key) ? undefined : firstReading(node, placed, atMs);
       if (first === undefined) return;
-      const watched = { ...first, isNew: this.#sweptAtMs > -Infinity };
+      const podSample = this.#podSample(node, first, true);
+      const watched = { ...first, podSample, isNew: this.#sweptAtMs > -Infinity };
       const sampling = nextSampling(undefined, watched);
       this.#entries.set(key, { watched, sampling, checkedAtMs: atMs, wasSkipped: false });
       this.#all = undefined;
@@ -171,7 +191,25 @@ export class ContainerWatch {
       return;
     }
     entry.sampling = nextSampling(entry.sampling, next);
-    this.#set(entry, next);
+    this.#set(entry, this.#withRereads(node, entry.watched, next));
+  }
+
+  #withRereads(node: SampledNode, before: WatchedContainer, next: WatchedContainer): WatchedContainer {
+    const isFirstOfMode = before.latest.atMs < this.#modeChangedAtMs;
+    const podSample = this.#podSample(
+      node,
+      before,
+      isFirstOfMode || wasReclaimed(before.latest, next.latest),
+    );
+    const after = { ...next, podSample };
+    return { ...after, rereads: isFirstOfMode ? withoutCause(before.rereads) : nextRereads(before, after) };
+  }
+
+  /** The pod's events only explain a reclaim, so they are not read for most samples. */
+  #podSample(node: SampledNode, watched: WatchedContainer, readsEvents: boolean): PodSample {
+    const { pod, cgroup, podSample } = watched;
+    if (readsEvents) this.#podEvents.set(pod, readPodEvents(node, cgroup));
+    return { ...podSample, ...this.#podEvents.get(pod), usageBytes: readPodUsageBytes(node, watched) };
   }
 
   #end(entry: Entry, atMs: number): void {

@@ -1,6 +1,8 @@
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { reliesOnPodRequest } from '#agent/decide/rereads/cause.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
+import type { LimitEvents } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { parseCacheUse } from '#cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
@@ -70,6 +72,28 @@ export function readLimitHits({ tree }: SampledNode, cgroup: string): bigint {
   return (flatKeyedValue(events, 'high') ?? 0n) + (flatKeyedValue(events, 'max') ?? 0n);
 }
 
+/** How often the pod of this container's cgroup has reached its own memory.high and memory.max. */
+export function readPodEvents({ tree }: SampledNode, cgroup: string): LimitEvents {
+  const events = textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`);
+  return { highEvents: flatKeyedValue(events, 'high'), maxEvents: flatKeyedValue(events, 'max') };
+}
+
+/** The pod's usage without huge pages; undefined unless the container relies on a pod-level request. */
+export function readPodUsageBytes(
+  node: SampledNode,
+  { pod, container, cgroup }: Pick<WatchedContainer, 'pod' | 'container' | 'cgroup'>,
+): bigint | undefined {
+  if (!reliesOnPodRequest(pod, container)) return undefined;
+  const podCgroup = podCgroupOf(cgroup);
+  const currentBytes = readCurrentBytes(node, podCgroup);
+  const hugetlbBytes = flatKeyedValue(textOf(node.tree, `${podCgroup}/memory.stat`), 'hugetlb') ?? 0n;
+  return currentBytes === undefined ? undefined : currentBytes - hugetlbBytes;
+}
+
+function podCgroupOf(containerCgroup: string): string {
+  return containerCgroup.slice(0, containerCgroup.lastIndexOf('/'));
+}
+
 export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
   return parseCounter(textOf(tree, `${cgroup}/memory.peak`));
 }
@@ -79,7 +103,7 @@ export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | u
  * has, its files in a memory emptyDir and its page cache show only in the pod.
  */
 export function readInheritedBytes(node: SampledNode, cgroup: string): bigint {
-  const pod = cgroup.slice(0, cgroup.lastIndexOf('/'));
+  const pod = podCgroupOf(cgroup);
   const podBytes = readCurrentBytes(node, pod);
   if (podBytes === undefined) return 0n;
   const ofChildren = childCgroups(node.tree, pod).map((child) => readCurrentBytes(node, child) ?? 0n);

@@ -1,25 +1,34 @@
+import { isProtected } from '#agent/decide/rereads/outcome.ts';
 import { lastMinute } from '#agent/decide/sizing/samples.ts';
+import { REREAD_CAUSES } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { visible } from '#agent/text/visible.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import { labelText } from './label-text.ts';
 import type { MetricSet, Value } from './metric-set.ts';
 
 /** More than a node of 110 pods with a sidecar each. */
 const MAX_CONTAINERS = 250;
+const LABELS = ['namespace', 'pod', 'container'];
+
+/** `enforced` is the policy whose values the agent writes, if it writes any. Without a tick there are no series. */
+type ContainerText = (
+  containers: readonly WatchedContainer[],
+  enforced: MemoryQosPolicy | undefined,
+  nowMs: number | undefined,
+) => Promise<string>;
 
 /**
  * What a lack of memory costs each running container. The kernel's counters are shown as they are, so a restart resets them.
- * Returns the function that prints them; without a tick there are no series.
+ * Returns the function that prints them.
  */
-export function containerMetrics(
-  metrics: MetricSet,
-): (containers: readonly WatchedContainer[], nowMs: number | undefined) => Promise<string> {
+export function containerMetrics(metrics: MetricSet): ContainerText {
   let ranked: ReturnType<typeof worstFirst> | undefined;
+  let policy: MemoryQosPolicy | undefined;
+  const shown = () => (ranked ?? []).slice(0, MAX_CONTAINERS);
   const counter = (name: string, help: string, read: (sample: ContainerSample) => Value): void => {
-    metrics.scraped(name, help, ['namespace', 'pod', 'container'], () =>
-      (ranked ?? []).slice(0, MAX_CONTAINERS).map(({ key, latest }) => [key, read(latest)]),
-    );
+    metrics.scraped(name, help, LABELS, () => shown().map(({ key, watched }) => [key, read(watched.latest)]));
   };
   counter(
     'nodeqos_container_memory_stall_seconds_total',
@@ -30,6 +39,26 @@ export function containerMetrics(
     'nodeqos_container_memory_refaulted_bytes_total',
     'Page cache that a container read back after reclaim had taken it, in bytes.',
     ({ refaultedBytes }) => refaultedBytes,
+  );
+  metrics.scraped(
+    'nodeqos_container_memory_reread_bytes_total',
+    'Page cache that a container read back, by what had last taken its cache, in bytes; no series for a cause without rereads.',
+    [...LABELS, 'cause'],
+    () =>
+      shown().flatMap(({ key, watched: { rereads } }) =>
+        rereads === undefined
+          ? []
+          : REREAD_CAUSES.map((cause) => [`${key},${labelText({ cause })}`, rereads.bytes[cause]]),
+      ),
+  );
+  metrics.scraped(
+    'nodeqos_container_memory_protected',
+    "Whether the agent protects a container's request; 0 in dry-run, and no series until it has reread within that request.",
+    LABELS,
+    () =>
+      shown()
+        .filter(({ watched }) => watched.rereads?.bytes['within-request'] !== undefined)
+        .map(({ key, watched }) => [key, Number(isProtected(watched, policy))]),
   );
   counter(
     'nodeqos_container_memory_throttles_total',
@@ -45,13 +74,15 @@ export function containerMetrics(
 
   // These are most of the series, and on a node at rest none changes between two scrapes.
   let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
-  return async (containers, nowMs) => {
+  return async (containers, enforced, nowMs) => {
     if (nowMs === undefined) return await metrics.text();
     if (
       last?.containers.length !== containers.length ||
+      enforced !== policy ||
       containers.some((one, at) => one !== last?.containers[at])
     ) {
       ranked = worstFirst(containers, nowMs);
+      policy = enforced;
       last = { containers, text: await metrics.text() };
     }
     return last.text;
@@ -63,7 +94,7 @@ function worstFirst(containers: readonly WatchedContainer[], nowMs: number) {
     .filter(({ endedAtMs }) => endedAtMs === undefined)
     .map((one) => {
       const key = labelText(containerLabels(one.pod, one.container.name));
-      return { key, latest: one.latest, rise: lastMinute(one, nowMs) };
+      return { key, watched: one, rise: lastMinute(one, nowMs) };
     });
   // Of a pod and its replacement under the same name, the later one counts.
   const unique = [...new Map(running.map((one) => [one.key, one])).values()];

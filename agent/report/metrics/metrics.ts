@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import type { ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
 import type { ContainerHistory, WatchedContainer } from '#agent/model/sizing.ts';
 import type { EventSink } from '#agent/ports.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -19,6 +20,7 @@ export interface Metrics extends EventSink {
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
+  readonly protection?: () => ProtectionSettings;
   /** In bytes, by top-level cgroup. */
   readonly serviceRefaults?: () => ReadonlyMap<string, bigint | undefined>;
   readonly profile?: () => string;
@@ -28,7 +30,14 @@ interface MetricSources {
 /** Cardinality is bounded by signals, thresholds, QoS classes, components, the latest victims, and caps on containers and workloads. */
 export async function createMetrics(
   version: string,
-  { stats = processUsage, containers = () => [], serviceRefaults, profile, workloads }: MetricSources = {},
+  {
+    stats = processUsage,
+    containers = () => [],
+    protection,
+    serviceRefaults,
+    profile,
+    workloads,
+  }: MetricSources = {},
 ): Promise<Metrics> {
   // prom-client is loaded only where metrics are wanted.
   const { MetricSet } = await import('./metric-set.ts');
@@ -55,7 +64,9 @@ export async function createMetrics(
     text: async () => {
       sampleProcess(stats());
       showSizes(workloads?.());
-      return `${await metrics.text()}\n${await containerText(containers(), metrics.lastTick?.atMs)}`;
+      const { mode, policy } = protection?.() ?? {};
+      const enforced = mode === 'enforce' ? policy : undefined;
+      return `${await metrics.text()}\n${await containerText(containers(), enforced, metrics.lastTick?.atMs)}`;
     },
     contentType: metrics.registry.contentType,
   };

@@ -123,7 +123,10 @@ beforeEach(async () => {
     workloads: () => workloads,
     serviceRefaults: () => serviceRefaults,
     containers: () => [
-      watchedContainer('web', [{ stalledUs: 1_500_000n, refaultedBytes: 4096n, highEvents: 7n }]),
+      {
+        ...watchedContainer('web', [{ stalledUs: 1_500_000n, refaultedBytes: 12_288n, highEvents: 7n }]),
+        rereads: { bytes: { throttled: 8192n, 'within-request': 4096n } },
+      },
     ],
   });
 });

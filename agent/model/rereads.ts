@@ -1,0 +1,37 @@
+import * as z from 'zod';
+import { listOf } from '#config/text/json-schemas.ts';
+
+/** What can take a container's page cache. The first that fits counts. */
+export const REREAD_CAUSES = ['limit', 'throttled', 'within-request', 'beyond-request'] as const;
+export type RereadCause = (typeof REREAD_CAUSES)[number];
+
+/** How often a cgroup was throttled at memory.high, and how often it met memory.max. */
+export interface LimitEvents {
+  readonly highEvents?: bigint;
+  readonly maxEvents?: bigint;
+}
+
+/** What a container's pod showed at one of the container's samples. */
+export interface PodSample extends LimitEvents {
+  /** Without huge pages. It is read only for a container that relies on a pod-level request. */
+  readonly usageBytes?: bigint;
+}
+
+/** A container's rereads, as far as the agent has seen what caused them. */
+export interface Rereads {
+  /** What last took its page cache; absent until a reclaim is seen. */
+  readonly cause?: RereadCause;
+  /** Since it has been watched. A cause without rereads is absent. */
+  readonly bytes: Readonly<Partial<Record<RereadCause, bigint>>>;
+  /** What it has reread within its request without a long pause, and when it last did so, monotonic. */
+  readonly withinRequest?: { readonly bytes: bigint; readonly atMs: number };
+}
+
+/** Whether protection holds, judged by the rereads of the containers that nodeqos protects, or would protect if it enforced. */
+export type ProtectionOutcome = z.output<typeof PROTECTION_OUTCOME>;
+export const PROTECTION_OUTCOME = z.object({
+  /** `none`: the settings protect no running container. */
+  state: z.enum(['holds', 'fails', 'dry-run', 'none']),
+  /** Those that have lately reread within their requests, most first. `pod` is `namespace/name`. */
+  containers: listOf(z.object({ pod: z.string(), container: z.string(), rereadBytes: z.number() })),
+});
