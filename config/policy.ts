@@ -159,6 +159,14 @@ export function isSafeSoft(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryR
   return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
 }
 
+/** Whether nodeqos' values of memory.high go when an agent with these settings stops enforcing, since its relief ends then. */
+export function liftsThrottles(
+  { mode, profile, memoryQos }: NodeQosSettings,
+  protection: MemoryQosPolicy['protection'] = memoryQos.protection,
+): boolean {
+  return mode === 'enforce' && (profile === 'protect' || protection === 'safe');
+}
+
 /** Whether `protect` would evict a pod that the kernel is about to swap out. */
 export function ignoresUsableSwap(
   kubelet: KubeletSettings,

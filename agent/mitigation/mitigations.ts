@@ -32,6 +32,8 @@ export interface MitigationRules extends MitigationSettings {
   readonly mode: AgentMode;
   /** Whether nodeqos' memory.high is lifted when the agent stops enforcing. */
   readonly liftsThrottles: boolean;
+  /** `memoryQos.enabled` is false. */
+  readonly isMemoryQosOff?: boolean;
 }
 
 /** The tick that is about to evict; `observation` has the readings of the recheck. */
@@ -69,8 +71,11 @@ export class Mitigations {
     if (isDeepStrictEqual(settings, before)) return;
     this.#ladder.cancel();
     this.relief.use(stuckInForce(settings));
-    if (before.liftsThrottles && settings.mode === 'dry-run')
-      this.#ports.temporary.liftAll('dry-run cannot relieve a stalled container');
+    if (!before.liftsThrottles) return;
+    const { temporary } = this.#ports;
+    if (settings.mode === 'dry-run') temporary.liftAll('dry-run cannot relieve a stalled container');
+    else if (settings.isMemoryQosOff === true && before.isMemoryQosOff !== true)
+      temporary.liftAll('Memory QoS is turned off');
   }
 
   /** Before a tick's decision: restores what is owed, and samples the node's growth. */

@@ -4,22 +4,20 @@ import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import type { StateFailure } from '#cgroup/disk/state-files.ts';
 import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, type Limit, limitText } from '#cgroup/tree/memory-files.ts';
-import { prepareWrites, type WriteResult, writeInOrder, writePrepared } from '#cgroup/write/apply.ts';
+import { prepareWrites, type WriteResult, writePrepared } from '#cgroup/write/apply.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
 import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
 import { isOutgrown } from '#cgroup/write/originals.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
+import { JOURNAL_WAIT_MS, type Lifted, liftThrottles, namesOf } from '../act/memory-qos/lift-throttles.ts';
 import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
 import { dryRunWriteEvent, writeEvent } from '../act/memory-qos/write-event.ts';
 import { finishesWithin } from '../deadline.ts';
-import { ownerName } from '../decide/pods/pod.ts';
 import type { CgroupIdentity, Clock, EventRecorder } from '../ports.ts';
 import type { Throttleable } from './reader.ts';
 import type { WriteQueue } from './write-queue.ts';
 
 const RETRY_MS = 10_000;
-/** How long a stalled container waits for the disk. */
-const JOURNAL_WAIT_MS = 200;
 /** How long the writes that are queued may keep the throttles from being lifted. */
 const LIFT_WAIT_MS = 1000;
 const STALLED_DISK: StateFailure = {
@@ -27,8 +25,6 @@ const STALLED_DISK: StateFailure = {
   message: 'the disk that holds the journal is not responding',
 };
 const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
-
-type Lifted = 'all' | 'outgrown';
 
 export interface JournalledLimits {
   readonly files: LimitFiles;
@@ -141,8 +137,10 @@ export class TemporaryLimits {
     queue.add(async () => {
       turn.abort();
       this.#isLiftOverdue = false;
-      if (this.#limits === undefined) return;
-      const { results, recorded } = await liftThrottles(this.#limits, `lifted: ${why}`, clock, which);
+      // An agent that stops before it has observed the node has had no tick.
+      const limits = this.#limits ?? this.#ports.limits();
+      if (limits === undefined) return;
+      const { results, recorded } = await liftThrottles(limits, `lifted: ${why}`, clock, which);
       void reporter.events(results.map(writeEvent));
       await recorded;
     });
@@ -283,42 +281,6 @@ async function restoreTemporary(
     : undefined;
 }
 
-/**
- * A relieved cgroup stays on record as such, so that the next run does not throttle it again. The journal has each file's
- * first value already, so the values go even if it cannot be written, or not in time.
- */
-async function liftThrottles(
-  limits: JournalledLimits,
-  reason: string,
-  clock: Clock,
-  which: Lifted,
-): Promise<{
-  readonly results: readonly WriteResult<RequestedWrite>[];
-  readonly recorded?: Promise<unknown>;
-}> {
-  const { files, journal } = limits;
-  const writes: RequestedWrite[] = [];
-  for (const record of throttleRecords(journal.journal)) {
-    const { cgroup, file, inode, owner } = record;
-    if (which === 'outgrown' && !isOutgrown(record, files.readMemoryMax?.(cgroup))) continue;
-    const read = await files.read(record);
-    const from = read.kind === 'read' ? limitText(read.text) : null;
-    // At `max`, the value may still be on its way, or stored in systemd.
-    if (record.written !== 'max' && (from === 'max' || isOurs(from, record)))
-      writes.push({ ...namesOf(owner), cgroup, file, inode, from, desired: 'max', reason });
-  }
-  let recorded: Promise<unknown> | undefined;
-  const record = async (records: readonly JournalRecord[]): Promise<undefined> => {
-    recorded = journal.record(
-      records.map((one) => ({ ...one, restoreTo: highRecord(limits, one.cgroup)?.restoreTo })),
-    );
-    await finishesWithin(recorded, JOURNAL_WAIT_MS, clock);
-  };
-  const preparation = await prepareWrites(writes, { files, journal: { record } });
-  const prepared = preparation.kind === 'prepared' ? preparation.writes : [];
-  return { results: await writeInOrder(prepared, { files, interrupted: () => false }), recorded };
-}
-
 function highRecord(limits: JournalledLimits | undefined, cgroup: string): JournalRecord | undefined {
   return limits?.journal.journal.records.get(targetKey({ cgroup, file: 'memory.high' }));
 }
@@ -331,10 +293,6 @@ function isOurs(text: string | null, { written, previous }: JournalRecord): bool
 /** A journal of the first release names no owners. */
 function throttleable({ cgroup, owner }: JournalRecord): Throttleable {
   return { cgroup, owner: owner ?? { namespace: 'cgroup', pod: cgroup, container: null } };
-}
-
-function namesOf(owner: CgroupOwner | undefined): Pick<RequestedWrite, 'pod' | 'container'> {
-  return { pod: owner === undefined ? null : ownerName(owner), container: owner?.container ?? null };
 }
 
 function requestedWrite({ owner, cgroup, inode, from, to, restoreTo, reason }: TemporaryLimit) {

@@ -1,11 +1,11 @@
 import { humanLimit } from '#config/numbers/bytes.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
 import type { Differences, PlanEntry } from '../plan/diff.ts';
-import type { FileTree } from '../tree/file-tree.ts';
+import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { compareLimits, parseLimit } from '../tree/memory-files.ts';
+import { compareLimits, limitText, parseLimit } from '../tree/memory-files.ts';
 import type { Journal } from './journal.ts';
-import type { JournalRecord } from './journal-record.ts';
+import { isOwnValue, type JournalRecord } from './journal-record.ts';
 
 /** The records of values that were written for a while and have not been restored. */
 export function temporaryRecords(journal: Journal): readonly JournalRecord[] {
@@ -82,4 +82,18 @@ export function endFormerThrottles(
     .filter((value) => value.file === 'memory.high' && value.desired === 'max' && cgroups.has(value.cgroup))
     .map((value): PlanEntry => ({ ...value, current: 'max', desired: 'max', action: 'write' }));
   return { ...differences, differing: [...differences.differing, ...ending] };
+}
+
+/** Whether a file with this content still has a memory.high of nodeqos. A record of `max` counts too, if a kill came before its write. */
+export function isOwnThrottle(record: JournalRecord, text: string | null): boolean {
+  return record.file === 'memory.high' && text !== null && text !== 'max' && isOwnValue(record, text);
+}
+
+/** The records of the cgroups that have a memory.high of nodeqos at this moment. */
+export function throttlesInForce(journal: Journal, tree: FileTree): readonly JournalRecord[] {
+  return [...journal.records.values()].filter(
+    (record) =>
+      record.file === 'memory.high' &&
+      isOwnThrottle(record, limitText(textOf(tree, `${record.cgroup}/memory.high`))),
+  );
 }

@@ -86,7 +86,7 @@ kind: NodeQosConfiguration
 #  # auto: through systemd where the cgroup is a unit, systemd answers, and nothing else of the unit would change.
 #  writer: auto
 #  maxWritesPerTick: 64
-#  # keep or reset the cgroups' values when the agent stops.
+#  # keep or reset the cgroups' values when the agent stops. Under safe or protect, keep still lifts memory.high.
 #  onStop: keep
 
 #eviction:

@@ -81,6 +81,8 @@ export function salvagedSettings(
   const patches: readonly PlainRecord[] = [
     { stateDir: valueIn(stated, ['stateDir']) ?? null },
     { mode: valueIn(stated, ['mode']) ?? null },
+    { profile: valueIn(stated, ['profile']) ?? null },
+    { memoryQos: { protection: valueIn(stated, ['memoryQos', 'protection']) ?? null } },
     { memoryQos: { writer: valueIn(stated, ['memoryQos', 'writer']) ?? null } },
     { kubeletConfiguration: valueIn(stated, ['kubeletConfiguration']) ?? null },
   ];

@@ -7,7 +7,7 @@ import { liveCgroups, memoryCapacityOf, readMeminfo } from '#agent/observe/node/
 import type { Evictor } from '#agent/ports.ts';
 import { counted } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
-import { throttleRecords } from '#cgroup/write/temporary.ts';
+import { throttlesInForce } from '#cgroup/write/temporary.ts';
 import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
 import { warningsInForce } from '../agent-warnings.ts';
 import { thawLeftFrozen } from '../limits/thaw.ts';
@@ -86,9 +86,8 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
   return async () => {
     const { inputs, env, reporter, mitigations } = daemon;
     if (inputs === seen) return;
-    // Under `protect`, a reload to dry-run lifts them.
-    const mayHaveThrottles =
-      seen === undefined || (seen.settings.mode === 'enforce' && seen.settings.profile !== 'protect');
+    const before = seen && mitigationRules(seen, env);
+    const mayHaveThrottles = before === undefined || (before.mode === 'enforce' && !before.liftsThrottles);
     if (inputs.settings.mode === 'dry-run' && mayHaveThrottles) warnOfThrottles(inputs, env);
     seen = inputs;
     const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
@@ -101,10 +100,10 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
 function warnOfThrottles({ settings }: AgentInputs, { root, io }: AgentEnvironment): void {
   const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory, liveCgroups(root));
   if (read.kind !== 'read') return;
-  const inForce = throttleRecords(read.reading.journal).filter(({ restoreTo }) => restoreTo === undefined);
+  const inForce = throttlesInForce(read.reading.journal, root.cgroups);
   if (inForce.length === 0) return;
   const count = counted(BigInt(inForce.length), 'container has', 'containers have');
   io.warn(
-    `${count} a memory.high that nodeqos wrote earlier, and dry-run does not raise it for a container that stalls; enforce again, or stop the agent and run nodeqos reset`,
+    `${count} a memory.high that nodeqos wrote earlier, and dry-run does not raise it for a container that stalls; enforce again, or stop the agent and run nodeqos reset (with Helm, upgrade with reset=true)`,
   );
 }

@@ -14,7 +14,7 @@ import type { NodeReader } from '#agent/ports.ts';
 import type { ActiveConfiguration } from '#agent/run/agent.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
-import { followsUsage, statedThresholds } from '#config/policy.ts';
+import { followsUsage, liftsThrottles, statedThresholds } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
 import { dryEvictor, evictorNamed } from './eviction/evictors.ts';
 import { desiredLimits } from './memory-qos/desired-limits.ts';
@@ -64,7 +64,9 @@ export function mitigationRules(
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers,
     mode: settings.mode,
-    liftsThrottles: settings.profile === 'protect' && settings.mode === 'enforce',
+    // A single tick in the default profile leaves what it wrote, like `apply`.
+    liftsThrottles: liftsThrottles(settings, params.once ? 'kubelet' : params.policy.protection),
+    isMemoryQosOff: !settings.memoryQos.enabled,
     kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],
   };
 }

@@ -80,7 +80,9 @@ export function statusOfResults(results: readonly WriteResult<unknown>[]): ExitS
   );
 }
 
-type Writer = 'apply' | 'reset';
+const VERBS = { apply: 'written', reset: 'restored', lift: 'lifted' } as const;
+
+type Writer = keyof typeof VERBS;
 
 /** Prints the document. The table format lists the writes, each distinct error once, and the totals. */
 export function printApplyResult(io: Io, format: OutputFormat, result: ApplyResult, command: Writer): void {
@@ -131,9 +133,8 @@ const SUM_WORDS: Readonly<Record<string, string>> = {
 
 function summaryLine({ summary, dryRun }: ApplyResult, command: Writer): string {
   const { write = 0, written = write, ...others } = summary;
-  const verb = command === 'apply' ? 'written' : 'restored';
   return [
-    `${counted(BigInt(written), 'value', 'values')} ${dryRun ? 'would be ' : ''}${verb}`,
+    `${counted(BigInt(written), 'value', 'values')} ${dryRun ? 'would be ' : ''}${VERBS[command]}`,
     ...Object.entries(others).flatMap(([name, count]) =>
       count === 0 ? [] : `${count} ${SUM_WORDS[name] ?? name}`,
     ),

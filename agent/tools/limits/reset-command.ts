@@ -25,14 +25,21 @@ export const resetCommand = defineCommand({
       default: false,
       describe: 'Only thaw the pods that a killed agent left frozen',
     },
+    'after-stop': {
+      type: 'boolean',
+      default: false,
+      describe: 'Only thaw those pods, and lift memory.high if the settings enforce safe or protect',
+    },
     'dry-run': { type: 'boolean', default: false, describe: 'Print what would be written, write nothing' },
   },
   run: async (args, io) => {
-    const { neutral, dryRun, thawOnly } = args;
-    const { result, status } = await resetLimits({ ...onNodeParams(args), neutral, dryRun, thawOnly }, io);
-    // The service runs --thaw-only at every stop, and the table would always be empty.
-    if (thawOnly && args.output === 'table') reportWarnings(io, result.warnings);
-    else printApplyResult(io, args.output, result, 'reset');
+    const { neutral, dryRun, thawOnly, afterStop } = args;
+    const params = { ...onNodeParams(args), neutral, dryRun, thawOnly, afterStop };
+    const { result, status } = await resetLimits(params, io);
+    // The service runs this at every stop, and an empty table would only fill its log.
+    const isQuiet = (thawOnly || afterStop) && result.entries.length === 0 && args.output === 'table';
+    if (isQuiet) reportWarnings(io, result.warnings);
+    else printApplyResult(io, args.output, result, afterStop ? 'lift' : 'reset');
     return status;
   },
 });

@@ -25,6 +25,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
 import { emptyJournal, type Journal } from '#cgroup/write/journal.ts';
 import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
+import { liftLeftThrottles } from './after-stop.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { sessionRefusal } from './refusal.ts';
 import { cgroupsAtAndBelow, neutralWrites, resetEntry, restoreWarnings } from './reset.rules.ts';
@@ -35,6 +36,8 @@ interface ResetParams extends OnNodeParams {
   readonly dryRun: boolean;
   /** Restore no limits. */
   readonly thawOnly?: boolean;
+  /** Restore no limits, but lift memory.high as a clean stop of the agent does. */
+  readonly afterStop?: boolean;
 }
 
 /** `nodeqos reset`. Reads no pods, so that it works while their source is down. Throws Failure. */
@@ -44,6 +47,10 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
       EXIT.usage,
       '--thaw-only restores no limits, so it cannot be combined with --neutral; give one of them',
     );
+  }
+  if (params.afterStop === true && (params.neutral || params.thawOnly === true)) {
+    const other = params.neutral ? '--neutral' : '--thaw-only';
+    throw new Failure(EXIT.usage, `--after-stop cannot be combined with ${other}; give one of them`);
   }
   const root = await loadRoot(params.location);
   const thawed = await thawLeftovers(
@@ -61,6 +68,12 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
   }
   // Report these now, since restoring the limits may throw.
   reportWarnings(io, thawed.warnings);
+  if (params.afterStop === true) {
+    reportWarnings(io, thawed.unknown);
+    const writer = { command: 'reset', io, withoutLock: warnWithoutLock(io) };
+    const { result, status } = await liftLeftThrottles(params, root, writer);
+    return { result, status: thawed.hasFailed || thawed.unknown.length > 0 ? EXIT.ioError : status };
+  }
   const { result, status } = await restoreLimits(params, root, io);
   return { result, status: status === EXIT.ok ? thawStatus : status };
 }

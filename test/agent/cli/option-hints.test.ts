@@ -56,6 +56,7 @@ run plan with --stats summary:FILE => plan --offline --memory-capacity 4Gi --pod
 or on a node built by nodeqos fake-tree => plan --throttling-factor 0.9 «${OFFLINE}|--root @node»
 cannot be combined with --compat kubelet => rank --root @node --groups count «--compat kubelet|»
 use plan --offline => «apply|plan» ${OFFLINE}
+give one of them => reset --root @node --dry-run «--after-stop --neutral|--after-stop|--neutral»
 give one of them => reset --root @node --dry-run «--thaw-only --neutral|--thaw-only|--neutral»
 give the root directory of a node, or a capture => rank --root @«nowhere|node|node.tar.gz»
 an archive that nodeqos capture wrote => rank --root @«a.yaml|node.tar.gz»
