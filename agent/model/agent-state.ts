@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
+import { PROTECTION_OUTCOME } from './rereads.ts';
 
 const text = z.string();
 const threshold = z.object({
@@ -23,6 +24,16 @@ const setup = z.object({
   reservationPolicy: text,
   throttlingFactor: z.number().nullable(),
   protection: text,
+});
+
+/** As in the tick's record. `keptBytes` is absent unless the agent keeps memory free. */
+export type KeepFreeState = z.output<typeof keepFree>;
+const keepFree = z.object({
+  keptBytes: integer.optional(),
+  freeBytes: integer.optional(),
+  limitedBy: z.enum(['little-cache', 'unreachable-cache', 'unprotected-pods']).optional(),
+  /** The protected pods that may use only some of the NUMA nodes, as `namespace/name`; absent if there are none. */
+  boundPods: listOf(text).optional(),
 });
 
 export const AGENT_STATE = z.object({
@@ -60,8 +71,9 @@ export const AGENT_STATE = z.object({
   memoryQosSetup: setup.optional(),
   /** The counts of the last tick; null if Memory QoS is off, or the tree could not be read. */
   memoryQos: z.object({ write: z.number(), keep: z.number() }).nullish(),
-  /** `keptBytes` is absent unless the agent keeps memory free. */
-  keepFree: z.object({ keptBytes: integer.optional() }).optional(),
+  /** Absent from an older agent. */
+  protection: PROTECTION_OUTCOME.optional(),
+  keepFree: keepFree.optional(),
   /** Current failures, one message each. */
   troubles: listOf(text),
   /** Why the last tick evicted no pod for a threshold that is met. */
@@ -69,6 +81,18 @@ export const AGENT_STATE = z.object({
 });
 export type AgentState = z.output<typeof AGENT_STATE>;
 export type ReportedThreshold = AgentState['thresholds'][number];
+
+/** What Memory QoS achieves, which only a running agent knows. */
+export type MemoryQosOutcome = Pick<AgentState, 'protection' | 'keepFree'>;
+
+/** What `status` and the page begin with. A part that is absent is not known. */
+export interface MemoryQosSummary extends MemoryQosOutcome {
+  /** The running agent's, else that of the configuration. */
+  readonly setup: MemoryQosSetup;
+  readonly values?: { readonly asPlanned: number; readonly toWrite: number };
+  /** The memory in use that memory.min or memory.low covers now. */
+  readonly protected?: { readonly podsBytes: bigint; readonly servicesBytes: bigint };
+}
 
 /** The running agent as `status` shows it. Most fields are absent if it does not respond. */
 export interface AgentView
@@ -80,7 +104,7 @@ export interface AgentView
 export interface ReportedAgentState
   extends Pick<
     AgentState,
-    'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos' | 'keepFree'
+    'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos' | keyof MemoryQosOutcome
   > {
   readonly view: AgentView;
 }

@@ -7,6 +7,7 @@ import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { listOf } from '#config/text/json-schemas.ts';
 import { STORAGE_LIMITS } from './eviction.ts';
 import { OUTCOME_FLAGS } from './recorded-eviction.ts';
+import { REREAD_CAUSES } from './rereads.ts';
 import { ASSUMPTIONS, type StorageLimitEntry, type VerdictEntry } from './verdict.ts';
 
 const number = z.number();
@@ -122,6 +123,11 @@ const container = z.object({
   stallPercent: known,
   /** Page cache that was read back after reclaim had taken it. */
   refaultedBytesPerMinute: known,
+  /** The same since it started, and the parts of that whose cause the agent has seen. */
+  refaultedBytes: number.optional(),
+  rereadBytesByCause: z.partialRecord(z.enum(REREAD_CAUSES), number).optional(),
+  /** The cause of its latest rereads; absent if that is not known. */
+  rereadCause: z.enum(REREAD_CAUSES).optional(),
   highHits: known,
   highHitsPerMinute: known,
 });

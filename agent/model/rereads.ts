@@ -23,15 +23,22 @@ export interface Rereads {
   readonly cause?: RereadCause;
   /** Since it has been watched. A cause without rereads is absent. */
   readonly bytes: Readonly<Partial<Record<RereadCause, bigint>>>;
-  /** What it has reread within its request without a long pause, and when it last did so, monotonic. */
-  readonly withinRequest?: { readonly bytes: bigint; readonly atMs: number };
+  /** The last run of rereads for each cause, in the agent's present mode. */
+  readonly runs?: Readonly<Partial<Record<RereadCause, RereadRun>>>;
+}
+
+/** Rereads with one cause and without a long pause. */
+interface RereadRun {
+  readonly bytes: bigint;
+  /** Monotonic. */
+  readonly lastAtMs: number;
 }
 
 /** Whether protection holds, judged by the rereads of the containers that nodeqos protects, or would protect if it enforced. */
 export type ProtectionOutcome = z.output<typeof PROTECTION_OUTCOME>;
 export const PROTECTION_OUTCOME = z.object({
-  /** `none`: the settings protect no running container. */
-  state: z.enum(['holds', 'fails', 'dry-run', 'none']),
+  /** `none`: the settings protect no running container. `unknown`: the agent is blind. */
+  state: z.enum(['holds', 'fails', 'dry-run', 'none', 'unknown']),
   /** Those that have lately reread within their requests, most first. `pod` is `namespace/name`. */
   containers: listOf(z.object({ pod: z.string(), container: z.string(), rereadBytes: z.number() })),
 });

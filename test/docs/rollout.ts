@@ -36,7 +36,10 @@ export function fileWrittenBy(script: string): string {
   return captures(script, /<<'EOF'\n(.*?)^EOF$/gms).join('');
 }
 
-/** The query with which the guide judges the first nodes that enforce. */
-export function rolloutQuery(): string {
-  return captures(GUIDE, /```promql\n(.*?)```/gs).join('');
+/** The guide's queries. The first lists the workloads that enforcing would help, and the second judges the first nodes that enforce. */
+export function rolloutQueries(): Readonly<Record<'withinRequests' | 'byMode', string>> {
+  const [withinRequests, byMode, ...others] = captures(GUIDE, /```promql\n(.*?)```/gs);
+  if (withinRequests === undefined || byMode === undefined || others.length > 0)
+    throw new Error('docs/guide/install.md does not have two queries');
+  return { withinRequests, byMode };
 }

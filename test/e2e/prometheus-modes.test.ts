@@ -1,19 +1,15 @@
 // The dashboard's first row and the query of the install guide, on a real Prometheus that scrapes running agents in both modes.
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
-import { rolloutQuery } from '../docs/rollout.ts';
+import { rolloutQueries } from '../docs/rollout.ts';
 import { container } from '../fakes/cluster/pods.ts';
-import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
-import { agentsJob, RealPrometheus } from '../fakes/peers/real-prometheus.ts';
+import type { RealPrometheus } from '../fakes/peers/real-prometheus.ts';
 import { PATIENCE_MS, RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
 import { lacking } from '../package/support/tools.ts';
-import { answerOf } from './support/http-answer.ts';
+import { prometheusFor } from './support/scraping-prometheus.ts';
 
 const PAGES_PER_MIB = 256;
 const TIER = 'kubepods/burstable';
@@ -34,8 +30,9 @@ interface Load {
 const { panels } = JSON.parse(readFileSync('systemd/kustomize/overlays/dashboard/nodeqos.json', 'utf8')) as {
   panels: { title: string; type: string; targets: [{ expr: string; legendFormat: string }] }[];
 };
+/** Its first panel compares no averages, and has its test beside the alerts. */
 const FIRST_ROW = panels.slice(
-  1,
+  2,
   panels.findLastIndex(({ type }) => type === 'row'),
 );
 
@@ -123,38 +120,6 @@ function replica(name: string): ReturnType<typeof runningPod> {
   });
 }
 
-/** Scrapes the agents as the shipped PodMonitor does. Each socket gets a port, since Prometheus needs one. */
-async function prometheusFor(nodes: readonly ScrapedNode[]): Promise<RealPrometheus> {
-  const place = new TempFolder();
-  const targets: object[] = [];
-  for (const [index, { socket }] of nodes.entries()) {
-    const server = createServer((_, response) => {
-      answerOf({ socketPath: socket }, '/metrics').then(
-        ({ status, text }) => response.writeHead(status).end(text),
-        () => response.writeHead(503).end(),
-      );
-    });
-    await once(server.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => {
-      server.close().closeAllConnections();
-    });
-    const own = { namespace: 'nodeqos', pod: `nodeqos-${index}`, container: 'nodeqos' };
-    targets.push({
-      targets: [`127.0.0.1:${(server.address() as AddressInfo).port}`],
-      labels: { ...own, __meta_kubernetes_pod_node_name: `node-${index}` },
-    });
-  }
-  const prometheus = await RealPrometheus.start(place.path('prometheus'), {
-    global: { scrape_interval: '500ms' },
-    scrape_configs: [agentsJob(place.write('targets.json', JSON.stringify(targets)))],
-  });
-  onTestFinished(async () => {
-    await prometheus.stop();
-    place.remove();
-  });
-  return prometheus;
-}
-
 /**
  * What each panel and the guide's query show for the window that ends at `toMs`. Every rate is multiplied by the window's length,
  * so the figures are the amounts of a `Load`, however long the test has taken.
@@ -173,7 +138,7 @@ async function shown(
       ]),
     );
   // A subquery with steps of a millisecond is evaluated right at `toMs`.
-  const guide = rolloutQuery().replace('1d:5m', '1ms:1ms').replaceAll('5m', window);
+  const guide = rolloutQueries().byMode.replace('1d:5m', '1ms:1ms').replaceAll('5m', window);
   const all: Record<string, Figures> = { guide: await figures(guide, '{{workload}}{{cgroup}} {{mode}}', MI) };
   for (const { title, targets } of FIRST_ROW) {
     const [{ expr, legendFormat }] = targets;

@@ -30,8 +30,8 @@ interface Operator {
   readonly take: (step: Step) => Promise<string>;
   /** The log of the node's agent. */
   readonly log: () => Promise<string>;
-  /** The output of `nodeqos plan` on the node. */
-  readonly plan: () => Promise<string>;
+  /** The output of `nodeqos status` on the node. */
+  readonly status: () => Promise<string>;
 }
 
 /** Lowers the limit of kubepods until `act` is done. */
@@ -59,7 +59,7 @@ async function expectUntouched(node: KubeletNode): Promise<void> {
 /** Takes all steps. The first one has to print `checked`. */
 async function followRollout(
   node: KubeletNode,
-  { take, log, plan }: Operator,
+  { take, log, status }: Operator,
   checked: RegExp,
 ): Promise<void> {
   const untilLogged = (line: RegExp) => expect.poll(log, PATIENTLY).toMatch(line);
@@ -70,14 +70,16 @@ async function followRollout(
   await take('dry-run');
   await untilLogged(/would write memory.low of default\/web/);
   expect(await take('read')).toMatch(
-    /would write .* yes +Throttling .* yes +Protection .*\n[1-9]\d* values to write.*No container would be throttled/s,
+    /would write .* yes +Protection .*\n[1-9]\d* values to write.*No container would be throttled/s,
   );
   await expectUntouched(node);
 
   for (const step of ['enforce on a few', 'enforce everywhere'] as const) {
     await take(step);
     await untilValues(node, recommended);
-    await expect.poll(plan, PATIENTLY).toMatch(/^0 values to write/m);
+    await expect
+      .poll(status, PATIENTLY)
+      .toMatch(/^Values: (\d+) of \1 are as planned$.*^Protection: holds/ms);
   }
 
   await take('trial of evictions');
@@ -124,7 +126,7 @@ it.runIf(IS_LONG)(
       const operator = {
         take: (step: Step) => typeIn(node, scripts[step]),
         log: () => serviceLog(node),
-        plan: () => typeIn(node, 'nodeqos plan'),
+        status: () => typeIn(node, 'nodeqos status'),
       };
       try {
         await followRollout(node, operator, /^ +yes +Memory QoS: plan .*\n +yes +Memory QoS: writes /m);
@@ -159,7 +161,7 @@ it.runIf(IS_LONG)(
       take: (step: Step) =>
         runScript(plane.folder, scripts[step].replace(readmeCommand('npm run image'), '')),
       log: async () => await kubectl('logs', await agent()),
-      plan: async () => await kubectl('exec', await agent(), '--', 'nodeqos', 'plan'),
+      status: async () => await kubectl('exec', await agent(), '--', 'nodeqos', 'status'),
     };
     const follow = async (node: KubeletNode) => {
       await node.machine.succeed(`ctr -n k8s.io images tag {localhost,registry.example}/nodeqos:${VERSION}`);

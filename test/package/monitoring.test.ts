@@ -4,7 +4,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { captures } from '../docs/markdown.ts';
 import { registeredMetrics } from '../docs/reference-tables.ts';
-import { rolloutQuery } from '../docs/rollout.ts';
+import { rolloutQueries } from '../docs/rollout.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { lacking } from './support/tools.ts';
 
@@ -19,6 +19,12 @@ const RULES = spec.groups.flatMap(({ rules }) => rules);
 const QUERIES = panels.flatMap(({ targets = [] }) => targets);
 const METRICS = await registeredMetrics();
 
+/** What every case runs beside: a protected container, and a goal for free memory. */
+const STEADY = [
+  { series: 'nodeqos_container_memory_protected{pod="db-0"}', values: '1x90' },
+  { series: 'nodeqos_keep_free_goal_bytes', values: '200x90' },
+];
+
 /** For each alert: a series, a value a minute that fires it by the 90th minute, and a near miss. */
 const SERIES: Readonly<Record<string, readonly [series: string, firing: string, silent: string]>> = {
   NodeqosBlind: ['nodeqos_trouble{part="blindness"}', '0x86 1x3', '0x88 1x1'],
@@ -28,6 +34,12 @@ const SERIES: Readonly<Record<string, readonly [series: string, firing: string, 
   NodeqosDown: ['up{job="nodeqos/nodeqos"}', '1x80 0x9', '1x87 0x2'],
   NodeqosEvictionsRefused: ['nodeqos_evictions_total{outcome="refused"}', '0x85 1x4', '3x90'],
   NodeqosProtectionNotInForce: ['nodeqos_memory_qos_protection_not_in_force', '0x86 3x3', '0x88 3x1'],
+  NodeqosProtectionFails: [
+    'nodeqos_container_memory_reread_bytes_total{pod="db-0",cause="within-request"}',
+    '0x77 60000000+60000000x12',
+    '0x79 60000000+60000000x2 180000000x8',
+  ],
+  NodeqosCannotKeepMemoryFree: ['nodeqos_keep_free_actual_bytes', '200x77 99x12', '10x84 100 10x4'],
   NodeqosDrift: ['nodeqos_memory_qos_drifts_total{file="memory.low"}', '0+1x90', '0x80 300x9'],
   NodeqosDriftNotRepaired: [
     'nodeqos_memory_qos_values{state="left_alone"}',
@@ -72,7 +84,7 @@ describe('the shipped alerts and dashboard', () => {
   it('use only metrics and labels that exist', () => {
     const queries = [
       ...RULES.map(({ expr }) => expr),
-      rolloutQuery(),
+      ...Object.values(rolloutQueries()),
       ...QUERIES.map(({ expr, legendFormat = '' }) => `${expr} ${legendFormat}`),
     ];
     expect(queries.flatMap(unknownNames)).toEqual([]);
@@ -100,7 +112,7 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
     expect(Object.keys(SERIES)).toEqual(RULES.map(({ alert }) => alert));
     const test = (series: string, values: string, alerts: readonly string[]): object => ({
       interval: '1m',
-      input_series: [{ series, values }],
+      input_series: [{ series, values }, ...STEADY],
       promql_expr_test: [
         {
           expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
@@ -111,10 +123,18 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
     });
     promtool('test', {
       rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
-      tests: Object.entries(SERIES).flatMap(([alert, [series, firing, silent]]) => [
-        test(series, firing, [alert]),
-        test(series, silent, []),
-      ]),
+      tests: [
+        ...Object.entries(SERIES).flatMap(([alert, [series, firing, silent]]) => [
+          test(series, firing, [alert]),
+          test(series, silent, []),
+        ]),
+        test('nodeqos_trouble{part="keep-free"}', '0x77 1x12', ['NodeqosCannotKeepMemoryFree']),
+        test('nodeqos_trouble{part="keep-free"}', '1x77 0x12', []),
+        test('nodeqos_keep_free_limited{reason="unreachable-cache"}', '1x90', [
+          'NodeqosCannotKeepMemoryFree',
+        ]),
+        test('nodeqos_keep_free_limited{reason="little-cache"}', '1x90', []),
+      ],
     });
   });
 
@@ -152,7 +172,7 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
           ],
           promql_expr_test: [
             {
-              expr: `round(${rolloutQuery()}, 0.5)`,
+              expr: `round(${rolloutQueries().byMode}, 0.5)`,
               eval_time: '1d',
               exp_samples: [
                 ...NAMES.flatMap(([workload]) => [

@@ -4,6 +4,7 @@ import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
+import { latestCause } from '../rereads/cause.ts';
 import { heldBytes, lastMinute } from '../sizing/samples.ts';
 import { numberOrNull } from './cgroups.ts';
 import { MIN_SPAN_MS } from './rates.ts';
@@ -20,7 +21,7 @@ export function overviewContainers(
 }
 
 function overviewContainer(watched: WatchedContainer, nowMs: number): OverviewContainer {
-  const { pod, latest } = watched;
+  const { pod, latest, rereads } = watched;
   const container =
     withStatusLimits(pod).pod.containers.find(({ name }) => name === watched.container.name) ??
     watched.container;
@@ -35,6 +36,11 @@ function overviewContainer(watched: WatchedContainer, nowMs: number): OverviewCo
     limitBytes: numberOrNull(memoryLimitBytes(container) ?? undefined),
     stallPercent: stalledUsPerMinute === null ? null : Math.min(100, stalledUsPerMinute / (MINUTE_MS * 10)),
     refaultedBytesPerMinute: perMinute(refaultedBytes),
+    refaultedBytes: Number(latest.refaultedBytes),
+    rereadBytesByCause:
+      rereads &&
+      Object.fromEntries(Object.entries(rereads.bytes).map(([cause, bytes]) => [cause, Number(bytes)])),
+    rereadCause: latestCause(rereads),
     highHits: numberOrNull(latest.highEvents),
     highHitsPerMinute: perMinute(highEvents),
   };

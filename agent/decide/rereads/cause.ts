@@ -2,21 +2,24 @@
 // rise together with `pgsteal` do.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { LimitEvents, RereadCause, Rereads } from '#agent/model/rereads.ts';
+import { type LimitEvents, REREAD_CAUSES, type RereadCause, type Rereads } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
-import { greatest } from '#config/numbers/bytes.ts';
+import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import { greatest, MIB } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
 
 /** Reclaim can take a protected container somewhat below its request, although the protection works. */
 const WITHIN_REQUEST_PERCENT = 90n;
-/** Rereads within a request count against the protection until they have paused for this long. */
-export const LATELY_MS = 10 * MINUTE_MS;
+/** A run of rereads ends once they have paused for this long. */
+const LONG_PAUSE_MS = 10 * MINUTE_MS;
+/** Nearly every container rereads a few pages. */
+export const LEAST_REREAD_BYTES = MIB;
 
 type Reading = Pick<WatchedContainer, 'pod' | 'container' | 'latest' | 'podSample'>;
 
 /** What took a container's page cache between two readings; undefined if nothing did. */
-export function reclaimCause(before: Reading, after: Reading): RereadCause | undefined {
+function reclaimCause(before: Reading, after: Reading): RereadCause | undefined {
   if (!wasReclaimed(before.latest, after.latest)) return undefined;
   // A pod's limit is the sum of its containers', and also covers the pause container. So the pod usually meets it first.
   const hasMet = (events: keyof LimitEvents): boolean =>
@@ -47,10 +50,10 @@ export function nextRereads(
   return {
     cause,
     bytes: { ...rereads.bytes, [cause]: (before.rereads?.bytes[cause] ?? 0n) + newBytes },
-    withinRequest:
-      cause === 'within-request'
-        ? { bytes: latelyWithinRequestBytes(rereads, atMs) + newBytes, atMs }
-        : rereads.withinRequest,
+    runs: {
+      ...rereads.runs,
+      [cause]: { bytes: latelyRereadBytes(rereads, cause, atMs) + newBytes, lastAtMs: atMs },
+    },
   };
 }
 
@@ -59,9 +62,21 @@ export function withoutCause(rereads: Rereads | undefined): Rereads | undefined 
   return rereads && { bytes: rereads.bytes };
 }
 
-export function latelyWithinRequestBytes(rereads: Rereads | undefined, nowMs: number): bigint {
-  const last = rereads?.withinRequest;
-  return last !== undefined && nowMs - last.atMs < LATELY_MS ? last.bytes : 0n;
+/** What a container has reread for this cause in a run that has not ended. */
+export function latelyRereadBytes(rereads: Rereads | undefined, cause: RereadCause, nowMs: number): bigint {
+  const run = rereads?.runs?.[cause];
+  return run !== undefined && nowMs - run.lastAtMs < LONG_PAUSE_MS ? run.bytes : 0n;
+}
+
+/** The cause that the views name: that of the latest rereads, unless those were only a few pages. */
+export function latestCause({ runs = {} }: Pick<Rereads, 'runs'> = {}): RereadCause | undefined {
+  const all = REREAD_CAUSES.flatMap((cause) => (runs[cause] === undefined ? [] : { cause, ...runs[cause] }));
+  return all.sort(
+    orderedBy(
+      whereFirst(({ bytes }) => bytes >= LEAST_REREAD_BYTES),
+      byNumber(({ lastAtMs }) => -lastAtMs),
+    ),
+  )[0]?.cause;
 }
 
 /** Whether the container has no memory request of its own, but shares one that is stated for the whole pod. */

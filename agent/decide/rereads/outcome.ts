@@ -4,14 +4,10 @@ import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { MIB } from '#config/numbers/bytes.ts';
 import { type MemoryQosPolicy, protectsRequests } from '#config/policy.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
-import { coveringRequestBytes, latelyWithinRequestBytes } from './cause.ts';
-
-/** Nearly every container rereads a few pages. */
-export const LEAST_REREAD_BYTES = MIB;
+import { coveringRequestBytes, LEAST_REREAD_BYTES, latelyRereadBytes } from './cause.ts';
 
 /** The settings that say which containers are protected. */
 export interface ProtectionSettings {
@@ -43,7 +39,7 @@ export function protectionOutcome(
     .map(({ pod, container, rereads }) => ({
       pod: podName(pod),
       container: container.name,
-      rereadBytes: Number(latelyWithinRequestBytes(rereads, nowMs)),
+      rereadBytes: Number(latelyRereadBytes(rereads, 'within-request', nowMs)),
     }))
     .filter(({ rereadBytes }) => rereadBytes >= LEAST_REREAD_BYTES)
     .sort(

@@ -8,6 +8,7 @@ import { parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { readMeminfo } from '../node/machine.ts';
 import { observeNesting } from '../node/nested-root.ts';
+import { readNumaBinding } from '../node/numa.ts';
 import type { NodeRoot } from '../node/root.ts';
 
 /** With less than this share left, the victim's growth since its last reading explains the rest. */
@@ -30,14 +31,7 @@ export function withSpareMemory(
     nowBytes - (ofNode.protectedCache?.minBytes ?? 0n),
   );
   if (availableBytes * SPARE_DIVISOR < capacityBytes) return kills;
-  const numaNodes =
-    countIn(textOf(files, 'sys/devices/system/node/online')) ??
-    countIn(textOf(cgroups, 'cpuset.mems.effective'));
-  const isBound = ({ cgroup }: WatchedContainer): boolean =>
-    numaNodes !== undefined &&
-    numaNodes > 1 &&
-    (countIn(textOf(cgroups, `${cgroup}/cpuset.mems`)) ?? numaNodes) < numaNodes;
-  const bound = new Set(containers.filter(isBound).map(({ pod }) => podName(pod)));
+  const { numaNodes, boundPods: bound } = readNumaBinding(containers, { files, cgroups });
   return kills.map((kill) => {
     if (kill.limit?.of !== 'node') return kill;
     // The memory manager binds only Guaranteed pods, and the cgroup of the victim may be gone.
@@ -59,11 +53,4 @@ function freedBytes(
     .filter((one) => podName(one.pod) === podName(pod) && one.container.name === container)
     .reduce((sum, { cgroup }) => sum + (parseCounter(textOf(cgroups, `${cgroup}/memory.current`)) ?? 0n), 0n);
   return greatest(memory.currentBytes - leftBytes, 0n);
-}
-
-/** The length of a list such as `0-1,3`; undefined if it is empty. */
-function countIn(list: string): number | undefined {
-  const ranges = [...list.matchAll(/(\d+)(?:-(\d+))?/g)];
-  if (ranges.length === 0) return undefined;
-  return ranges.reduce((count, [, first, last = first]) => count + Number(last) - Number(first) + 1, 0);
 }

@@ -1,6 +1,6 @@
 import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import { pressureTaints, signalEntries, type ThresholdEntry } from '#agent/decide/node/node-status.ts';
-import type { AgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
+import type { AgentState, MemoryQosOutcome, ReportedThreshold } from '#agent/model/agent-state.ts';
 import type { PendingEviction, ThresholdStatus } from '#agent/model/eviction.ts';
 import { type TaintEvictionStatus, type TickRecord, wallClockMs } from '#agent/model/tick.ts';
 import { API_VERSION } from '#config/api-version.ts';
@@ -12,6 +12,7 @@ import { API_VERSION } from '#config/api-version.ts';
 export function stateDocument(
   record: TickRecord,
   { stateDir }: Pick<AgentState['agent'], 'stateDir'>,
+  outcome?: MemoryQosOutcome,
 ): AgentState {
   const { decision, agent } = record;
   const document = {
@@ -45,7 +46,8 @@ export function stateDocument(
     tiers: record.tiers,
     memoryQosSetup: agent.memoryQosSetup,
     memoryQos: record.memoryQos ?? null,
-    keepFree: record.keepFree,
+    protection: outcome?.protection,
+    keepFree: outcome?.keepFree ?? record.keepFree,
     thresholdsMet: decision.thresholdsMet.map(({ signal, type, value }) => ({ signal, type, value })),
     withheld: decision.withheld,
     taintEvictions: record.taints && taintEntry(record.taints, record),

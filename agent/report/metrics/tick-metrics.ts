@@ -172,6 +172,19 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     help: 'Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run, no series while Memory QoS is off.',
     ...single(({ memoryQos }) => memoryQos?.notInForce),
   },
+  nodeqos_keep_free_goal_bytes: {
+    help: "How much memory should be free above the kernel's watermarks, in bytes; no series unless the agent keeps memory free.",
+    ...single(({ keepFree }) => keepFree?.keptBytes),
+  },
+  nodeqos_keep_free_actual_bytes: {
+    help: "How much memory was free above the kernel's watermarks when the agent last looked, in bytes.",
+    ...single(({ keepFree }) => keepFree?.freeBytes),
+  },
+  nodeqos_keep_free_limited: {
+    help: 'Why the goal is below memoryQos.keepFree: little-cache, unreachable-cache or unprotected-pods; always 1, and no series otherwise.',
+    labels: ['reason'],
+    read: ({ keepFree }) => (keepFree?.limitedBy === undefined ? [] : [[{ reason: keepFree.limitedBy }, 1]]),
+  },
   nodeqos_keep_free_reclaimed_bytes_total: {
     help: 'Unprotected page cache that was reclaimed to keep memory free, in bytes.',
     ...single(({ keepFree }) => keepFree?.reclaimedBytes),

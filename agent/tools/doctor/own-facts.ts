@@ -3,7 +3,7 @@ import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
 import { thresholdsOf } from '#agent/inputs/thresholds.ts';
-import type { AgentView } from '#agent/model/agent-state.ts';
+import type { ReportedAgentState } from '#agent/model/agent-state.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { readNodeCounters } from '#agent/observe/node/node-counters.ts';
@@ -39,7 +39,8 @@ export async function ownFacts(
   const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
-  const agent = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined;
+  const state = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined;
+  const agent = state?.view;
   const running = lock?.kind === 'taken' ? (agent ?? {}) : lock?.kind === 'free' ? null : undefined;
   return {
     configuration: context.nodeqosFacts,
@@ -63,6 +64,7 @@ export async function ownFacts(
     lock,
     unlikeAgent: context.unlikeAgent,
     agent,
+    outcome: state && { protection: state.protection, keepFree: state.keepFree },
     user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
@@ -74,9 +76,9 @@ export async function ownFacts(
 async function askedAgent(
   { stateDirectory = '', nodeqos }: DoctorContext,
   listen: string = nodeqos.listen,
-): Promise<AgentView | undefined> {
+): Promise<ReportedAgentState | undefined> {
   const found = await findRunningAgent(stateDirectory, listen);
-  return found.kind === 'answers' ? found.memory.view : undefined;
+  return found.kind === 'answers' ? found.memory : undefined;
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

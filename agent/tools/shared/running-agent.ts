@@ -78,13 +78,13 @@ async function fetchState(listen: string): Promise<AgentStateResponse | string> 
   const state = parseAs(AGENT_STATE, answer.text);
   if (state === undefined) return 'the response is not from an agent, or it has had no tick yet';
   const { agent, conditions, thresholds, forecasts, troubles, withheld } = state;
-  const { memoryQosSetup, memoryQos, keepFree } = state;
+  const { memoryQosSetup, memoryQos, protection, keepFree } = state;
   const { stateDir, ...known } = agent;
   const view = { ...known, troubles, ...(withheld.length === 0 ? {} : { withheld }) };
   return {
     pid: agent.pid,
     stateDir,
-    memory: { view, conditions, thresholds, forecasts, memoryQosSetup, memoryQos, keepFree },
+    memory: { view, conditions, thresholds, forecasts, memoryQosSetup, memoryQos, protection, keepFree },
   };
 }
 

@@ -114,11 +114,12 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
     text.replace('high 0', 'high 31'),
   );
   const status = (await ask('status')).replaceAll('\n  ', ' ');
-  expect(status.split('\n').slice(1, 8)).toEqual([
+  expect(status.split('\n').slice(1, 9)).toEqual([
     `Memory QoS: reservation policy ${RECOMMENDED.reservationPolicy}, throttling factor 0.8, protection safe`,
     expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
     expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
-    'Kept free: 491.5Mi, so that the multi-generational LRU honours the protection',
+    'Protection: holds, since no protected container has lately reread within its request',
+    expect.stringMatching(/^Kept free: up to 491.5Mi above the kernel's watermarks/),
     expect.stringMatching(/^Throttled most: default\/pipeline \(c1\) 31 times[^;]*$/),
     expect.stringMatching(/^Reread most: default\/ledger \(c0\) 70Mi[^;]*$/),
     'Evictions: by the kubelet; nodeqos only logs them',

@@ -266,7 +266,7 @@ const taint = fields({ key: text, value: text, effect: text });
 const pressure = fields({ avg10: z.number(), avg60: z.number(), avg300: z.number(), totalUs: bytes });
 
 const rankedContainers = z.array(
-  fields({ pod: text, container: text, total: bytes, perMinute: bytes.optional() }),
+  fields({ pod: text, container: text, total: bytes, perMinute: bytes.optional(), cause: text.optional() }),
 );
 
 const NODE_STATUS = z.looseObject({
@@ -313,6 +313,16 @@ const NODE_STATUS = z.looseObject({
     }),
     values: fields({ asPlanned: z.int(), toWrite: z.int() }).optional(),
     protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),
+    protection: fields({
+      state: text,
+      containers: z.array(fields({ pod: text, container: text, rereadBytes: bytes })),
+    }).optional(),
+    keepFree: fields({
+      keptBytes: bytes,
+      freeBytes: bytes.optional(),
+      limitedBy: text.optional(),
+      boundPods: z.array(text).optional(),
+    }).optional(),
     keptFreeBytes: bytes.optional(),
     throttledMost: rankedContainers.optional(),
     rereadMost: rankedContainers.optional(),

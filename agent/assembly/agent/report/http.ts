@@ -17,6 +17,7 @@ import { VERSION } from '#agent/version.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { Daemon } from '../daemon.ts';
+import { memoryQosOutcome } from './memory-qos-outcome.ts';
 
 /** What health is judged by at this moment. */
 export function healthInput({
@@ -70,7 +71,12 @@ async function attachHttp(
   const overviewTexts = new WeakMap<object, string>();
   const handlers: RouteHandlers = {
     metrics: async () => ({ text: await metrics.text(), contentType: metrics.contentType }),
-    state: () => Promise.resolve(agent.last && jsonText(stateDocument(agent.last, { stateDir }), 0)),
+    state: () => {
+      const { last } = agent;
+      return Promise.resolve(
+        last && jsonText(stateDocument(last, { stateDir }, memoryQosOutcome(daemon, last)), 0),
+      );
+    },
     overview: async () => {
       const overview = await readOverview();
       if (overview === undefined) return undefined;

@@ -3,7 +3,7 @@ import type { Confinement } from '#agent/decide/node/confinement.ts';
 import type { MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
-import type { AgentView } from '#agent/model/agent-state.ts';
+import type { AgentView, MemoryQosOutcome } from '#agent/model/agent-state.ts';
 import type { Lru, Nesting } from '#agent/model/node.ts';
 import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
@@ -262,6 +262,7 @@ export interface NodeqosFacts {
     | { readonly kind: 'taken'; readonly pid: number; readonly command: string; readonly since: string };
   /** What the running agent reports; absent if none answers. */
   readonly agent?: AgentView;
+  readonly outcome?: MemoryQosOutcome;
   /** Set if a running agent has settings that cannot be read from here. */
   readonly unlikeAgent?: string;
   /** The user that the doctor runs as; absent unless the node is this machine. */

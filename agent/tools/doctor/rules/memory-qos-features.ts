@@ -1,5 +1,6 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { EXPOSED, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
+import { protectionText } from '#agent/text/rereads.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
@@ -96,7 +97,22 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
     : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }
 
+/** The node and the settings only show what stands in the way. Whether protection holds is up to the running agent to say. */
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+  const outcome = facts.own.outcome?.protection;
+  const hindered = hinderedProtection(facts, writes);
+  if (outcome?.state === 'fails') {
+    const lead = hindered?.because ?? 'check the values and the free memory in nodeqos status';
+    return no(PROTECTION, `${protectionText(outcome)}; ${lead}`);
+  }
+  if (hindered !== undefined) return hindered;
+  if (outcome?.state === 'unknown') return partly(PROTECTION, protectionText(outcome));
+  return outcome === undefined || outcome.state === 'none'
+    ? yes(PROTECTION, 'the node supports it; an enforcing agent shows whether it holds')
+    : yes(PROTECTION, protectionText(outcome));
+}
+
+function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
   if (!own.policy.protects)
     return no(
@@ -124,10 +140,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
   if (cgroup.options === undefined)
     return partly(PROTECTION, 'whether the mount has memory_recursiveprot is not known');
   return cgroup.options.includes('memory_recursiveprot')
-    ? yes(
-        PROTECTION,
-        'all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
-      )
+    ? undefined
     : partly(PROTECTION, 'without memory_recursiveprot it does not reach cgroups inside a container');
 }
 

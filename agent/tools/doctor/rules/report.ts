@@ -3,6 +3,7 @@ import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
 import { EVICTION_FEATURES, evictionFeatures, idleEvictions } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
+import { keepFreeChecks } from './keep-free-checks.ts';
 import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
 import { memoryQosFeatures } from './memory-qos-features.ts';
@@ -59,6 +60,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
     ...planChecks(facts),
+    ...keepFreeChecks(facts),
   ].map((check) => checkUnlessUnread(check, facts));
   const because = blockerText(missingOf(checks, NEEDED));
   const noEvictions = because ?? blockerText(missingOf(checks, new Set(['stats-source'])));

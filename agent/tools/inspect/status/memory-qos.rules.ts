@@ -1,25 +1,20 @@
 // The lines on Memory QoS with which `status` begins.
 
 import { podName } from '#agent/decide/pods/pod.ts';
-import type { AgentView, MemoryQosSetup } from '#agent/model/agent-state.ts';
+import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
+import type { AgentView, MemoryQosSummary } from '#agent/model/agent-state.ts';
 import type { OverviewPod } from '#agent/model/overview.ts';
+import type { RereadCause } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
+import { memoryQosFacts } from '#agent/text/memory-qos.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { MIB } from '#config/numbers/bytes.ts';
+import { CAUSE_LABELS } from '#agent/text/rereads.ts';
 
 const SHOWN_CONTAINERS = 3;
-/** Nearly every container has reread a few pages. */
-const LEAST_REREAD_BYTES = MIB;
 
-/** A part that is absent is not known. */
-export interface MemoryQosStatus {
-  /** The running agent's, else that of the configuration. */
-  readonly setup: MemoryQosSetup;
-  readonly values?: { readonly asPlanned: number; readonly toWrite: number };
-  /** The memory in use that memory.min or memory.low covers now. */
-  readonly protected?: { readonly podsBytes: bigint; readonly servicesBytes: bigint };
-  /** What the running agent keeps free above the kernel's watermarks; absent where it does not do that. */
+export interface MemoryQosStatus extends MemoryQosSummary {
+  /** The same as `keepFree.keptBytes`. */
   readonly keptFreeBytes?: bigint;
   /** Counted in times. */
   readonly throttledMost?: readonly RankedContainer[];
@@ -35,6 +30,8 @@ interface RankedContainer {
   readonly total: bigint;
   /** In about the last minute, which only a running agent knows. */
   readonly perMinute?: number;
+  /** Of its latest rereads, which only a running agent knows too. */
+  readonly cause?: RereadCause;
 }
 
 /** The containers that suffer most now, and then those that have suffered most. `rated` are the pods in the agent's overview. */
@@ -49,12 +46,16 @@ export function strainedContainers(
     least: bigint,
   ): readonly RankedContainer[] =>
     containers
-      .map(({ pod, container, latest }) => ({
-        pod: podName(pod),
-        container: container.name,
-        total: latest[counter] ?? 0n,
-        perMinute: byPod.get(podName(pod))?.find(({ name }) => name === container.name)?.[rate] ?? undefined,
-      }))
+      .map(({ pod, container, latest }) => {
+        const ofAgent = byPod.get(podName(pod))?.find(({ name }) => name === container.name);
+        return {
+          pod: podName(pod),
+          container: container.name,
+          total: latest[counter] ?? 0n,
+          perMinute: ofAgent?.[rate] ?? undefined,
+          cause: counter === 'refaultedBytes' ? ofAgent?.rereadCause : undefined,
+        };
+      })
       .filter(({ total }) => total >= least)
       .sort(
         orderedBy<RankedContainer>(
@@ -76,42 +77,10 @@ export function memoryQosLines(
 ): readonly string[] {
   const times = (count: bigint): string => counted(count, 'time', 'times');
   return [
-    `Memory QoS: ${setupText(status.setup)}`,
-    ...valueLines(status, agent),
-    ...protectionLines(status),
-    ...keptFreeLines(status),
+    ...memoryQosFacts(status, agent?.mode === 'dry-run').map(({ term, text }) => `${term}: ${text}`),
     ...containerLines('Throttled most', status.throttledMost, times),
     ...containerLines('Reread most', status.rereadMost, humanBytes),
   ];
-}
-
-function setupText({ enabled, reservationPolicy, throttlingFactor, protection }: MemoryQosSetup): string {
-  return enabled
-    ? `reservation policy ${reservationPolicy}, throttling factor ${throttlingFactor ?? 'none'}, protection ${protection}`
-    : 'off (memoryQos.enabled is false)';
-}
-
-function valueLines({ values }: MemoryQosStatus, agent: AgentView | null | undefined): readonly string[] {
-  if (values === undefined) return [];
-  const { asPlanned, toWrite } = values;
-  const why = agent?.mode === 'dry-run' ? ', but the mode is dry-run' : '';
-  const rest = toWrite === 0 ? '' : `; ${toWrite} to write${why}`;
-  return [`Values: ${asPlanned} of ${asPlanned + toWrite} are as planned${rest}`];
-}
-
-function protectionLines({ protected: amounts }: MemoryQosStatus): readonly string[] {
-  if (amounts === undefined) return [];
-  const { podsBytes, servicesBytes } = amounts;
-  return [
-    `Protected: ${humanBytes(podsBytes)} that pods use, and ${humanBytes(servicesBytes)} that system services use`,
-  ];
-}
-
-function keptFreeLines({ keptFreeBytes }: MemoryQosStatus): readonly string[] {
-  if (keptFreeBytes === undefined) return [];
-  return keptFreeBytes === 0n
-    ? ['Kept free: nothing, since there is too little unprotected page cache to reclaim']
-    : [`Kept free: ${humanBytes(keptFreeBytes)}, so that the multi-generational LRU honours the protection`];
 }
 
 function containerLines(
@@ -120,14 +89,15 @@ function containerLines(
   amountText: (amount: bigint) => string,
 ): readonly string[] {
   if (containers === undefined) return [];
-  const texts = containers.map(({ pod, container, total, perMinute }) => {
+  const texts = containers.map(({ pod, container, total, perMinute, cause }) => {
     const now =
       perMinute === undefined
         ? ''
         : perMinute === 0
           ? ', but not now'
           : `, now ${amountText(BigInt(perMinute))} a minute`;
-    return `${pod} (${container}) ${amountText(total)}${now}`;
+    const why = cause === undefined ? '' : ` (reclaimed ${CAUSE_LABELS[cause]})`;
+    return `${pod} (${container}) ${amountText(total)}${now}${why}`;
   });
   return [`${title}: ${texts.length === 0 ? 'none' : texts.join('; ')}`];
 }

@@ -27,6 +27,7 @@ export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): Memory
   const setup = agent.state?.memoryQosSetup ?? memoryQosSetupOf(node);
   if (root?.cgroups.inodeOf(layout.kubepods) === undefined) return { setup };
   const sampled = { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes };
+  const { protection, keepFree } = agent.state ?? {};
   const counts = setup.enabled ? valueCounts(node, agent) : undefined;
   return {
     setup,
@@ -35,7 +36,9 @@ export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): Memory
       podsBytes: protectedPodBytes(root.cgroups, node),
       servicesBytes: protectedServiceBytes(root.cgroups, node),
     },
-    keptFreeBytes: agent.state?.keepFree?.keptBytes,
+    protection,
+    keepFree: keepFree?.keptBytes === undefined ? undefined : keepFree,
+    keptFreeBytes: keepFree?.keptBytes,
     ...(node.podSnapshot && strainedContainers(readContainers(sampled, node.pods, 0), agent.pods)),
   };
 }

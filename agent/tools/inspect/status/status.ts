@@ -76,6 +76,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...ofList,
       ...ofSignals,
       ...ofLru,
+      ...keepFreeWarnings(known.state),
       ...reservationWarnings(node, node.root?.cgroups),
       ...known.warnings,
     ],
@@ -97,6 +98,12 @@ export async function readStatusWithHost(
 ): Promise<NodeStatusReport & { readonly host: HostFacts | undefined }> {
   const report = await readNodeStatus(params, context);
   return { ...report, host: report.root && (await hostFactsOf(report.root)) };
+}
+
+function keepFreeWarnings(state: ReportedAgentState | undefined): readonly Warning[] {
+  const message =
+    'most page cache is out of the reach of the agent, so protected pods can lose theirs when the node is full; nodeqos doctor says what you can do';
+  return state?.keepFree?.limitedBy === 'unreachable-cache' ? [warning('lru-leaks', message)] : [];
 }
 
 function nodeMemoryPressure(node: LoadedNode): NodeMemoryPressure {

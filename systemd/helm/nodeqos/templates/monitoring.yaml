@@ -87,6 +87,20 @@ spec:
             severity: warning
           annotations:
             summary: Pods lack the memory protection that is planned for them; nodeqos status gives the cause
+        - alert: NodeqosProtectionFails
+          expr: rate(nodeqos_container_memory_reread_bytes_total{cause="within-request"}[5m]) > 100000 and ignoring (cause) nodeqos_container_memory_protected == 1
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: A protected container keeps rereading page cache within its request; first check the values and the free memory in nodeqos status
+        - alert: NodeqosCannotKeepMemoryFree
+          expr: group without (part, reason) (nodeqos_trouble{part="keep-free"} == 1 or nodeqos_keep_free_limited{reason!="little-cache"} or nodeqos_keep_free_actual_bytes < nodeqos_keep_free_goal_bytes / 2)
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The agent cannot keep memory free, so protected pods can lose page cache; first check the line Kept free in nodeqos doctor
         - alert: NodeqosDrift
           expr: increase(nodeqos_memory_qos_drifts_total[15m]) > 0
           for: 1h

@@ -47,3 +47,12 @@ it.each<[AgentView | null | undefined, boolean, string]>([
 ])('status says who evicts with the agent %j and a kubelet: %s', (agent, hasKubelet, text) => {
   expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
 });
+
+it('status gives what is free beside the goal, and does not say that protection holds while the agent is blind', () => {
+  const keepFree = { keptBytes: 96n << 20n, freeBytes: 3n << 20n };
+  const protection = { state: 'unknown', containers: [] } as const;
+  expect(memoryQosLines({ setup, protection, keepFree }, { pid: 3 }).slice(1)).toEqual([
+    'Protection: not known, since the agent cannot observe its node',
+    "Kept free: up to 96Mi above the kernel's watermarks; 3Mi are free now",
+  ]);
+});

@@ -209,12 +209,7 @@ describe('the report of which Memory QoS features will work', () => {
       V1,
       'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
-    [
-      'protection',
-      'protection',
-      {},
-      'yes: all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
-    ],
+    ['protection', 'protection', {}, 'yes: the node supports it; an enforcing agent shows whether it holds'],
     [
       'protection that is not asked for',
       'protection',
@@ -252,7 +247,7 @@ describe('the report of which Memory QoS features will work', () => {
           ],
         },
       },
-      'yes: all parents are given what their pods need; what a pod leaves unused goes to others (nodeqos plan shows it)',
+      'yes: the node supports it; an enforcing agent shows whether it holds',
     ],
     [
       'protection without memory_recursiveprot',

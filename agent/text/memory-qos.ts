@@ -1,0 +1,73 @@
+// The state of Memory QoS in a few lines, as `status`, `doctor` and the page give it.
+
+import type { KeepFreeState, MemoryQosSetup, MemoryQosSummary } from '../model/agent-state.ts';
+import type { KeepFreeLimit } from '../model/tick.ts';
+import { humanBytes } from './human.ts';
+import { protectionText } from './rereads.ts';
+import { truncatedList } from './sentences.ts';
+
+export interface Fact {
+  readonly term: string;
+  readonly text: string;
+}
+
+const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
+  'little-cache': 'there is too little unprotected page cache to reclaim',
+  'unreachable-cache': 'most page cache lies where the agent cannot reclaim it, such as in the root cgroup',
+  'unprotected-pods': "the pods' protection has not been written yet",
+};
+
+/** Leaves out what is not known. `isDryRun` is about the running agent. */
+export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): readonly Fact[] {
+  const { setup, values, protected: amounts, keepFree } = summary;
+  const texts = {
+    'Memory QoS': setupText(setup),
+    Values: values && valuesText(values, isDryRun),
+    Protected:
+      amounts &&
+      `${humanBytes(amounts.podsBytes)} that pods use, and ${humanBytes(amounts.servicesBytes)} that system services use`,
+    Protection: outcomeText(summary),
+    'Kept free': keepFree && keptFreeText(keepFree),
+  };
+  return Object.entries(texts).flatMap(([term, text]) => (text === undefined ? [] : { term, text }));
+}
+
+function setupText({ enabled, reservationPolicy, throttlingFactor, protection }: MemoryQosSetup): string {
+  return enabled
+    ? `reservation policy ${reservationPolicy}, throttling factor ${throttlingFactor ?? 'none'}, protection ${protection}`
+    : 'off (memoryQos.enabled is false)';
+}
+
+function valuesText(
+  { asPlanned, toWrite }: NonNullable<MemoryQosSummary['values']>,
+  isDryRun: boolean,
+): string {
+  const why = isDryRun ? ', but the mode is dry-run' : '';
+  const rest = toWrite === 0 ? '' : `; ${toWrite} to write${why}`;
+  return `${asPlanned} of ${asPlanned + toWrite} are as planned${rest}`;
+}
+
+function outcomeText({ protection, protected: amounts }: MemoryQosSummary): string | undefined {
+  if (protection !== undefined) return protectionText(protection);
+  return (amounts?.podsBytes ?? 0n) > 0n ? 'only a running agent can tell whether it holds' : undefined;
+}
+
+/** The goal, and beside it what is free. undefined unless the agent keeps memory free. */
+export function keptFreeText({
+  keptBytes,
+  freeBytes,
+  limitedBy,
+  boundPods,
+}: KeepFreeState): string | undefined {
+  if (keptBytes === undefined) return undefined;
+  const goal = keptBytes === 0n ? 'nothing' : `up to ${humanBytes(keptBytes)} above the kernel's watermarks`;
+  return [
+    limitedBy === undefined ? goal : `${goal}, since ${KEEP_FREE_LIMITS[limitedBy]}`,
+    ...(freeBytes === undefined ? [] : [`${humanBytes(freeBytes)} are free now`]),
+    ...(boundPods === undefined
+      ? []
+      : [
+          `this does not help pods that are bound to a NUMA node, which can be full by itself: ${truncatedList(boundPods)}`,
+        ]),
+  ].join('; ');
+}

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import type { KeepFreeState } from '#agent/model/agent-state.ts';
+import type { DoctorFacts } from '#agent/tools/doctor/rules/facts.ts';
+import { keepFreeChecks } from '#agent/tools/doctor/rules/keep-free-checks.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+
+const checksOf = (keepFree: KeepFreeState) =>
+  keepFreeChecks({ own: { outcome: { keepFree } } } as DoctorFacts);
+const GOAL = "up to 300Mi above the kernel's watermarks";
+
+it.each<[string, KeepFreeState, string]>([
+  ['ok', { keptBytes: 300n * MIB, freeBytes: 150n * MIB }, `${GOAL}; 150Mi are free now`],
+  ['warning', { keptBytes: 300n * MIB, freeBytes: 7n * MIB }, `${GOAL}; 7Mi are free now`],
+  [
+    'ok',
+    { keptBytes: 300n * MIB, freeBytes: 290n * MIB, limitedBy: 'little-cache' },
+    `${GOAL}, since there is too little unprotected page cache to reclaim; 290Mi are free now`,
+  ],
+  [
+    'warning',
+    { keptBytes: 0n, freeBytes: 7n * MIB, limitedBy: 'unreachable-cache' },
+    'nothing, since most page cache lies where the agent cannot reclaim it, such as in the root cgroup; 7Mi are free now',
+  ],
+  [
+    'warning',
+    { keptBytes: 0n, limitedBy: 'unprotected-pods' },
+    "nothing, since the pods' protection has not been written yet",
+  ],
+])('doctor gives free memory beside its goal, as %s for %o', (state, keepFree, found) => {
+  expect(checksOf(keepFree)).toMatchObject([{ state, found }]);
+});
+
+it('doctor has no check of free memory where the agent keeps none free', () => {
+  expect(checksOf({})).toEqual([]);
+});

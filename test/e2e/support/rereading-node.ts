@@ -1,0 +1,163 @@
+// A fake node under the recommended setup, with its agent. The test plays the kernel's counters of reclaim and rereads.
+import { dirname } from 'node:path';
+import { onTestFinished } from 'vitest';
+import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
+import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { BuiltNode, MI } from '#test/fakes/node/built-node.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { beside } from './agent-on-node.ts';
+import { answerOf } from './http-answer.ts';
+
+const PAGES_PER_MIB = 256;
+
+type Mode = 'enforce' | 'dry-run';
+
+/** A pod with the label `app: NAME`, and one container that is called `app` by default. Without a request, it is BestEffort. */
+export interface PodSize {
+  readonly used: string;
+  readonly request?: string;
+  readonly limit?: string;
+  readonly container?: string;
+}
+
+/** What happens to a pod's container between two readings. */
+interface Turnover {
+  readonly reclaimedMib?: number;
+  readonly rereadMib?: number;
+  /** The pod meets its own memory.max, or the container its memory.high. */
+  readonly meets?: 'max' | 'high';
+}
+
+interface Recipe {
+  readonly mode: Mode;
+  readonly pods: Readonly<Record<string, PodSize>>;
+  /** More of nodeqos.yaml. */
+  readonly settings?: PlainRecord;
+  /** Changes the node before the agent starts. */
+  readonly prepare?: (node: RereadingNode) => void;
+}
+
+export class RereadingNode {
+  readonly files: BuiltNode;
+  readonly socket: string;
+  readonly pageSocket: string;
+  readonly agent: RunningNodeqos;
+  readonly #recipe: Recipe;
+
+  /** Resolves once the agent counts causes. */
+  static async start(recipe: Recipe): Promise<RereadingNode> {
+    const sizes = Object.entries(recipe.pods);
+    const files = await BuiltNode.of({
+      pods: sizes.map(([name, size]) => podOfSize(name, size)),
+      usage: Object.fromEntries(
+        sizes.map(([name, size]) => [`${name}/${size.container ?? 'app'}`, size.used]),
+      ),
+    });
+    await run('fake-tree', '--dir', files.root, '--kubelet-state', 'running');
+    const node = new RereadingNode(files, recipe);
+    await node.#untilMode(recipe.mode);
+    return node;
+  }
+
+  private constructor(files: BuiltNode, recipe: Recipe) {
+    this.files = files;
+    this.#recipe = recipe;
+    this.socket = files.scratch.path('agent.sock');
+    this.pageSocket = files.scratch.path('page.sock');
+    this.#writeSettings(recipe.mode);
+    recipe.prepare?.(this);
+    this.agent = new RunningNodeqos(['run', '--root', files.root, '--interval', '200ms']);
+    onTestFinished(async () => {
+      await this.agent.kill();
+    });
+  }
+
+  async setMode(mode: Mode): Promise<void> {
+    this.#writeSettings(mode);
+    await this.#untilMode(mode);
+  }
+
+  /** The path of a pod's container below the node's root. */
+  cgroupOf(pod: string): string {
+    const tier = this.#recipe.pods[pod]?.request === undefined ? 'besteffort' : 'burstable';
+    return `sys/fs/cgroup/kubepods/${tier}/pod${pod}/main`;
+  }
+
+  turnOver(byPod: Readonly<Record<string, Turnover>>): void {
+    this.agent.whileStopped(() => {
+      for (const [pod, { reclaimedMib = 0, rereadMib = 0, meets }] of Object.entries(byPod)) {
+        const leaf = this.cgroupOf(pod);
+        for (let cgroup = leaf; cgroup.includes('kubepods'); cgroup = dirname(cgroup)) {
+          this.#add(`${cgroup}/memory.stat`, 'pgsteal', reclaimedMib * PAGES_PER_MIB);
+          this.#add(`${cgroup}/memory.stat`, 'workingset_refault_file', rereadMib * PAGES_PER_MIB);
+        }
+        if (meets === 'max') this.#add(`${dirname(leaf)}/memory.events.local`, 'max', 1);
+        if (meets === 'high') this.#add(`${leaf}/memory.events`, 'high', 1);
+      }
+    });
+  }
+
+  /** Waits until the rereads that have a cause add up to so many Mi. */
+  async untilCounted(mib: number): Promise<void> {
+    await this.agent.until(async () => {
+      const { text } = await answerOf({ socketPath: this.socket }, '/metrics');
+      const amounts = text.match(/(?<=^nodeqos_container_memory_reread_bytes_total\S+ )\d+/gm) ?? [];
+      return amounts.map(Number).reduce((sum, bytes) => sum + bytes, 0) === mib * MI;
+    }, `${mib}Mi of rereads`);
+  }
+
+  /** The output of a command, on one line. It is repeated if a busy agent has missed the command's deadline. */
+  async ask(...args: readonly string[]): Promise<string> {
+    let text = '';
+    await this.agent.until(async () => {
+      const { stdout, stderr } = await beside([...args, '--root', this.files.root]);
+      text = `${stdout}${stderr}`.replaceAll(/\s+/g, ' ');
+      return !/does not answer|whose state is not known/.test(text);
+    }, 'an answer');
+    return text;
+  }
+
+  #writeSettings(mode: Mode): void {
+    const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
+    const addresses = { listen: `unix:${this.socket}`, page: { listen: `unix:${this.pageSocket}` } };
+    const settings = { ...head, mode, ...addresses, memoryQos: RECOMMENDED, ...this.#recipe.settings };
+    this.files.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
+  }
+
+  /** Causes are counted from the second tick of a mode. */
+  async #untilMode(mode: Mode): Promise<void> {
+    const ticks = new Set<string>();
+    await this.agent.until(async () => {
+      const answer = await answerOf({ socketPath: this.socket }, '/state').catch(() => undefined);
+      if (answer?.status !== 200) return false;
+      const { agent, memoryQos } = JSON.parse(answer.text) as {
+        agent: { mode: Mode; lastTickAt: string };
+        memoryQos: { write: number } | null;
+      };
+      if (agent.mode === mode && (mode === 'dry-run' || memoryQos?.write === 0)) ticks.add(agent.lastTickAt);
+      return ticks.size > 1;
+    }, `two ticks in ${mode} mode`);
+  }
+
+  #add(file: string, key: string, amount: number): void {
+    this.files.edit(file, (text) =>
+      text.replace(new RegExp(`(?<=^${key} )\\d+`, 'm'), (old) => String(Number(old) + amount)),
+    );
+  }
+}
+
+function podOfSize(pod: string, { request, limit, container: name = 'app' }: PodSize): PlainRecord {
+  const memory = (amount: string | undefined): PlainRecord =>
+    amount === undefined ? {} : { memory: amount };
+  return podDocument({
+    name: pod,
+    metadata: { uid: pod, labels: { app: pod } },
+    spec: { nodeName: 'n1', containers: [container(name, memory(request), memory(limit))] },
+    status: {
+      phase: 'Running',
+      containerStatuses: [{ name, containerID: 'containerd://main', state: { running: {} } }],
+    },
+  });
+}
