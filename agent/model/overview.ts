@@ -76,6 +76,10 @@ const next = z.object({
   caveat: text.nullable(),
   /** No threshold is near, for the kubelet either, so the pod is only the first in line. */
   isCalm: z.boolean().optional(),
+  /** What is not known, so that no view may claim calm; absent if the node can be seen. */
+  blindness: text.optional(),
+  /** Neither nodeqos nor a kubelet is known to act on this. */
+  isHypothetical: z.boolean().optional(),
 });
 
 const verdict: z.ZodType<VerdictEntry> = z.object({

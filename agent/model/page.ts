@@ -61,6 +61,8 @@ export interface ShortageOutcome {
   readonly conclusion: string;
   /** What spares the pods while memory stays short; else null. */
   readonly reason: string | null;
+  /** Who would evict, if not nodeqos, and what the answer assumes; whole sentences. */
+  readonly notes: readonly string[];
 }
 
 export interface PredictedEviction {

@@ -91,3 +91,8 @@ export function slowedContainers(
 export function percentText(percent: number | null): string {
   return percent === null ? '-' : `${Math.floor(percent)}%`;
 }
+
+/** Whether a headline has to say that the node cannot be seen. A shortage that is seen matters more. */
+export function isBlind({ blindness, severity }: NodeOverview['next']): boolean {
+  return blindness !== undefined && severity === 'ok';
+}

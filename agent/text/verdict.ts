@@ -25,6 +25,14 @@ export function imageLines(verdicts: readonly Pick<VerdictEntry, 'imagesFirst'>[
   return verdicts.some(({ imagesFirst }) => imagesFirst === true) ? [`${IMAGES_FIRST}.`] : [];
 }
 
+/** Whether nobody is known to act on a verdict. Without a running agent, a kubelet does if the thresholds are its own. */
+export function nobodyEvicts(
+  agent: { readonly evictions?: string } | null | undefined,
+  isKubeletsPolicy = false,
+): boolean {
+  return agent ? agent.evictions !== 'on' : !isKubeletsPolicy;
+}
+
 /** One line for each pod that exceeds a limit on its own storage. */
 export function storageLimitLines(
   entries: readonly StorageLimitEntry[] = [],
@@ -57,7 +65,7 @@ export function occasionText({ signal, threshold, state, deferred, noThreshold }
     : `If ${signal} stays below its soft threshold`;
 }
 
-/** `isHypothetical`: the agent evicts no pod itself. */
+/** `isHypothetical`: nobody is known to make the eviction. */
 export function verdictSentence(entry: VerdictEntry, isHypothetical = false): string {
   // `entry.why` already says that no pod is evicted.
   if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;

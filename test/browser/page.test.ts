@@ -1,11 +1,12 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { visible } from '#agent/text/visible.ts';
-import { type AgentOnNode, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
+import { type AgentOnNode, CALM_MIB, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { BuiltNode } from '../fakes/node/built-node.ts';
@@ -67,7 +68,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       await shows(
         page,
         '#outcome li:first-child',
-        /flour-report.*at once \(hard threshold\), frees 77\.3Mi/s,
+        /flour-report.*at once \(hard threshold\), freeing 77\.3Mi/s,
       );
       expect(on.kernel.killed).toEqual([]);
 
@@ -97,6 +98,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       await on.recorded(agent, 'eviction');
       await agent.kill();
       await shows(page, '#connection', 'Disconnected');
+      expect(await page.title()).toMatch(/^Disconnected/);
       await enforcing(on);
       await shows(page, '#connection', 'Live');
       await shows(page, '#decisions', /flour-report\S* was evicted/);
@@ -143,6 +145,47 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await expectUsable(page);
     expect(faults).toEqual([]);
   });
+
+  it(
+    'claims no eviction in dry-run, shows a pod that others end, and claims no calm while blind or disconnected',
+    onCalmNode(async (on) => {
+      const agent = await on.started(['--page', `unix:${on.node.path('page.sock')}`]);
+      const { page } = await openTab(browser, await forwarded(on.node.path('page.sock')));
+      const titled = (start: RegExp) => expect.poll(() => page.title(), { timeout: 120_000 }).toMatch(start);
+      await shows(page, '#next', 'No shortage');
+      await shows(page, '#outcome', 'would be evicted at once');
+      await shows(page, '#outcome-notes', 'Nothing evicts on this node');
+      expect(await page.locator('#what-if').innerText()).not.toContain('would go first');
+
+      await page.click('#pause');
+      await titled(/^Paused/);
+      await page.click('#pause');
+      await titled(/^No pressure/);
+
+      on.kernel.use(FLOUR.leaf, 400);
+      await shows(page, '#next', /Next in line for eviction.*flour-report/s);
+      await shows(page, '#decisions', /flour-report\S* would have been evicted/);
+      const list = JSON.parse(on.node.read(PODS_FILE));
+      const items = list.items.filter(({ metadata }) => !metadata.name.startsWith('flour-report'));
+      on.node.write(PODS_FILE, JSON.stringify({ ...list, items }));
+      await shows(page, '#decisions', /flour-report\S* has ended during a shortage/);
+
+      on.kernel.use(FLOUR.leaf, CALM_MIB);
+      await shows(page, '#next', 'No shortage');
+      on.kernel.stop();
+      const [stat, away] = [`${on.node.mount}/memory.stat`, on.node.path('memory.stat.away')];
+      renameSync(stat, away);
+      await shows(page, '#next.near', /Cannot see the node.*no current reading of memory.available/s);
+      await titled(/^State unknown|^No signal/);
+      renameSync(away, stat);
+      await shows(page, '#next', 'No shortage');
+
+      await agent.kill();
+      await titled(/^Disconnected/);
+      await shows(page, '#next.near', /Cannot see the node.*disconnected/s);
+      await expectUsable(page);
+    }),
+  );
 
   it('shows hostile names as text, live and from a capture', async () => {
     const names = Object.values(HOSTILE_NAMES);

@@ -99,7 +99,7 @@ describe.each(['kubelet', 'protect'])('with profile %s, status, rank and explain
     for (const { text, overStorageLimit } of said) {
       expect(overStorageLimit).toEqual([{ pod: 'default/build', limit, message, reason: null, why: null }]);
       expect(text).toContain(
-        `default/build is over its own storage limit, so it is evicted now, before any pod for a threshold. ${message.trim()}`,
+        `default/build is over its own storage limit, so it ${profile === 'protect' ? 'would be' : 'is'} evicted now, before any pod for a threshold. ${message.trim()}`,
       );
     }
   });

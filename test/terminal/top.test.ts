@@ -35,7 +35,7 @@ describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
   }
 
   async function expectRestored(status = /status 0/): Promise<void> {
-    expect(await tmux.shows(status, /42 before/)).not.toContain('EVICTED NEXT');
+    expect(await tmux.shows(status, /42 before/)).not.toContain('NEXT IN LINE');
     tmux.enter('[ "$modes" = "$(stty -g)" ]; echo "modes differ: $?"');
     expect(await tmux.shows(/modes differ: \d/)).toContain('modes differ: 0');
     expect(tmux.format('#{alternate_on} #{cursor_flag}')).toBe('0 1');
@@ -45,7 +45,7 @@ describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
     top('--interval 1h');
     await tmux.shows(
       fills(80, 24),
-      /EVICTED NEXT {2}bakery\/flour-report/,
+      /NEXT IN LINE {2}bakery\/flour-report/,
       /why {2}uses 295.3Mi without a request/,
       /memory .*MET/,
     );
@@ -72,7 +72,7 @@ describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
       ['Escape', /Pods in eviction order/],
       ['n', /─ Signals ─/],
       ['?', /─ Keys ─/],
-      ['Escape C-l', /EVICTED NEXT/],
+      ['Escape C-l', /NEXT IN LINE/],
     ] as const) {
       tmux.press(...keys.split(' '));
       await tmux.shows(expected);

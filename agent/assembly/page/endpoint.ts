@@ -29,7 +29,9 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
     event: (event) => {
       recorder.add(event);
     },
-    tick: ({ atMs, readings }) => {
+    tick: ({ atMs, wallMs, readings, decision }) => {
+      const { observation } = daemon.evictions;
+      if (observation !== undefined) recorder.followPods(observation, wallMs, decision.conditions.length > 0);
       const { accounting } = daemon.agent.config.eviction.policy;
       history.add(memorySample(atMs, countedReadings(readings, accounting)));
     },

@@ -1,10 +1,9 @@
-import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
-import { simulateShortage } from '#agent/decide/overview/shortage.ts';
+import { type ShortageInputs, shortageNotes, simulateShortage } from '#agent/decide/overview/shortage.ts';
 import type { PredictedEviction, ShortageOutcome } from '#agent/model/page.ts';
 
 /** Runs the simulation to its end. `pause` is awaited after each eviction. */
 export async function shortageOutcome(
-  inputs: DecisionInputs,
+  inputs: ShortageInputs,
   availableBytes: bigint,
   pause?: () => Promise<void>,
 ): Promise<ShortageOutcome> {
@@ -12,7 +11,7 @@ export async function shortageOutcome(
   const evictions: PredictedEviction[] = [];
   for (;;) {
     const step = simulation.next();
-    if (step.done === true) return { evictions, ...step.value };
+    if (step.done === true) return { evictions, ...step.value, notes: shortageNotes(inputs) };
     evictions.push(step.value);
     await pause?.();
   }

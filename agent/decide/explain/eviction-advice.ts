@@ -282,7 +282,7 @@ const PEAK_ADVICE: EvictionAdvice = {
 const EXPECTED_GROWTH_ADVICE: EvictionAdvice = {
   change: 'request',
   title: PEAK_ADVICE.title,
-  detail: 'It was still growing when it was evicted, so the peak is higher than the usage in this report.',
+  detail: 'It was still growing when it was chosen, so the peak is higher than the usage in this report.',
 };
 
 const USAGE_ADVICE: Readonly<Record<StarvedResource, EvictionAdvice>> = {

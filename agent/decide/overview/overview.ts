@@ -13,6 +13,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import type { Assumption } from '#agent/model/verdict.ts';
 import { orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
+import { nobodyEvicts } from '#agent/text/verdict.ts';
 import type { Signal } from '#config/signal.ts';
 import { candidateOf } from '../eviction/ranking/candidate.ts';
 import { groundsOf } from '../eviction/ranking/entries.ts';
@@ -48,6 +49,8 @@ export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTren
   readonly withheld?: readonly Withheld[];
   readonly assumes?: readonly Assumption[];
   readonly agent?: OverviewAgent;
+  /** Whether a kubelet evicts by the thresholds of `policy`. It counts only without an agent. */
+  readonly isKubeletsPolicy?: boolean;
   readonly psi?: Pressure | null;
   readonly tree?: MemoryTree;
   readonly containers?: readonly WatchedContainer[];
@@ -68,8 +71,8 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const signals = overviewSignals(observation.readings, outlooks, inputs);
   const pods = overviewPods(queue, cgroups, inputs, growthRates(signals, signal, inputs));
   const ofKubelet = kubeletCaveat(outlooks, observation, policy);
-  const isCalm =
-    outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok') && ofKubelet === null;
+  const blindness = blindnessOf(situation);
+  const isFarFromAll = outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok');
   return {
     ...givenFields(inputs),
     signals,
@@ -86,7 +89,9 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
         ofKubelet,
         caveatOf(queue, inputs),
       ),
-      isCalm,
+      isCalm: isFarFromAll && ofKubelet === null && blindness === undefined,
+      blindness,
+      isHypothetical: nobodyEvicts(inputs.agent, inputs.isKubeletsPolicy),
     },
     verdict,
     overStorageLimit: overStorageLimit(situation),
@@ -94,6 +99,11 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),
   };
+}
+
+function blindnessOf({ observation: { readings, podsAgeMs = 0 }, policy }: Situation): string | undefined {
+  if (!readings.has('memory.available')) return 'there is no current reading of memory.available';
+  return podsAgeMs > policy.maxPodListAgeMs ? 'there is no current list of pods' : undefined;
 }
 
 /** The conditions that are still set although their thresholds are no longer met. They last for the pressure transition period. */

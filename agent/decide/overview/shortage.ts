@@ -10,9 +10,10 @@ import { pendingEvictions } from '../eviction/state/record.ts';
 import { type EvictionState, INITIAL_EVICTION_STATE, podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
 import { countedMemoryBytes, countedReadings, residentOnly } from '../signals/accounting.ts';
+import type { OverviewInputs } from './overview.ts';
 import type { DecisionInputs } from './queue.ts';
 
-type Ending = Omit<ShortageOutcome, 'evictions'>;
+type Ending = Omit<ShortageOutcome, 'evictions' | 'notes'>;
 
 const SIGNAL = 'memory.available';
 /** Each one costs a ranking of all pods. */
@@ -68,6 +69,32 @@ export function* simulateShortage(
     cacheBytes -= cacheOf(order);
     count += 1;
   }
+}
+
+/** The inputs of a what-if. A trace says nothing of who evicts. */
+export type ShortageInputs = DecisionInputs & Pick<OverviewInputs, 'agent' | 'isKubeletsPolicy'>;
+
+/** What a reader has to know beside the simulated evictions. */
+export function shortageNotes(inputs: ShortageInputs): readonly string[] {
+  return [
+    ...evictorNote(inputs),
+    'This assumes that the pods keep their present usage.',
+    ...(inputs.policy.evictsGrowingPod === true
+      ? ['A pod that is growing beyond its request would go first.']
+      : []),
+    'Nothing is changed.',
+  ];
+}
+
+function evictorNote({ agent, isKubeletsPolicy, observation }: ShortageInputs): readonly string[] {
+  if (agent === undefined)
+    return isKubeletsPolicy === false
+      ? ['Only an agent with evictions turned on would evict like this.']
+      : [];
+  if (agent.evictions === 'on') return [];
+  return observation.node?.hasKubelet === true
+    ? ['nodeqos evicts no pod here. That is left to the kubelet, which goes by its own thresholds.']
+    : ['Nothing evicts on this node: no kubelet was found, and nodeqos does not evict.'];
 }
 
 /**

@@ -12,7 +12,7 @@ const OUTCOMES = new Map([
   ['gone', 'was evicted'],
   ['oom-killed', 'was OOM-killed during its eviction'],
   ['already-deleted', 'was already deleted when it was chosen'],
-  ['dry-run', 'would be evicted'],
+  ['dry-run', 'would have been evicted'],
   ['still-there', 'outlived its eviction'],
 ]);
 

@@ -1,10 +1,13 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
+import { endedInShortageEntry, endedPods, kubeletEvictionEntry } from '#agent/decide/overview/ended-pods.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
 import { isEarly } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision } from '#agent/model/page.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { conditionOf, type NodeCondition } from '#config/signal.ts';
 import { auditRecord } from '../audit/audit-record.ts';
 import { eventLine } from '../log/event-line.ts';
@@ -27,6 +30,22 @@ export class DecisionRecorder {
   readonly others: PageDecision[] = [];
   /** The pod that dry-run last chose under each node condition that still holds. */
   readonly #chosen = new Map<NodeCondition, string>();
+  #pods: readonly Pod[] = [];
+
+  /** Call after every tick. It notes the pods that others have ended, as the kubelet does where nodeqos only logs evictions. */
+  followPods({ pods, podsAgeMs, node }: Observation, wallMs: number, isShort: boolean): void {
+    if (pods === this.#pods || podsAgeMs === Infinity) return;
+    for (const pod of endedPods(this.#pods, pods)) {
+      const own = this.evictions.get(podKey(pod));
+      const isChosen = own?.outcome === 'dry-run';
+      const isSuspect = isShort && (isChosen || (own === undefined && !pod.terminating));
+      const entry =
+        kubeletEvictionEntry(pod, wallMs) ??
+        (isSuspect ? endedInShortageEntry(pod, wallMs, node?.hasKubelet === true) : undefined);
+      if (entry !== undefined) this.#keep(entry);
+    }
+    this.#pods = pods;
+  }
 
   add(timed: TimedEvent): void {
     const { event, wallMs } = timed;
@@ -64,7 +83,11 @@ export class DecisionRecorder {
     const isIdleReload = event.kind === 'reload' && event.ok && event.changes.length === 0;
     const earlier = isIdleReload ? this.others.findIndex(({ text }) => text === line) : -1;
     if (earlier !== -1) this.others.splice(earlier, 1);
-    this.others.push({ atMs: wallMs, text: line });
+    this.#keep({ atMs: wallMs, text: line });
+  }
+
+  #keep(decision: PageDecision): void {
+    this.others.push(decision);
     if (this.others.length > KEPT) this.others.shift();
   }
 }

@@ -1,9 +1,10 @@
 import { basename } from 'node:path';
 import { OverviewSeries } from '#agent/assembly/overview/series.ts';
 import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
+import { kubeletEvictionEntry } from '#agent/decide/overview/ended-pods.ts';
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import type { PageSnapshot } from '#agent/model/page.ts';
+import type { PageDecision, PageSnapshot } from '#agent/model/page.ts';
 import { evictionDecision, pagePlan } from '#agent/report/page/content.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
 import { planOfNode } from '../limits/load-plan.ts';
@@ -23,13 +24,24 @@ export async function captureSource(
     origin: { kind: 'capture', file: basename(file) },
     overview,
     memory: [],
-    decisions: (overview.recent?.evictions ?? []).map((eviction) => evictionDecision(eviction)),
+    decisions: [
+      ...(overview.recent?.evictions ?? []).map((eviction) => evictionDecision(eviction)),
+      ...kubeletEvictions(node, overview.atMs),
+    ].toSorted((a, b) => b.atMs - a.atMs),
     plan: plan(node),
   };
   return {
     snapshot: () => Promise.resolve(snapshot),
     whatIf: (availableBytes) => shortageOutcome(inputs, availableBytes),
   };
+}
+
+/** A status without a time is listed at the time of the capture. */
+function kubeletEvictions({ podSnapshot }: LoadedNode, capturedAtMs: number): readonly PageDecision[] {
+  return (podSnapshot?.pods ?? []).flatMap((pod) => {
+    const time = pod.disruption?.time;
+    return kubeletEvictionEntry(pod, time === undefined ? capturedAtMs : Date.parse(time)) ?? [];
+  });
 }
 
 function plan(node: LoadedNode): PageSnapshot['plan'] {

@@ -1,3 +1,4 @@
+import { kubeletEviction } from '#agent/decide/pods/kubelet-eviction.ts';
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '#agent/decide/sizing/history.ts';
@@ -15,7 +16,6 @@ import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { stateDirectoryOf } from './first-tick.ts';
-import { kubeletEviction } from './kubelet-eviction.rules.ts';
 import type { LoadedNode } from './load-node.ts';
 import type { PodMemory } from './outside-containers.rules.ts';
 import { loadPodMemory } from './outside-containers.ts';

@@ -7,6 +7,7 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { firstTickOf, stateDirectoryOf } from '../shared/first-tick.ts';
 import { podsNotKnown } from '../shared/list-pods.ts';
 import { type LoadedNode, loadNode } from '../shared/load-node.ts';
+import { isKubeletsPolicy } from '../shared/who-evicts.ts';
 
 /** Throws Failure. */
 export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
@@ -35,6 +36,7 @@ export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInput
   const ofSource = node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : [];
   return {
     ...tick,
+    isKubeletsPolicy: isKubeletsPolicy(node, tick.policy),
     wallMs: systemClock.wallMs(),
     psi: node.root && readMemoryPressure(node.root, node.machine),
     warnings: [...ofSource, ...ofList, ...ofSignals, ...ofUsage, ...node.warnings].map(

@@ -7,7 +7,7 @@ import type {
   OverviewSignal,
   OverviewThreshold,
 } from '#agent/model/overview.ts';
-import { conditionLabels, growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { conditionLabels, growingPods, isBlind, slowedContainers } from '#agent/text/highlights.ts';
 import { counted } from '#agent/text/human.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
@@ -51,8 +51,10 @@ function viewText(agent: OverviewAgent | null): string {
 }
 
 function headlineOf({ next, verdict }: NodeOverview): readonly [badge: string, lead: string] {
+  if (isBlind(next)) return ['CANNOT SEE', 'first in a shortage: '];
   if (verdict?.noThreshold !== undefined) return ['NO THRESHOLD', 'first in the order: '];
-  return next.isCalm === true ? ['NO SHORTAGE', 'first in a shortage: '] : ['EVICTED NEXT', ''];
+  if (next.isCalm === true) return ['NO SHORTAGE', 'first in a shortage: '];
+  return [next.isHypothetical === true ? 'NEXT IN LINE' : 'EVICTED NEXT', ''];
 }
 
 /** The headline: which pod is evicted next, and why. */
@@ -69,7 +71,7 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
   const slowed = slowedContainers(pods).map((one) =>
     named(one.name, text(` ${one.what}`, SEVERITY_COLOURS[one.severity])),
   );
-  const colour = SEVERITY_COLOURS[severity];
+  const colour = SEVERITY_COLOURS[isBlind(next) ? 'near' : severity];
   const [heading, leadText] = headlineOf(overview);
   const badge = [...text(` ${heading} `, 'bold', 'inverse', colour), ...text(' ')];
   const lead = text(leadText);
@@ -77,6 +79,7 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
   return [
     [...badge, ...lead, ...cut(victim, width - widthOf([...badge, ...lead]), 6)],
+    ...(next.blindness === undefined ? [] : labelled(label('blind'), text(next.blindness, 'yellow'), width)),
     ...labelled(label('why'), text(why), width, 3),
     ...labelled(
       label(pod === null ? 'due' : 'when'),

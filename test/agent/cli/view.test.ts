@@ -84,7 +84,7 @@ describe('nodeqos view', () => {
     });
     expect(decisions.map(({ text }) => text)).toEqual([
       'MemoryPressure is False',
-      'would be evicted for memory.available',
+      'would have been evicted for memory.available',
       'MemoryPressure is True',
     ]);
     expect(JSON.parse(await get('/what-if?available=0&moment=120'))).toMatchObject({

@@ -1,4 +1,5 @@
 import { consumptionText, groundsOf, type RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
+import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { skipText } from '#agent/decide/eviction/verdict/reasons.ts';
 import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import {
@@ -25,6 +26,7 @@ import { agentPlanWarnings, stoppedAgentWarnings } from '#agent/tools/shared/age
 import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { loadOutsidePods, loadPodMemory } from '#agent/tools/shared/outside-containers.ts';
+import { areEvictionsHypothetical } from '#agent/tools/shared/who-evicts.ts';
 import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
 import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
@@ -132,7 +134,8 @@ async function explainActive(
   const events = happenedLines(pod, happened);
   if (events.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
   const hasAgent = await hasEnforcingAgent(node);
-  const { facts, positions, warnings } = presentOf(pod, { ...node, hasAgent }, context);
+  const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
+  const isHypothetical = await areEvictionsHypothetical(node, policy);
   const past = {
     heading: 'What happened',
     sentences:
@@ -152,7 +155,7 @@ async function explainActive(
     sections: [
       past,
       ...(hidden === undefined ? [] : [hidden]),
-      ...explanationSections(facts, positions, node.machine.kernelRelease),
+      ...explanationSections({ ...facts, isHypothetical }, positions, node.machine.kernelRelease),
     ],
     warnings: [
       ...(params.files.profile === undefined ? stoppedAgentWarnings(node, recorded.profile) : []),
@@ -169,6 +172,7 @@ function presentOf(
 ): {
   readonly facts: PodFacts;
   readonly positions: readonly QueuePosition[];
+  readonly policy: EvictionPolicy;
   readonly warnings: readonly Warning[];
 } {
   const tick = firstTickOf(node, context);
@@ -195,7 +199,12 @@ function presentOf(
     taints: node.nodeObject === undefined ? null : podTaintEntry(pod, node.nodeObject.taints),
     shutdownGraceSeconds: graceSeconds,
   };
-  return { facts, positions, warnings: warnings.filter((one) => warningConcernsPod(one, facts)) };
+  return {
+    facts,
+    positions,
+    policy: tick.policy,
+    warnings: warnings.filter((one) => warningConcernsPod(one, facts)),
+  };
 }
 
 /** Drops warnings about files and cgroups that `others` already cover: plan and usage read the same tree. */

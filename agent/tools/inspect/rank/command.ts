@@ -128,7 +128,10 @@ function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string 
     fit: { column: POD_COLUMN, screen },
   });
   if (isUnknown) {
-    const answer = verdicts === undefined ? '' : paragraph(verdictSentence(shownVerdict(verdicts)), screen);
+    const answer =
+      verdicts === undefined
+        ? ''
+        : paragraph(verdictSentence(shownVerdict(verdicts), ranking.isHypothetical), screen);
     return `${table}\n${notMeasured(signal, order)}${answer}`;
   }
   return `${table}\n${caveat}${ranking.isWithoutCache ? NON_CACHE : ''}${legend(order, hasRequests)}\n${outcome(signal, ranking, screen)}`;
@@ -159,18 +162,19 @@ function notMeasured(signal: Signal, order: readonly RankedPod[]): string {
   ].join('\n');
 }
 
-function outcome(signal: Signal, { order, verdicts, noThreshold }: Ranking, screen: Screen): string {
+function outcome(signal: Signal, ranking: Ranking, screen: Screen): string {
+  const { order, verdicts, noThreshold, isHypothetical } = ranking;
   const verdict = verdicts && shownVerdict(verdicts);
   const occasion = occasionText(verdict ?? { signal, threshold: null, state: 'ahead', noThreshold });
   const at = order.findIndex((pod) => pod.evictable);
   const skipped = (at < 0 ? order : order.slice(0, at)).map((pod) => podLine(pod, screen)).join('');
   const first = order[at];
   if (verdict?.pod === null)
-    return `${paragraph(verdictSentence(verdict), screen)}${first === undefined ? skipped : ''}`;
+    return `${paragraph(verdictSentence(verdict, isHypothetical), screen)}${first === undefined ? skipped : ''}`;
   if (first === undefined) return `${paragraph(`${occasion}, no pod can be evicted:`, screen)}${skipped}`;
   const before = skipped === '' ? '' : `Skipped before it:\n${skipped}`;
   if (verdict === undefined) return `${paragraph(`${occasion}:`, screen)}${podLine(first, screen)}${before}`;
-  return `${paragraph(verdictSentence(verdict), screen)}${cacheNote(first, screen)}${before}`;
+  return `${paragraph(verdictSentence(verdict, isHypothetical), screen)}${cacheNote(first, screen)}${before}`;
 }
 
 /** The verdict for the requested signal, unless another signal of the same resource is already short and gives the same answer. */
@@ -191,7 +195,7 @@ function cacheNote({ pageCacheBytes }: RankedPod, screen: Screen): string {
 /** Notes on storage limits and other signals that would be handled first, on images, and on what the answer assumes. */
 function footnotes(ranking: Ranking): readonly string[] {
   const { verdicts } = ranking;
-  const overLimit = storageLimitLines(ranking.overStorageLimit);
+  const overLimit = storageLimitLines(ranking.overStorageLimit, ranking.isHypothetical);
   if (verdicts === undefined) return [...overLimit, ...imageLines([ranking])];
   const { next, assumes } = verdicts;
   const verdict = shownVerdict(verdicts);
@@ -199,7 +203,7 @@ function footnotes(ranking: Ranking): readonly string[] {
   const other = next.state === 'ahead' || isSame ? [] : [next];
   return [
     ...overLimit,
-    ...other.map((one) => verdictSentence(one)),
+    ...other.map((one) => verdictSentence(one, ranking.isHypothetical)),
     ...imageLines([verdict, ...other]),
     ...assumptionLines(assumes),
   ];

@@ -11,6 +11,7 @@ import type { Assumption, StorageLimitEntry, VerdictEntry } from '#agent/model/v
 import { type FirstTick, firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { storageWarning } from '#agent/tools/shared/usage.ts';
+import { areEvictionsHypothetical } from '#agent/tools/shared/who-evicts.ts';
 import { type Warning } from '#cgroup/warning.ts';
 import { type Signal } from '#config/signal.ts';
 
@@ -27,6 +28,8 @@ export interface Ranking {
   readonly skipLabels: readonly string[];
   /** Whether usage leaves out active page cache, and so is not the working set. */
   readonly isWithoutCache: boolean;
+  /** Nobody is known to make these evictions. */
+  readonly isHypothetical: boolean;
   readonly noThreshold?: VerdictEntry['noThreshold'];
   /** Set if a pod is named for a filesystem with images. */
   readonly imagesFirst?: true;
@@ -59,6 +62,7 @@ export async function rankNodePods(params: NodeParams & RankParams, context: Loa
     order: queueEntries(queue),
     skipLabels: queue.queue.map(({ skipReason }) => (skipReason === undefined ? '' : skipLabel(skipReason))),
     isWithoutCache: starvedResource(signal) === 'memory' && queue.rules.accounting?.availability === 'honest',
+    isHypothetical: await areEvictionsHypothetical(node, tick.policy),
     noThreshold: queue.noThreshold,
     imagesFirst: verdict.imagesFirst,
     overStorageLimit: overStorageLimit(situation),

@@ -10,7 +10,13 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { HostFacts } from '#agent/model/node.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
-import { assumptionLines, imageLines, storageLimitLines, verdictSentence } from '#agent/text/verdict.ts';
+import {
+  assumptionLines,
+  imageLines,
+  nobodyEvicts,
+  storageLimitLines,
+  verdictSentence,
+} from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { agentLines } from '#agent/tools/shared/agent-text.rules.ts';
 import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
@@ -68,6 +74,7 @@ export interface StatusView {
   readonly host: HostFacts | undefined;
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence?: GapEvidence;
+  readonly isKubeletsPolicy?: boolean;
   /** Wall clock, milliseconds. */
   readonly nowMs: number;
 }
@@ -85,7 +92,7 @@ export function statusTable(view: StatusView): string {
     ...status.taints.map(
       (taint) => `Taint, once the kubelet reports that too: ${taint.key}:${taint.effect}\n`,
     ),
-    ...verdictLines(status).map((text) => line(view, text)),
+    ...verdictLines(view).map((text) => line(view, text)),
     ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),
     ...pressureLine(status).map((text) => line(view, text)),
@@ -149,11 +156,10 @@ function stateText(
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-function verdictLines(status: NodeStatus): readonly string[] {
-  const { verdict, overStorageLimit, assumes = [], agent, hasKubelet } = status;
+function verdictLines({ status, isKubeletsPolicy }: StatusView): readonly string[] {
+  const { verdict, overStorageLimit, assumes = [], agent } = status;
   if (verdict === undefined) return [];
-  // Without a running agent, the thresholds are the kubelet's to act on, if there is one.
-  const isHypothetical = agent ? agent.evictions !== 'on' : hasKubelet !== true;
+  const isHypothetical = nobodyEvicts(agent, isKubeletsPolicy);
   return [
     ...storageLimitLines(overStorageLimit, isHypothetical),
     verdictSentence(verdict, isHypothetical),

@@ -18,6 +18,7 @@ import { type FirstTick, firstTickOf, stateDirectoryOf } from '#agent/tools/shar
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { addressInLock, findRunningAgent } from '#agent/tools/shared/running-agent.ts';
 import { hasUnattendedValues } from '#agent/tools/shared/unattended.ts';
+import { isKubeletsPolicy } from '#agent/tools/shared/who-evicts.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { defined } from '#config/text/defined.ts';
 import { fetchOverview } from './agent-overview.ts';
@@ -32,6 +33,8 @@ export interface StatusParams extends NodeParams {
 
 /** The status of a node at one moment. */
 export interface NodeStatusReport {
+  /** Whether a kubelet evicts by the thresholds that are shown. */
+  readonly isKubeletsPolicy: boolean;
   readonly status: NodeStatus;
   readonly warnings: readonly Warning[];
   readonly root: NodeRoot | undefined;
@@ -80,6 +83,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...reservationWarnings(node, node.root?.cgroups),
       ...known.warnings,
     ],
+    isKubeletsPolicy: isKubeletsPolicy(node, tick.policy),
     root: node.root,
     hugepagesBytes: node.machine.hugepagesBytes,
     gapEvidence: node.root && {

@@ -2,6 +2,7 @@ import type { PageSnapshot } from '#agent/model/page.ts';
 import { byId, show } from './dom.ts';
 import { time } from './format.ts';
 import { latestOnly, request } from './requests.ts';
+import { showOutdated } from './summary.ts';
 
 type Render = (snapshot: PageSnapshot) => void;
 
@@ -33,6 +34,7 @@ export function followAgent(first: PageSnapshot, render: Render): void {
   const lost = (): void => {
     stream?.close();
     showStatus('met', `Disconnected: showing ${time(last.overview.atMs, last.origin)}, retrying`);
+    showOutdated('Disconnected', last);
     schedule(connect, RETRY_MS);
   };
   const connect = (): void => {
@@ -40,6 +42,7 @@ export function followAgent(first: PageSnapshot, render: Render): void {
     clearTimeout(timer);
     if (isPaused || document.hidden) {
       showStatus('near', `Paused at ${time(last.overview.atMs, last.origin)}`);
+      showOutdated('Paused', last);
       return;
     }
     schedule(lost, SILENCE_MS);

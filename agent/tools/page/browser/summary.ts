@@ -1,7 +1,7 @@
 import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/model/overview.ts';
 import type { PageSnapshot } from '#agent/model/page.ts';
-import { conditionLabels, growingPods, slowedContainers } from '#agent/text/highlights.ts';
+import { conditionLabels, growingPods, isBlind, slowedContainers } from '#agent/text/highlights.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -10,6 +10,7 @@ import { bytes } from './format.ts';
 
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
 const CALM = 'No shortage';
+const BLIND = 'Cannot see the node';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
@@ -17,7 +18,7 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
   const urgency = urgencyOf(overview);
-  document.title = visible(`${urgency} · nodeqos ${name}`);
+  showTitle(urgency, name);
   show('node', name);
   const modes =
     agent === null ? [] : [agent.mode, ...(agent.mode === 'enforce' ? [EVICTIONS[agent.evictions]] : [])];
@@ -29,13 +30,13 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
     ),
   );
   const quiet = quietText(overview);
-  show('announcement', `${urgency}. ${quiet ?? `Next to be evicted: ${next.pod ?? 'no pod'}`}.`);
-  byId('next', HTMLElement).className = `card wide ${overview.signals.length === 0 ? 'near' : next.severity}`;
+  show('announcement', `${urgency}. ${quiet ?? `${nextHeading(overview)}: ${next.pod ?? 'no pod'}`}.`);
+  byId('next', HTMLElement).className = `card wide ${isBlind(next) ? 'near' : next.severity}`;
   show(
     'next',
     h(
       'div.heading',
-      h('h2', quiet === undefined ? 'Next to be evicted' : 'Evictions'),
+      h('h2', quiet === undefined ? nextHeading(overview) : 'Evictions'),
       h('span.badge', urgency),
     ),
     ...nextEviction(overview),
@@ -44,14 +45,32 @@ export function showSummary({ origin, overview }: PageSnapshot): void {
   show('warnings', ...warnings.map((warning) => h('li', warning)));
 }
 
+/** A page that no longer follows its agent must not go on claiming calm, least of all in the title of a hidden tab. */
+export function showOutdated(state: 'Disconnected' | 'Paused', snapshot: PageSnapshot): void {
+  const { overview } = snapshot;
+  const next = { ...overview.next, isCalm: false, blindness: 'the page is disconnected from the agent' };
+  if (state === 'Disconnected') showSummary({ ...snapshot, overview: { ...overview, next } });
+  showTitle(state, overview.nodeName ?? '');
+}
+
+function showTitle(state: string, node: string): void {
+  document.title = visible(`${state} · nodeqos ${node}`);
+}
+
+function nextHeading({ next }: NodeOverview): string {
+  return next.isHypothetical === true ? 'Next in line for eviction' : 'Next to be evicted';
+}
+
 function urgencyOf({ signals, next, conditions }: NodeOverview): string {
   if (signals.length === 0) return 'No signal is observed';
+  if (isBlind(next)) return 'State unknown';
   // A node condition stays set for the transition period after the pressure has ended.
   return next.severity === 'ok' && conditions.length > 0 ? 'Recovered' : URGENCY[next.severity];
 }
 
 /** Why no eviction is in sight; undefined if one is. */
 function quietText({ next, verdict }: NodeOverview): string | undefined {
+  if (isBlind(next)) return BLIND;
   if (verdict?.noThreshold !== undefined) return `No threshold is set for ${verdict.signal}`;
   return next.isCalm === true ? CALM : undefined;
 }
@@ -60,7 +79,7 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
   const { next, assumes, pods } = overview;
   const { pod, why, when, caveat, isCalm = false } = next;
   const quiet = quietText(overview);
-  const occasion = isCalm ? 'in a shortage' : 'if a threshold were set';
+  const occasion = isCalm || isBlind(next) ? 'in a shortage' : 'if a threshold were set';
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
     items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
   const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
@@ -79,6 +98,7 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
     h('p.victim', quiet ?? pod ?? 'No pod can be evicted'),
     h(
       'dl',
+      ...fact('Unknown', next.blindness ?? null),
       ...fact('First', quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasion}` : null),
       ...fact(isCalm && pod === null ? 'If short' : 'Why', why),
       ...fact('When', pod === null ? null : when),

@@ -49,16 +49,20 @@ export function whatIfPanel(): (snapshot: PageSnapshot) => void {
 }
 
 function showOutcome(outcome: ShortageOutcome | string): void {
-  if (typeof outcome === 'string') show('outcome', h('p', `No answer: ${outcome}.`));
-  else show('outcome', h('ol', ...outcome.evictions.map(evictionItem)), h('p', outcome.conclusion));
+  if (typeof outcome === 'string') {
+    show('outcome', h('p', `No answer: ${outcome}.`));
+    return;
+  }
+  show('outcome', h('ol', ...outcome.evictions.map(evictionItem)), h('p', outcome.conclusion));
+  show('outcome-notes', outcome.notes.join(' '));
 }
 
 function evictionItem({ pod, cause, afterMs, freedBytes }: PredictedEviction, index: number): HTMLElement {
   const when = afterMs === 0 ? 'at once' : `after ${humanDuration(afterMs)}`;
-  const freed = freedBytes === null ? 'unmeasured' : `frees ${bytes(freedBytes)}`;
+  const freed = freedBytes === null ? 'unmeasured' : `freeing ${bytes(freedBytes)}`;
   return h(
     'li',
     h('span.turn', String(index + 1)),
-    h('div', h('strong', pod), h('p.note', `evicted ${when} (${cause}), ${freed}`)),
+    h('div', h('strong', pod), h('p.note', `would be evicted ${when} (${cause}), ${freed}`)),
   );
 }

@@ -254,3 +254,13 @@ it('says for each pod why it ranks before the next', () => {
     'critical',
   ]);
 });
+
+it.each([
+  ['no reading of memory.available', { readings: new Map() }],
+  ['no list of pods', { podsAgeMs: Infinity }],
+])('an overview with %s is not calm, and says what it lacks', (_, lack) => {
+  const inputs = overviewInputs(PODS, '8Gi');
+  expect(nodeOverview(inputs).next).toMatchObject({ isCalm: true, blindness: undefined });
+  const { next } = nodeOverview({ ...inputs, observation: { ...inputs.observation, ...lack } });
+  expect(next).toMatchObject({ isCalm: false, blindness: expect.stringMatching(/^there is no current/) });
+});

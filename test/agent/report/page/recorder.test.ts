@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
@@ -26,9 +26,9 @@ it('says that a dry-run victim replaces the one before it in the same shortage',
   for (const event of [...wouldEvict('a'), ...wouldEvict('b'), over, ...wouldEvict('c')])
     recorder.add({ event, wallMs: 0, mode: 'dry-run' });
   expect([...recorder.evictions.values()].map((one) => evictionDecision(one).text)).toEqual([
-    'would be evicted for memory.available',
-    'would be evicted for memory.available, instead of default/a',
-    'would be evicted for memory.available',
+    'would have been evicted for memory.available',
+    'would have been evicted for memory.available, instead of default/a',
+    'would have been evicted for memory.available',
   ]);
 });
 
@@ -39,4 +39,35 @@ it('keeps only the last reload that changed nothing', () => {
     recorder.add({ event: { kind: 'reload', ok: true, changes }, wallMs, mode: 'dry-run' });
   }
   expect(recorder.others.map(({ atMs }) => atMs)).toEqual([0, 1, 99]);
+});
+
+describe('a pod that leaves the list', () => {
+  const { observation } = overviewInputs([memoryPod('a', 100), memoryPod('b', 100)], '1Mi');
+  const [a, b] = observation.pods;
+
+  function texts(later: object, isShort = true, first = b): readonly string[] {
+    const recorder = new DecisionRecorder();
+    const node = { hasKubelet: true };
+    recorder.followPods({ ...observation, node, pods: [a, first] }, 0, isShort);
+    recorder.followPods({ ...observation, node, pods: [a], ...later }, 1, isShort);
+    return recorder.others.map(({ text }) => text);
+  }
+
+  it('is listed as evicted by the kubelet if its status says so', () => {
+    const disruption = { reason: 'Evicted', message: 'The node was low on resource: memory.' };
+    expect(texts({ pods: [a, { ...b, phase: 'Failed', disruption }] }, false)).toEqual([
+      'default/b was evicted by the kubelet: The node was low on resource: memory.',
+    ]);
+  });
+
+  it('is listed with the command that tells why, if it ends in a shortage', () => {
+    expect(texts({})).toEqual([
+      expect.stringContaining('nodeqos explain default/b says whether the kubelet'),
+    ]);
+  });
+
+  it('is not listed on a calm node, if it was being deleted, or if the whole list is missing', () => {
+    const missing = texts({ pods: [], podsAgeMs: Infinity });
+    expect([texts({}, false), texts({}, true, { ...b, terminating: true }), missing]).toEqual([[], [], []]);
+  });
 });

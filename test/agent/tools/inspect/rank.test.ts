@@ -163,7 +163,7 @@ describe('rank', () => {
         '   no  shop/vital  Burstable   2000000000  350Mi     50Mi  300Mi  critical',
         '',
         'Order: pods over their request first, then low PRIORITY, then high OVER. CLASS does not count.',
-        'Now that memory.available meets its hard threshold, shop/cache is evicted first: it uses 60Mi',
+        'Now that memory.available meets its hard threshold, shop/cache would be evicted first: it uses 60Mi',
         '  without a request, and has the lowest priority (-5) of the 2 evictable pods over their requests.',
         'Skipped before it:',
         '  shop/new: skipped: it has no usage statistics (set eviction.unmeasured: evict to allow evicting',
@@ -175,8 +175,8 @@ describe('rank', () => {
   });
   it('gives the verdict once if another signal is short and has the same victim', async () => {
     const { io } = await rank('--config', node.path('pods-short.yaml'));
-    expect(io.stdout.match(/^.* is evicted first/gm)).toEqual([
-      'Now that allocatableMemory.available meets its hard threshold, shop/cache is evicted first',
+    expect(io.stdout.match(/^.* would be evicted first/gm)).toEqual([
+      'Now that allocatableMemory.available meets its hard threshold, shop/cache would be evicted first',
     ]);
   });
   it('says that no pod can be evicted, and that there is no pod', async () => {

@@ -24,9 +24,9 @@ describe('on a node whose listed pods are all within their requests', () => {
   it.each([['rank'], ['explain', 'default/web'], ['status']])('%s names no victim', async (...command) => {
     const node = await shortNode();
     const text = unwrapped((await node.run(...command, '--pods', node.list(WITHIN))).stdout);
-    // Only status knows that this node has neither a kubelet nor an agent to evict anything.
-    const evicted = command[0] === 'status' ? 'would be evicted' : 'is evicted';
-    expect(text).toContain(`Now that memory.available meets its hard threshold, no pod ${evicted}: ${why}`);
+    expect(text).toContain(
+      `Now that memory.available meets its hard threshold, no pod would be evicted: ${why}`,
+    );
     expect(text).toContain(ASSUMED);
     expect(text).not.toMatch(/evicted first|first to be evicted/);
   });
@@ -85,3 +85,26 @@ it('without a memory threshold, no command promises an eviction', async () => {
   // This one has a threshold, and lacks only a reading.
   expect(await said('rank', '--signal', 'nodefs.available')).toContain('When nodefs.available runs short');
 });
+
+describe.each([['rank'], ['explain', 'default/a'], ['status']])(
+  '%s on a node that is short of memory',
+  (...command) => {
+    async function besideKubelet(eviction?: object): Promise<string> {
+      const node = await shortNode();
+      await run('fake-tree', '--dir', node.root, '--kubelet-state', 'running');
+      const own = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
+      const config = eviction === undefined ? [] : ['--config', node.json('own.json', { ...own, eviction })];
+      return unwrapped((await node.run(...command, ...config)).stdout);
+    }
+
+    it('says that a pod is evicted if a kubelet has these thresholds', async () => {
+      expect(await besideKubelet()).toContain('default/a is evicted first');
+    });
+
+    it("says that it would be if the thresholds are nodeqos' own, and no agent runs", async () => {
+      expect(await besideKubelet({ thresholds: { hard: { 'memory.available': '3Gi' } } })).toContain(
+        'default/a would be evicted first',
+      );
+    });
+  },
+);

@@ -77,7 +77,7 @@ describe('top', () => {
     const { stdout } = io.recording;
     expect(stdout.startsWith('\u001b[?1049h\u001b[?25l\u001b[2J')).toBe(true);
     // The second refresh sends no row that is unchanged.
-    expect(stdout.match(/EVICTED NEXT .{0,30}shop\/cache/g)).toHaveLength(1);
+    expect(stdout.match(/NEXT IN LINE .{0,30}shop\/cache/g)).toHaveLength(1);
     expect(stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
     expect(io.recording.warnings).toEqual([]);
   });
@@ -104,7 +104,7 @@ describe('top', () => {
   it('exits cleanly on a signal', async () => {
     const io = terminal(50, 'xterm');
     const status = top(io);
-    await expect.poll(() => io.recording.stdout).toContain('EVICTED NEXT');
+    await expect.poll(() => io.recording.stdout).toContain('NEXT IN LINE');
     io.recording.stop.abort();
     expect(await status).toBe(0);
     expect(io.recording.stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);

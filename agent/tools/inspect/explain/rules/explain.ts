@@ -41,6 +41,8 @@ export interface PodFacts {
   /** The pod that would be evicted for each signal in `rankings`. `next` is the same for the node's most urgent signal. */
   readonly verdicts: Readonly<Partial<Record<Signal, VerdictEntry>>>;
   readonly next: VerdictEntry;
+  /** Nobody is known to make these evictions. Only the sentences say so. */
+  readonly isHypothetical?: boolean;
   /** The pods of the node that exceed a limit on their own storage; absent if none does. */
   readonly overStorageLimit?: readonly StorageLimitEntry[];
   readonly assumes: readonly Assumption[];
@@ -134,9 +136,9 @@ export function explanationSections(
     {
       heading: 'Eviction',
       sentences: [
-        ...storageLimitLines(facts.overStorageLimit),
+        ...storageLimitLines(facts.overStorageLimit, facts.isHypothetical),
         ...positionLines(positions),
-        verdictSentence(next),
+        verdictSentence(next, facts.isHypothetical),
         ...imageLines([...positions.map(({ verdict }) => verdict), next]),
         ...assumptionLines(assumes),
         ...(taints === null ? [] : taintLines(taints)),

@@ -6,6 +6,7 @@ import {
   timesText,
 } from '#agent/decide/explain/oom-figures.ts';
 import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { kubeletEviction } from '#agent/decide/pods/kubelet-eviction.ts';
 import { oomExit } from '#agent/decide/pods/pod.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
@@ -14,7 +15,6 @@ import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/mo
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
-import { kubeletEviction } from '#agent/tools/shared/kubelet-eviction.rules.ts';
 import { bystanderLines } from './bystander.ts';
 import type { ContainerStrain, PodPast } from './pod-past.ts';
 

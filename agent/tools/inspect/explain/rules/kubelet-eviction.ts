@@ -1,12 +1,12 @@
 import type { EvictionAdvice } from '#agent/decide/explain/eviction-advice.ts';
 import { type EvictionReport, RESOURCE_NAMES } from '#agent/decide/explain/eviction-report.ts';
+import { type KubeletEviction, kubeletEviction } from '#agent/decide/pods/kubelet-eviction.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { podMemoryLimitBytes, podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import type { StarvedResource } from '#agent/decide/signals/usage.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
-import { type KubeletEviction, kubeletEviction } from '#agent/tools/shared/kubelet-eviction.rules.ts';
 
 /** The owner's report of a pod that the kubelet evicted, from its status alone; undefined for any other pod. */
 export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): EvictionReport | undefined {

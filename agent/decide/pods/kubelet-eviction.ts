@@ -1,7 +1,8 @@
 // Why the kubelet evicted a pod. Only the message of the pod's status tells.
-import type { StarvedResource } from '#agent/decide/signals/usage.ts';
+
 import type { Pod } from '#agent/model/pod.ts';
 import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import type { StarvedResource } from '../signals/usage.ts';
 
 export type KubeletEviction =
   /** The kubelet did not admit the pod, so it never ran. */
