@@ -57,7 +57,7 @@ export async function main(args: readonly string[]): Promise<number> {
     scratchFolder('advice'),
     await psiKernelFolder(),
     ALL_PROGRAMS,
-    'test/bench/advice/guest/main.ts',
+    { guestProgram: 'test/bench/advice/guest/main.ts' },
   );
   const run: Run = async (trial) => {
     const known = readResults<Result>(results).find((one) =>

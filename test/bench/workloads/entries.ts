@@ -16,6 +16,12 @@ export const VARIANTS = {
     eviction: ONLY_LOGGED,
   },
   recommended: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
+  'dry-run': { mode: 'dry-run', memoryQos: RECOMMENDED },
+  'no-factor': {
+    mode: 'enforce',
+    memoryQos: { ...RECOMMENDED, throttlingFactor: undefined },
+    eviction: ONLY_LOGGED,
+  },
   'keep-none': { mode: 'enforce', memoryQos: { ...RECOMMENDED, keepFree: 0 }, eviction: ONLY_LOGGED },
   tiered: { mode: 'enforce', memoryQos: TIERED, eviction: ONLY_LOGGED },
   'tiered-keep-none': { mode: 'enforce', memoryQos: { ...TIERED, keepFree: 0 }, eviction: ONLY_LOGGED },
@@ -44,6 +50,7 @@ export interface Entry {
 export interface Observed {
   readonly peakMib: number;
   readonly cacheMib: number;
+  readonly swapMib: number;
   /** The highest memory.min of its pod that a sample saw. */
   readonly highestMinMib: number;
   readonly highEvents: number;
@@ -68,12 +75,16 @@ export interface Work {
   readonly perSecond?: number;
   readonly p99Ms?: number;
   readonly failedProbesInRow?: number;
-  /** The pace at which it really grew. */
+  /** Until a database answered nearly as fast as it finally did. */
+  readonly recoveryMs?: number;
+  /** The pace at which it really grew, or read. */
   readonly mibPerSecond?: number;
 }
 
 export interface PodResult extends Observed, Work {
   readonly name: string;
+  /** The pages that it reread, by the cause that the agent gave them. */
+  readonly causes?: Readonly<Record<string, number>>;
   /** `limit` and `node` are the OOM killer, for its own limit and for the whole node. */
   readonly endedBy: 'limit' | 'node' | 'nodeqos' | 'itself' | null;
 }

@@ -41,7 +41,8 @@ function run(
     pods: pods.map(({ name, limitMib = 0 }, index) => ({
       name,
       endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
-      ...{ jobMs: 10_000, transactions: 1000, perSecond: 100, p99Ms: 5, peakMib: limitMib, cacheMib: 60 },
+      ...{ jobMs: 10_000, transactions: 1000, perSecond: 100, p99Ms: 5, peakMib: limitMib, cacheMib: 800 },
+      ...{ swapMib: 0, causes: { limit: 1, throttled: 1, 'within-request': 1, 'beyond-request': 1 } },
       ...{
         highestMinMib: 0,
         highEvents: 0,
@@ -63,6 +64,21 @@ function faults(...results: Result[]) {
 }
 
 describe('the verdicts', () => {
+  it('fail a database that keeps less than 95% of its cache in a flood', () => {
+    expect(faults(run('flood-1000', 'recommended', { cacheMib: 760 }))).toEqual([]);
+    expect(faults(run('flood-1000', 'recommended', { cacheMib: 759 }))).toEqual([
+      'flood-1000, guaranteed: 759Mi (1 of 1)',
+    ]);
+  });
+
+  it('fail an agent that gives the right cause to less than 80% of the rereads', () => {
+    const pod = (limit) => ({ refaults: 1000, causes: { limit, throttled: 1000 - limit } });
+    expect(faults(run('db-too-large', 'recommended', pod(800)))).toEqual([]);
+    expect(faults(run('db-too-large', 'recommended', pod(799)))).toEqual([
+      'db-too-large, postgres: 799 of 1000 pages (1 of 1)',
+    ]);
+  });
+
   it('hold only once every run is there', () => {
     const outcomes = (results: Result[]) => new Set(verdicts(results).map(({ outcome }) => outcome));
 

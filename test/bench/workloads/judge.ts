@@ -1,7 +1,7 @@
 import { median } from '../support/figures.ts';
 import { LRUS, type Lru, type Result, RUNS, type VariantName } from './entries.ts';
 import { isLost, isPlayed, type PodRun, podRuns } from './runs.ts';
-import { type Aim, type PodPlan, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
+import { type Aim, DATABASE_MIB, type PodPlan, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
 
 /** One pod of one story: its runs under the variant that is judged, and those to compare them with. */
 interface Case {
@@ -31,9 +31,12 @@ interface Clause {
 
 const WITH_ROOM = ['fits', 'leaks', 'streams'] as const;
 
+/** These variants are judged only by the clauses that name them. */
+const ONLY_IF_NAMED: readonly VariantName[] = ['no-factor', 'dry-run'];
+
 const WITH_FACTOR = ['throttled', 'recommended'] as const;
 
-type Figure = 'jobMs' | 'refaults' | 'perSecond' | 'longestStallMs';
+type Figure = 'jobMs' | 'refaults' | 'perSecond' | 'longestStallMs' | 'swapMib';
 
 function middle(runs: readonly PodRun[], figure: Figure): number {
   return median(runs.map((run) => run[figure] ?? 0)) ?? 0;
@@ -112,6 +115,21 @@ function isServer({ isExtra, isService }: PodPlan): boolean {
   return !isExtra && !isService;
 }
 
+/** The agent must give this cause to four fifths of the pages that the kernel counts as reread. */
+function hasCause(cause: string, story: StoryName, variant: VariantName): Clause {
+  return {
+    text: `In \`${story}\`, 80% of a database's rereads have the cause \`${cause}\``,
+    only: [story],
+    under: [variant],
+    isAbout: isServer,
+    fault: ({ runs }) =>
+      inRuns(runs, ({ refaults, causes }) => {
+        const pages = causes?.[cause] ?? 0;
+        return (pages === 0 || pages < 0.8 * refaults) && `${pages} of ${refaults} pages`;
+      }),
+  };
+}
+
 const CLAUSES: readonly Clause[] = [
   { text: 'The kernel kills nobody but a leaker', isAbout: () => true, fault: deaths('limit', 'node') },
   {
@@ -133,7 +151,7 @@ const CLAUSES: readonly Clause[] = [
   },
   {
     text: 'No story about memory that is short or shared hangs',
-    aims: ['cache', 'steady', 'survives'],
+    aims: ['cache', 'steady', 'survives', 'flood', 'backup'],
     isAbout: (_, index) => index === 0,
     fault: ({ runs }) => inRuns(runs, ({ isCut }) => isCut && 'hung'),
   },
@@ -222,6 +240,28 @@ const CLAUSES: readonly Clause[] = [
     fault: readsAgainMoreThan((without) => Math.max(0.1 * without, 1000)),
   },
   {
+    text: 'Beside a flood of up to 2,000 MiB/s, and on a node with swap, a database keeps 95% of its page cache',
+    only: ['flood-250', 'flood-500', 'flood-1000', 'flood-2000', 'flood-swap'],
+    under: ['recommended'],
+    isAbout: ({ isExtra, isBeyondRequest }) => !isExtra && !isBeyondRequest,
+    fault: ({ runs }) => inRuns(runs, ({ cacheMib }) => cacheMib < 0.95 * DATABASE_MIB && `${cacheMib}Mi`),
+  },
+  {
+    text: 'Beside a flood, idle anonymous memory beyond a request is swapped no more than without Memory QoS',
+    only: ['flood-swap'],
+    under: ['no-factor'],
+    isAbout: ({ isBeyondRequest = false }) => isBeyondRequest,
+    base: 'none',
+    fault: ({ runs, none }) => {
+      const [mib, withoutMib] = [middle(runs, 'swapMib'), middle(none, 'swapMib')];
+      return mib > withoutMib && `${mib}Mi against ${withoutMib}Mi`;
+    },
+  },
+  hasCause('limit', 'db-too-large', 'recommended'),
+  hasCause('throttled', 'db-throttled', 'recommended'),
+  hasCause('within-request', 'db-filled', 'dry-run'),
+  hasCause('beyond-request', 'db-small-request', 'recommended'),
+  {
     text: 'No protected server or service reads again a quarter more than without',
     aims: ['cache', 'steady'],
     isAbout: ({ isExtra, isBeyondRequest }) => !isExtra && !isBeyondRequest,
@@ -260,7 +300,7 @@ export interface Verdict {
 /** Each clause on each LRU: under `recommended`, under `protect` with and without a factor, and under `kubelet` for the stories that it must pass. */
 export function verdicts(results: readonly Result[]): readonly Verdict[] {
   return LRUS.flatMap((lru) =>
-    (['recommended', 'protect', 'throttled', 'kubelet'] as const).flatMap((variant) =>
+    (['recommended', 'protect', 'throttled', 'kubelet', ...ONLY_IF_NAMED] as const).flatMap((variant) =>
       CLAUSES.filter(({ on = lru }) => on === lru).flatMap((clause) => {
         const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
         const own = results.filter((one) => one.lru === lru);
@@ -273,7 +313,7 @@ export function verdicts(results: readonly Result[]): readonly Verdict[] {
 function isJudged({ aims, only, under }: Clause, story: StoryName, variant: VariantName): boolean {
   const { aim, isForBothProfiles = false } = storyOf(story);
   if (aims?.includes(aim) === false || only?.includes(story) === false) return false;
-  if (under?.includes(variant) === false) return false;
+  if (!(under?.includes(variant) ?? !ONLY_IF_NAMED.includes(variant))) return false;
   return variant === 'kubelet' ? isForBothProfiles : isPlayed(story, variant);
 }
 

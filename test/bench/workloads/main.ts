@@ -7,7 +7,7 @@ import { appendResult, readResults, scratchFolder } from '../support/results-fil
 import { type Entry, LRUS, type Result, RUNS, VARIANT_NAMES } from './entries.ts';
 import { ALL_PROGRAMS } from './programs.ts';
 import { remainingEntries, whyInvalid } from './runs.ts';
-import { STORY_NAMES } from './stories.ts';
+import { NODE_MIB, STORY_NAMES, storyOf } from './stories.ts';
 import { report } from './tables.ts';
 import { workloadMachine } from './workload-machine.ts';
 
@@ -40,14 +40,22 @@ export async function main(args: readonly string[]): Promise<number> {
       console.error(`the workloads cannot run here: ${lack}`);
       return EXIT.unavailable;
     }
-    await play(entries, results);
+    const sizeOf = ({ story }: Entry): number => storyOf(story).nodeMib ?? NODE_MIB;
+    for (const memoryMib of new Set(entries.map(sizeOf)))
+      await play(
+        entries.filter((entry) => sizeOf(entry) === memoryMib),
+        memoryMib,
+        results,
+      );
   }
   console.log(report(readResults(results)));
   return EXIT.ok;
 }
 
-async function play(entries: readonly Entry[], file: string): Promise<void> {
-  const machine = await workloadMachine(scratchFolder('workloads'), await psiKernelFolder(), ALL_PROGRAMS);
+async function play(entries: readonly Entry[], memoryMib: number, file: string): Promise<void> {
+  const machine = await workloadMachine(scratchFolder('workloads'), await psiKernelFolder(), ALL_PROGRAMS, {
+    memoryMib,
+  });
   for (const [index, entry] of entries.entries()) {
     const startMs = performance.now();
     const result: Result = { ...entry, ...(await machine.run(entry)), hostLoad: loadavg()[0] ?? 0 };

@@ -16,7 +16,7 @@ export function whyInvalid(result: Result): string | undefined {
 
 function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): string | undefined {
   const { aim, pods: plans } = storyOf(story);
-  if (aim === 'survives' || aim === 'steady') return undefined;
+  if (['survives', 'steady', 'flood', 'backup', 'squeezed'].includes(aim)) return undefined;
   if (aim === 'cache') {
     const isSpared = variant === 'none' && story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
     return isSpared ? 'the neighbour took no page cache' : undefined;
@@ -26,12 +26,12 @@ function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): str
     : 'it stayed below memory.high';
 }
 
-/** It has ended, and its story does not call for that: only a leaker may meet its limit, and only a cause may go for the node. */
+/** It has ended, and its story does not call for that: only a leaker or a squeezed program may meet its limit, and only a growing pod may go for the node. */
 export function isLost(story: StoryName, { name, endedBy }: PodResult): boolean {
   const { aim, pods } = storyOf(story);
   const { isGrowingPod = false, isExtra = false } = pods.find((pod) => pod.name === name) ?? {};
   if (endedBy === null || isGrowingPod) return false;
-  return isExtra || endedBy !== 'limit' || !['leaks', 'held'].includes(aim);
+  return isExtra || endedBy !== 'limit' || !['leaks', 'held', 'squeezed'].includes(aim);
 }
 
 /** A Guaranteed pod has none, and must meet its limit. */
@@ -41,7 +41,8 @@ function hasPassedHigh({ highEvents, peakMib }: PodResult, plan: PodPlan | undef
 
 /** The story whose runs stand for this one under a variant. */
 function playedStory(story: StoryName, variant: VariantName): StoryName {
-  return variant === 'none' ? (storyOf(story).restartOf ?? story) : story;
+  const { restartOf, withoutEnforcing } = storyOf(story);
+  return variant === 'none' ? (restartOf ?? withoutEnforcing ?? story) : story;
 }
 
 export interface Selection {
@@ -53,7 +54,10 @@ export interface Selection {
 
 /** Only servers have a neighbour to do without, only the stories about memory.high need a factor, and `keepFree` is compared under a steady load. */
 export function isPlayed(story: StoryName, variant: VariantName): boolean {
-  const { aim } = storyOf(story);
+  const { aim, variants } = storyOf(story);
+  if (variants !== undefined) return variants.includes(variant);
+  if (variant === 'no-factor') return false;
+  if (variant === 'dry-run') return story === 'db-filled';
   if (variant === 'alone') return aim === 'cache';
   if (['keep-none', 'tiered', 'tiered-keep-none'].includes(variant)) return aim === 'steady';
   return variant !== 'throttled' || !['cache', 'steady', 'survives'].includes(aim);
@@ -90,6 +94,9 @@ export interface PodRun extends PodResult {
   readonly systemOomKills: number;
   /** Of the whole node. */
   readonly allocationStalls?: number;
+  readonly agentCpuMs?: number;
+  /** The pace that the story's neighbour reached. */
+  readonly floodMibPerSecond?: number;
 }
 
 /** `results` are those of one LRU. */
@@ -112,6 +119,8 @@ export function podRuns(
             ...pod,
             isCut,
             allocationStalls,
+            agentCpuMs: agent?.cpuMs,
+            floodMibPerSecond: pods.find(({ name: other }) => other === 'neighbour')?.mibPerSecond,
             jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
             systemOomKills: agent?.systemOomKills ?? 0,
           };

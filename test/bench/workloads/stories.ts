@@ -1,6 +1,9 @@
 import type { ProgramSet } from './programs.ts';
 
 export const NODE_MIB = 1536;
+const LARGE_NODE_MIB = 8192;
+/** The page cache of each database on the large node. */
+export const DATABASE_MIB = 800;
 export const THROTTLING_FACTOR = 0.9;
 
 /** A pod with one container. Without a request it is BestEffort, and with a limit equal to it, Guaranteed. */
@@ -16,6 +19,8 @@ export interface PodPlan {
   readonly isBeyondRequest?: true;
   /** No pod, but a service of the node outside kubepods. */
   readonly isService?: true;
+  /** A pause container holds a little of the pod's memory, so the pod meets its limit before the container does. */
+  readonly hasPause?: true;
 }
 
 /**
@@ -27,8 +32,22 @@ export interface PodPlan {
  * - `cache`: servers must keep their page cache.
  * - `steady`: so must two databases under a steady load, and a system service its code.
  * - `survives`: nobody must die of anybody's protection.
+ * - `flood`: two databases must keep their page cache beside a fast flood. Their rereads would mislead, since the kernel misses most.
+ * - `backup`: it measures how fast two databases answer after a neighbour's backup, or during it.
+ * - `squeezed`: a program has less memory than it could use. It shows what throttling gains and costs, and the cause of rereads.
  */
-export type Aim = 'fits' | 'leaks' | 'streams' | 'held' | 'saws' | 'cache' | 'steady' | 'survives';
+export type Aim =
+  | 'fits'
+  | 'leaks'
+  | 'streams'
+  | 'held'
+  | 'saws'
+  | 'cache'
+  | 'steady'
+  | 'survives'
+  | 'flood'
+  | 'backup'
+  | 'squeezed';
 
 export interface Story {
   readonly aim: Aim;
@@ -38,6 +57,11 @@ export interface Story {
   readonly isForBothProfiles?: true;
   /** The agent is restarted during that story, whose runs without an agent therefore count here too. */
   readonly restartOf?: 'jvm' | 'sort' | 'python';
+  /** The same for a story whose agent has written its values, and stops enforcing before the program starts. */
+  readonly withoutEnforcing?: 'jvm' | 'sort' | 'node';
+  /** It is played only under these variants. */
+  readonly variants?: readonly string[];
+  readonly nodeMib?: number;
   readonly swapMib?: number;
   /** What the limit of kubepods leaves to the system. */
   readonly reservedMib?: number;
@@ -55,6 +79,13 @@ function small(aim: Aim, name: string): Story {
 
 const jvm = one('fits', 'java', { name: 'jvm', requestMib: 256, limitMib: 512 });
 const both = { isForBothProfiles: true } as const;
+
+const LIMITED_SWAP = { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSwap' } };
+
+function unenforced(name: NonNullable<Story['withoutEnforcing']>): Story {
+  const story = name === 'jvm' ? jvm : small('fits', name);
+  return { ...story, withoutEnforcing: name, variants: ['none', 'recommended', 'throttled'] };
+}
 
 /** Past a soft threshold there is no room, and nobody is evicted yet. */
 const SOFT_THRESHOLD = {
@@ -102,6 +133,28 @@ function podBallast(mib: number): PodPlan {
 
 const filled = steady(neighbour, podBallast(1152));
 
+const backup: Story = {
+  ...filled,
+  aim: 'backup',
+  pods: filled.pods.filter((pod) => pod !== service),
+  variants: ['none', 'recommended'],
+};
+
+function flood(...extras: readonly PodPlan[]): Story {
+  const burstable = { name: 'burstable', requestMib: 1024, limitMib: 2048 };
+  return {
+    aim: 'flood',
+    programs: 'others',
+    nodeMib: LARGE_NODE_MIB,
+    pods: [guaranteed('guaranteed', 1024), burstable, neighbour, systemBallast, ...extras],
+    variants: ['none', 'recommended'],
+  };
+}
+
+function squeezed(programs: ProgramSet, ...pods: readonly PodPlan[]): Story {
+  return { aim: 'squeezed', programs, pods, variants: ['none', 'no-factor', 'recommended'] };
+}
+
 const start = shortage(
   guaranteed('starter', 920),
   guaranteed('guaranteed', 208),
@@ -112,15 +165,24 @@ const start = shortage(
 
 const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts, guest/steady.ts and guest/shortages.ts. */
+/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts and guest/shortages.ts. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
   'jvm-swap': {
     ...jvm,
     swapMib: 512,
-    kubelet: { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSwap' } },
+    kubelet: LIMITED_SWAP,
   },
+  'jvm-stopped': unenforced('jvm'),
+  'jvm-killed': unenforced('jvm'),
+  'jvm-dry-run': unenforced('jvm'),
+  'sort-stopped': unenforced('sort'),
+  'sort-killed': unenforced('sort'),
+  'sort-dry-run': unenforced('sort'),
+  'node-stopped': unenforced('node'),
+  'node-killed': unenforced('node'),
+  'node-dry-run': unenforced('node'),
   sort: { ...small('fits', 'sort'), ...both },
   'sort-restart': { ...small('fits', 'sort'), ...both, restartOf: 'sort' },
   python: { ...small('leaks', 'python'), ...both },
@@ -169,6 +231,31 @@ const STORIES = {
   'db-service-stream': steady({ ...neighbour, isService: true }, podBallast(1152)),
   'db-service-leak': steady(neighbour, { ...systemBallast, name: 'leaker' }),
   'db-leak': steady({ ...neighbour, isGrowingPod: true }, podBallast(864)),
+  'db-backup': backup,
+  'db-during-backup': backup,
+  'db-too-large': squeezed('postgres', { ...guaranteed('postgres', 128), hasPause: true }),
+  'db-throttled': squeezed('postgres', { name: 'postgres', requestMib: 64, limitMib: 200 }),
+  'db-small-request': squeezed(
+    'postgres',
+    { name: 'postgres', requestMib: 96, limitMib: 512 },
+    neighbour,
+    podBallast(1280),
+  ),
+  writer: squeezed('others', { name: 'writer', requestMib: 32, limitMib: 128 }),
+  'flood-250': flood(),
+  'flood-500': flood(),
+  'flood-1000': flood(),
+  'flood-2000': flood(),
+  'flood-unpaced': flood(),
+  'flood-bursts': flood(),
+  'flood-allocation': flood({ ...guaranteed('starter', 1100), isExtra: true }),
+  'flood-busy-cpu': flood({ name: 'spinner', isExtra: true }),
+  'flood-swap': {
+    ...flood({ name: 'idle', requestMib: 256, isBeyondRequest: true }),
+    swapMib: 4096,
+    kubelet: LIMITED_SWAP,
+    variants: ['none', 'no-factor', 'recommended'],
+  },
   nginx: {
     aim: 'cache',
     programs: 'files',

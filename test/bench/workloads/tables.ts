@@ -39,6 +39,13 @@ function least(figure: Figure): Column {
   return (runs) => spread(valuesOf(runs, figure), Math.min, 0);
 }
 
+const causes: Column = (runs) => {
+  const names = [...new Set(runs.flatMap((run) => Object.keys(run.causes ?? {})))];
+  return (
+    names.map((name) => `${name} ${median(runs.map((run) => run.causes?.[name] ?? 0))}`).join(', ') || '-'
+  );
+};
+
 const COMMON = {
   Runs: (runs) => String(runs.length),
   'Pages read again': plain((run) => run.refaults),
@@ -76,6 +83,36 @@ const TABLES: readonly Table[] = [
       'Allocation stalls': plain((run) => run.allocationStalls),
       Queries: least((run) => run.transactions),
     },
+  },
+  {
+    title: 'Two databases of 800Mi beside a flood, on a node of 8Gi',
+    aims: ['flood'],
+    base: 'none',
+    columns: {
+      Runs: COMMON.Runs,
+      'Ended by': fates,
+      'Page cache, Mi': MEMORY['Page cache, Mi'],
+      'Swapped, Mi': plain((run) => run.swapMib),
+      'Flood, MiB/s': least((run) => run.floodMibPerSecond),
+      "The agent's CPU, s": plain((run) => run.agentCpuMs, 1000, 1),
+    },
+  },
+  {
+    title: "The first 3,000 queries of two databases after a neighbour's backup, and during it",
+    aims: ['backup'],
+    base: 'none',
+    columns: {
+      ...COMMON,
+      'Queries a second': least((run) => run.perSecond),
+      'p99, ms': plain((run) => run.p99Ms, 1, 2),
+      'Recovery, s': plain((run) => run.recoveryMs, 1000, 1),
+    },
+  },
+  {
+    title: 'Programs that could use more memory',
+    aims: ['squeezed'],
+    base: 'none',
+    columns: { ...COMMON, 'Pages by cause': causes, 'Queries a second': least((run) => run.perSecond) },
   },
   {
     title: 'Servers beside a neighbour; ratios to `alone`',

@@ -20,7 +20,7 @@ export async function workloadMachine<Asked = Entry, Answer = Measurement>(
   folder: string,
   kernel: string,
   sets: readonly ProgramSet[],
-  guestProgram = `${HERE}/guest/main.ts`,
+  { guestProgram = `${HERE}/guest/main.ts`, memoryMib = NODE_MIB } = {},
 ): Promise<BenchMachine<Asked, Answer>> {
   const app = join(folder, 'app.img');
   const guest = await buildGuest(guestProgram, folder);
@@ -34,9 +34,6 @@ export async function workloadMachine<Asked = Entry, Answer = Measurement>(
     const copy = join(bootFolder, 'programs.img');
     await runTool('cp', ['--sparse=always', programs, copy]);
     const kernelArgs = [...KERNEL_ARGS, `ubd2=${copy}`];
-    return umlCommand(
-      { kernel, root, app, memoryMib: NODE_MIB, kernelArgs, folder: bootFolder },
-      process.pid,
-    );
+    return umlCommand({ kernel, root, app, memoryMib, kernelArgs, folder: bootFolder }, process.pid);
   });
 }

@@ -1,12 +1,16 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '#test/bench/support/guest.ts';
 import { counter, MIB, numberIn, writeCgroup } from '#test/kernel/guest/machine.ts';
 import { run, systemctl } from '#test/kernel/systemd/commands.ts';
 import type { Measurement } from '../entries.ts';
+import { ask, httpGet } from './clients.ts';
 import { KUBEPODS } from './node.ts';
 
 const UNIT = 'nodeqos.service';
+const SETTINGS = '/etc/nodeqos/nodeqos.yaml';
+const REREADS = /^nodeqos_container_memory_reread_bytes_total\{.*pod="([^"]+)".*cause="([^"]+)".*\} (\S+)$/gm;
+const PAGE_BYTES = 4096;
 
 function cpuMs(): number {
   return counter('nodeqos.slice', 'cpu.stat', 'usage_usec') / 1000;
@@ -21,8 +25,12 @@ function systemOomKills(): number {
   return kills('nodeqos.slice') + kills('system.slice');
 }
 
-/** `starved`: it has no more CPU weight than the pods. `stopped` and `killed`: by SIGSTOP and SIGKILL. */
-export type AgentState = 'running' | 'starved' | 'stopped' | 'killed';
+/**
+ * - `starved`: it has no more CPU weight than the pods. `squeezed`: it gets 5% of a busy CPU, as the chart's request gives it.
+ * - `frozen`: by SIGSTOP. `stopped`: by `systemctl stop`. `killed`: by SIGKILL, and then stopped.
+ * - `dry-run`: by a reload.
+ */
+export type AgentState = 'running' | 'starved' | 'squeezed' | 'frozen' | 'stopped' | 'killed' | 'dry-run';
 
 /** The bundle, run by the shipped unit. */
 export class Agent {
@@ -40,10 +48,7 @@ export class Agent {
     };
     const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
     writeFileSync('/var/lib/kubelet/config.yaml', JSON.stringify(kubelet));
-    writeFileSync(
-      '/etc/nodeqos/nodeqos.yaml',
-      JSON.stringify({ ...head, pods: { source: `file:${POD_LIST}` }, ...settings }),
-    );
+    writeFileSync(SETTINGS, JSON.stringify({ ...head, pods: { source: `file:${POD_LIST}` }, ...settings }));
     rmSync(dirname(AUDIT_LOG), { recursive: true, force: true });
     if ((await run('systemctl', 'start', UNIT)).status !== 0)
       throw new Error(
@@ -61,11 +66,25 @@ export class Agent {
 
   async become(state: AgentState): Promise<void> {
     if (state === 'starved') writeCgroup('nodeqos.slice', 'cpu.weight', '100');
-    if (state === 'stopped') await systemctl('kill', '--signal=STOP', UNIT);
-    if (state !== 'killed') return;
-    await systemctl('kill', '--signal=KILL', UNIT);
-    // systemd would restart it.
-    await systemctl('stop', UNIT);
+    if (state === 'squeezed') writeCgroup('nodeqos.slice', 'cpu.weight', '5');
+    if (state === 'frozen') await systemctl('kill', '--signal=STOP', UNIT);
+    if (state === 'killed') await systemctl('kill', '--signal=KILL', UNIT);
+    // systemd would restart a killed agent.
+    if (state === 'stopped' || state === 'killed') await systemctl('stop', UNIT);
+    if (state !== 'dry-run') return;
+    writeFileSync(SETTINGS, readFileSync(SETTINGS, 'utf8').replace('"enforce"', '"dry-run"'));
+    await systemctl('reload', UNIT);
+  }
+
+  /** The pages that each pod reread, by cause; undefined if the agent does not answer. */
+  async rereadCauses(): Promise<ReadonlyMap<string, Record<string, number>> | undefined> {
+    const request = { ...httpGet(9477, '/metrics'), until: null };
+    const metrics = await ask(request, 5000).catch(() => undefined);
+    if (metrics === undefined) return undefined;
+    const pods = new Map<string, Record<string, number>>();
+    for (const [, pod = '', cause = '', bytes] of metrics.matchAll(REREADS))
+      pods.set(pod, { ...pods.get(pod), [cause]: Number(bytes) / PAGE_BYTES });
+    return pods;
   }
 
   /** Gives what it did. */

@@ -10,12 +10,12 @@ const PROBE_MS = 1000;
 export interface Request {
   readonly at: number | string;
   readonly text: string;
-  /** The end of a whole answer; any, if absent. */
-  readonly until?: string;
+  /** The end of a whole answer; any, if absent. With null, the answer ends with the connection. */
+  readonly until?: string | null;
 }
 
 export function httpGet(port: number, path: string): Request {
-  return { at: port, text: `GET ${path} HTTP/1.0\r\n\r\n` };
+  return { at: port, text: `GET ${path} HTTP/1.0\r\nHost: localhost\r\n\r\n` };
 }
 
 /** Gives the answer. Rejects if the server is not there, hangs up or takes longer. */
@@ -26,8 +26,9 @@ export async function ask({ at, text, until = '' }: Request, timeoutMs = 0): Pro
   let answer = '';
   for await (const chunk of socket) {
     answer += String(chunk);
-    if (answer.endsWith(until)) return answer;
+    if (until !== null && answer.endsWith(until)) return answer;
   }
+  if (until === null) return answer;
   throw new Error(`no answer at ${at}`);
 }
 

@@ -85,9 +85,16 @@ export class Container {
     });
   }
 
+  /** It ends with the pod's cgroup. */
+  startPause(): void {
+    const cgroup = `${MOUNT}/${this.pod.cgroup}/pause`;
+    mkdirSync(cgroup);
+    spawnInImage('exec sleep infinity', `echo 0 >${cgroup}/cgroup.procs`);
+  }
+
   /** As `kubectl exec`. */
-  async exec(command: string): Promise<void> {
-    await outputOf(this.#spawn(command));
+  async exec(command: string): Promise<string> {
+    return await outputOf(this.#spawn(command));
   }
 
   get ageMs(): number {
@@ -139,6 +146,7 @@ export class Container {
       ...this.work,
       peakMib: this.peakMib,
       cacheMib: Math.round((stat('file') - stat('shmem')) / MIB),
+      swapMib: Math.round(numberIn(this.cgroup, 'memory.swap.current') / MIB),
       highestMinMib: Math.round(this.#highestMinBytes / MIB),
       highEvents: counter(this.cgroup, 'memory.events', 'high'),
       refaults: stat('workingset_refault_file') + stat('workingset_refault_anon'),

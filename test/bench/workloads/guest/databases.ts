@@ -14,7 +14,7 @@ export function client(program: string, index: number): string {
   return `${program} -h /tmp -p ${PORT + index} -U postgres`;
 }
 
-async function startPostgres(
+export async function startPostgres(
   container: Container,
   folder: string,
   index: number,
@@ -47,13 +47,18 @@ export async function startDatabase(
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));
 }
 
-async function query(container: Container, index: number, transactions: number): Promise<void> {
+/** Sends so many queries one after the other, and gives the time that each took. */
+export async function queryLatenciesMs(index: number, transactions: number): Promise<readonly number[]> {
   const log = `log-${index}`;
   const options = `-n -S -M prepared --transactions ${transactions} --log --log-prefix /tmp/${log}`;
   await outputOf(spawnInImage(`exec ${client('pgbench', index)} ${options} postgres`));
   const file = readdirSync(`${IMAGE}/tmp`).find((name) => name.startsWith(log));
   const lines = readFileSync(`${IMAGE}/tmp/${file}`, 'utf8').trim().split('\n');
-  const latenciesMs = lines.map((line) => Number(line.split(' ')[2]) / 1000);
+  return lines.map((line) => Number(line.split(' ')[2]) / 1000);
+}
+
+export async function query(container: Container, index: number, transactions: number): Promise<void> {
+  const latenciesMs = await queryLatenciesMs(index, transactions);
   container.work = { ...container.work, ...workOf(latenciesMs) };
 }
 

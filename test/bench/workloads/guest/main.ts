@@ -14,6 +14,7 @@ import { SCENES } from './shortages.ts';
 const SAMPLE_MS = 100;
 /** For the stories that count pages and deaths rather than stalls. */
 const COARSE_SAMPLE_MS = 1000;
+const COUNTED: readonly Aim[] = ['steady', 'survives', 'flood', 'backup', 'squeezed'];
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 /** For a container that relief holds on a node without room, which includes a leaker that nobody evicts. */
@@ -35,6 +36,7 @@ async function watch(
   const startMs = performance.now();
   const hangs = ({ plan, throttledMs }: Container): boolean =>
     !plan.isExtra &&
+    aim !== 'squeezed' &&
     throttledMs.reduce((sum, ms) => sum + ms, 0) >
       (aim === 'held' || aim === 'saws' || plan.isGrowingPod ? HELD_TOO_LONG_MS : HUNG_MS);
   const stallsBefore = allocationStalls();
@@ -42,7 +44,7 @@ async function watch(
   for (;;) {
     const failure = await Promise.race([
       played,
-      sleep(aim === 'steady' || aim === 'survives' ? COARSE_SAMPLE_MS : SAMPLE_MS).then(() => undefined),
+      sleep(COUNTED.includes(aim) ? COARSE_SAMPLE_MS : SAMPLE_MS).then(() => undefined),
     ]);
     // A neighbour is sampled only at its end, since each reading takes from the one CPU.
     for (const pod of pods) if (!pod.plan.isExtra) pod.sample();
@@ -70,13 +72,20 @@ async function measure({ story, variant, lru }: Entry): Promise<Measurement> {
     if (subject === undefined) throw new Error(`${story} has no pods`);
     listPods(pods.filter(({ plan }) => !plan.isService));
     reserve(reservedMib);
+    for (const pod of pods) if (pod.plan.hasPause) pod.startPause();
     const stage = { subject, pods, agent: undefined, isAlone: variant === 'alone' };
     await SCENES[story]?.(stage);
     const reserved = { systemReserved: { memory: `${reservedMib}Mi` } };
     const agent = settings && (await Agent.start(settings, { ...reserved, ...kubelet }));
     played = PLAYS[story]({ ...stage, agent }).then(() => null, String);
     const seen = await watch(pods, aim, played);
-    return { pods: pods.map((pod) => pod.result()), ...seen, agent: (await agent?.stop()) ?? null };
+    const results = pods.map((pod) => pod.result());
+    const causes = await agent?.rereadCauses();
+    return {
+      pods: results.map((result) => ({ ...result, causes: causes?.get(result.name) })),
+      ...seen,
+      agent: (await agent?.stop()) ?? null,
+    };
   });
   // A story that was cut ends with its pods.
   await played;

@@ -1,9 +1,11 @@
 import { meminfoMib } from '#test/bench/support/guest.ts';
-import { sleep } from '#test/kernel/guest/machine.ts';
+import { readCgroup, sleep } from '#test/kernel/guest/machine.ts';
 import { plannedHighMib, type StoryName } from '../stories.ts';
+import type { AgentState } from './agent.ts';
 import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';
 import { besideNeighbour, dump, startReading } from './databases.ts';
+import { allocation, backup, bursts, flood, largeDatabase, onBusyCpu, onLargeNode } from './floods.ts';
 import {
   growingService,
   pastSlab,
@@ -37,6 +39,7 @@ const jvm = webService(
   'java -XX:MaxRAM=512m -XX:InitialRAMPercentage=90 -XX:MaxRAMPercentage=90 -XX:+AlwaysPreTouch Cache',
   150,
 );
+const node = webService('node scripts/service.cjs', 600);
 const sort = job('exec sort --buffer-size 240M --output /dev/null lines lines');
 /** In steps of 4 MiB: in small ones it would thrash just below its limit for minutes, with or without Memory QoS. */
 const python = job(`exec python3 -c 'rows = [str(n % 10) * 2**22 for n in range(1000)]'`);
@@ -49,6 +52,18 @@ function withRestart(play: Play, isDue: (subject: Container) => boolean): Play {
       if (subject.isRunning) await agent?.restart();
     };
     await Promise.all([play(stage), restart()]);
+  };
+}
+
+/** The agent writes its values and stops enforcing. Only then does the program start. */
+function afterAgent(state: AgentState, play: Play): Play {
+  return async (stage) => {
+    const { subject, agent } = stage;
+    if (agent !== undefined) {
+      while (readCgroup(subject.cgroup, 'memory.high') === 'max') await sleep(100);
+      await agent.become(state);
+    }
+    await play(stage);
   };
 }
 
@@ -115,13 +130,22 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   jvm,
   'jvm-restart': withRestart(jvm, isPastHigh),
   'jvm-swap': jvm,
+  'jvm-stopped': afterAgent('stopped', jvm),
+  'jvm-killed': afterAgent('killed', jvm),
+  'jvm-dry-run': afterAgent('dry-run', jvm),
+  'sort-stopped': afterAgent('stopped', sort),
+  'sort-killed': afterAgent('killed', sort),
+  'sort-dry-run': afterAgent('dry-run', sort),
+  'node-stopped': afterAgent('stopped', node),
+  'node-killed': afterAgent('killed', node),
+  'node-dry-run': afterAgent('dry-run', node),
   sort,
   'sort-restart': withRestart(sort, isPastHigh),
   python,
   // Once relieved it dies at once, so here the new agent must relieve a value that the old one wrote.
   'python-restart': withRestart(python, ({ anonMib }) => anonMib > 32),
   'pg-dump': dump,
-  node: webService('node scripts/service.cjs', 600),
+  node,
   sqlite: job(`exec sqlite3 -readonly rows.db 'pragma mmap_size = 1000000000; ${SCAN.repeat(60)}'`),
   shm: job('dd if=/dev/urandom of=/dev/shm/table bs=1M count=245; sha256sum /dev/shm/table'),
   redis,
@@ -151,6 +175,21 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-service-stream': steadyQueries({ seconds: 30, load: STREAM, leftMib: 400 }),
   'db-service-leak': steadyQueries({ seconds: 30, load: REREAD, leakMib: 750 }),
   'db-leak': steadyQueries({ seconds: 40, load: 'grow 2000 30', leftMib: 650 }),
+  'db-backup': backup('after'),
+  'db-during-backup': backup('during'),
+  'db-too-large': largeDatabase(),
+  'db-throttled': largeDatabase(),
+  'db-small-request': largeDatabase(REREAD),
+  writer: job('exec dd if=/dev/zero of=/tmp/written bs=1M count=1500'),
+  'flood-250': onLargeNode(flood(250)),
+  'flood-500': onLargeNode(flood(500)),
+  'flood-1000': onLargeNode(flood(1000)),
+  'flood-2000': onLargeNode(flood(2000)),
+  'flood-unpaced': onLargeNode(flood(1_000_000)),
+  'flood-bursts': onLargeNode(bursts),
+  'flood-allocation': onLargeNode(allocation),
+  'flood-busy-cpu': onLargeNode(onBusyCpu),
+  'flood-swap': onLargeNode(flood(250)),
   nginx,
   'service-unused': growingService(16),
   'service-cache': growingService(512),
@@ -165,6 +204,6 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'fast-service': takeSpare,
   'start-running': startBesideReaders('running', 5000),
   'start-starved': startBesideReaders('starved', 5000),
-  'start-stopped': startBesideReaders('stopped', 500),
+  'start-stopped': startBesideReaders('frozen', 500),
   'start-killed': startBesideReaders('killed', 500),
 };

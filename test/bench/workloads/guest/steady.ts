@@ -2,7 +2,7 @@
 
 import { meminfoMib } from '#test/bench/support/guest.ts';
 import { sleep } from '#test/kernel/guest/machine.ts';
-import { outputOf, spawnInImage } from './container.ts';
+import { type Container, outputOf, spawnInImage } from './container.ts';
 import { client, startDatabase } from './databases.ts';
 import { scaleWatermarks } from './node.ts';
 import { grow, growUntil } from './shortages.ts';
@@ -25,6 +25,13 @@ interface Scene {
   readonly watermarkScaleFactor?: number;
 }
 
+/** So reclaim begins with the story's load, however much was free. */
+export async function fillWithCache(neighbour: Container): Promise<void> {
+  const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);
+  await neighbour.exec(`dd if=archive of=/dev/null bs=1M skip=60000 count=${freeMib}`);
+  await sleep(2000);
+}
+
 export function steadyQueries(scene: Scene): Play {
   const { seconds, load, leftMib, bystanderMib, leakMib, watermarkScaleFactor } = scene;
   return async (stage) => {
@@ -36,10 +43,7 @@ export function steadyQueries(scene: Scene): Play {
     if (bystanderMib !== undefined) await grow(podOf(stage, 'bystander'), bystanderMib, 2000);
     if (leftMib !== undefined) await growUntil(podOf(stage, 'ballast'), leftMib, 2000);
     if (watermarkScaleFactor !== undefined) scaleWatermarks(watermarkScaleFactor);
-    // Reclaim begins with the queries, however much was free.
-    const freeMib = Math.max(Math.round(meminfoMib('MemFree')) - 128, 0);
-    await neighbour.exec(`dd if=archive of=/dev/null bs=1M skip=60000 count=${freeMib}`);
-    await sleep(2000);
+    await fillWithCache(neighbour);
     void neighbour.start(`exec python3 scripts/load.py ${load}`);
     if (leakMib !== undefined) void grow(podOf(stage, 'leaker'), leakMib, Math.round(leakMib / seconds));
     const options = `-n -S -M prepared --rate ${QUERIES_PER_SECOND} --time ${seconds}`;

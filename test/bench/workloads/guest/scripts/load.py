@@ -5,10 +5,13 @@ load.py once | grow | mapped | write MIB MIB_PER_SECOND
 load.py bursts MIB MIB_PER_SECOND PAUSE_SECONDS
 load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
 load.py code MIB
+load.py flood MIB_PER_SECOND SECONDS
+load.py database FIRST_MIB MIB
 """
 import itertools
 import mmap
 import os
+import random
 import signal
 import sys
 import time
@@ -55,6 +58,30 @@ def read_in_bursts(size_mib, mib_per_second, pause_seconds):
         for mib in paced(size_mib, mib_per_second):
             os.sendfile(sink, archive, (first_mib + mib) * MIB, 4 * MIB)
         time.sleep(pause_seconds)
+
+
+def flood(mib_per_second, seconds):
+    """Streams the first 40,000 MiB of the archive, and prints the pace that it reached."""
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    start = time.monotonic()
+    for mib in paced(mib_per_second * seconds, mib_per_second):
+        if time.monotonic() > start + seconds:
+            break
+        os.sendfile(sink, archive, mib % 40_000 * MIB, 4 * MIB)
+    print(round(mib / (time.monotonic() - start)))
+
+
+def database(first_mib, size_mib):
+    """Reads a range of the archive twice, leaves a file to say so, and then reads 500 random pages of it a second."""
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    for mib in paced(2 * size_mib, 1000):
+        os.sendfile(sink, archive, (first_mib + mib % size_mib) * MIB, 4 * MIB)
+    os.posix_fadvise(archive, 0, 0, os.POSIX_FADV_RANDOM)
+    open(f"/dev/shm/warm-{first_mib}", "w").close()
+    while True:
+        for _ in range(10):
+            os.pread(archive, mmap.PAGESIZE, random.randrange(first_mib * MIB, (first_mib + size_mib) * MIB, mmap.PAGESIZE))
+        time.sleep(0.02)
 
 
 def rewrite(size_mib, mib_per_second):
@@ -128,6 +155,10 @@ match sys.argv[1:]:
         rewrite(int(mib), int(rate))
     case ["bursts", mib, rate, pause]:
         read_in_bursts(int(mib), int(rate), int(pause))
+    case ["flood", rate, seconds]:
+        flood(int(rate), int(seconds))
+    case ["database", first, mib]:
+        database(int(first), int(mib))
     case ["code", mib]:
         run_code(int(mib))
     case ["hot", mib]:
