@@ -1,4 +1,4 @@
-import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
+import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { LADDER_STEPS, type ReclaimSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';

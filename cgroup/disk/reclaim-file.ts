@@ -1,20 +1,21 @@
 import { Buffer } from 'node:buffer';
 import { constants } from 'node:fs';
-import { isCgroupPath, type LimitFailure, type LimitVanished } from '../tree/limit-port.ts';
+import type { ReclaimResult } from '../tree/control-port.ts';
+import { isCgroupPath } from '../tree/limit-port.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
 import { errorCode } from './system-error.ts';
-
-/** `partial`: the kernel found less than was requested, and keeps what it has reclaimed. */
-export type ReclaimResult = { readonly kind: 'reclaimed' | 'partial' } | LimitVanished | LimitFailure;
 
 /**
  * Asks the kernel to reclaim from a cgroup that still has this inode. The write blocks a thread of the pool, and the
  * removal of the cgroup, until the kernel is done, so `bytes` should be small. Returns system errors.
+ *
+ * With `isFileOnly`, nothing is swapped. A kernel without that argument, as before Linux 6.11, refuses the write with EINVAL.
  */
 export async function writeReclaim(
   mount: Mount,
   { cgroup, inode }: { readonly cgroup: string; readonly inode: bigint },
   bytes: bigint,
+  isFileOnly = false,
 ): Promise<ReclaimResult> {
   const name = `${mount.path}/${cgroup}/memory.reclaim`;
   if (!isCgroupPath(cgroup)) return failed('EXDEV', `${name} is not below the mount: it is left alone`);
@@ -26,7 +27,7 @@ export async function writeReclaim(
       return { kind: 'vanished', error: `${mount.path}/${cgroup} was removed and recreated` };
     const file = openFileIn(mount, directory.fd, 'memory.reclaim', constants.O_WRONLY);
     open.push(file);
-    await mount.calls.write(file, Buffer.from(`${bytes}\n`, 'latin1'));
+    await mount.calls.write(file, Buffer.from(`${bytes}${isFileOnly ? ' swappiness=0' : ''}\n`, 'latin1'));
     return { kind: 'reclaimed' };
   } catch (error) {
     const failure = accessFailure(name, error);

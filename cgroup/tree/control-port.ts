@@ -19,6 +19,9 @@ export type ControlWriteResult =
   | LimitVanished
   | LimitFailure;
 
+/** `partial`: the kernel found less than was requested, and keeps what it has reclaimed. */
+export type ReclaimResult = { readonly kind: 'reclaimed' | 'partial' } | LimitVanished | LimitFailure;
+
 /** The names of the child cgroups, sorted bytewise. */
 export type ControlChildren =
   | { readonly kind: 'read'; readonly names: readonly string[] }

@@ -80,6 +80,30 @@ export class ReclaimableScan {
     return { cleanBytes, dirtyBytes: covered((cache) => cache.cleanBytes + cache.dirtyBytes) - cleanBytes };
   }
 
+  /**
+   * A cgroup that counts a `low` event of its own whenever a write to the memory.reclaim of `top` takes protected memory. The kernel
+   * does that in a last pass, which visits every cgroup that is within its memory.low. A pod or a service at its own limit causes
+   * such events only further down, so this is one of the shallowest, and of those the furthest from outgrowing its value.
+   */
+  lowWitness(top: string): string | undefined {
+    const spareBytes = ({ cgroup }: Protection): bigint => this.#configured(cgroup).low - this.#usage(cgroup);
+    let level = this.#children(top).map((child) => this.#configured(child));
+    while (level.length > 0) {
+      const [first, ...others] = level.filter(
+        ({ cgroup, min, low }) => this.#usage(cgroup) > min && this.#usage(cgroup) <= low,
+      );
+      if (first !== undefined)
+        return others.reduce((a, b) => (spareBytes(b) > spareBytes(a) ? b : a), first).cgroup;
+      level = level.flatMap((parent) => (parent.low === 0n ? [] : this.#sharedOut(parent).children));
+    }
+    return undefined;
+  }
+
+  /** How many cgroups the scan has come across. */
+  get cgroupCount(): number {
+    return [...this.#listings.values()].reduce((count, children) => count + children.length, 0);
+  }
+
   /** The memory below `top` that memory.swap.max and memory.min allow to be swapped out when `target` runs out. */
   swappableBytes(top: string, target: string): bigint {
     const mins = new Map(this.#protectedLeaves(target).map(({ cgroup, min }) => [cgroup, min]));

@@ -14,9 +14,9 @@ import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, amendLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
 import { closeMount, failed, type Mount } from '#cgroup/disk/mount.ts';
-import { type ReclaimResult, writeReclaim } from '#cgroup/disk/reclaim-file.ts';
+import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { isPermission } from '#cgroup/disk/system-error.ts';
-import type { ControlFiles } from '#cgroup/tree/control-port.ts';
+import type { ControlFiles, ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { type NodeLimits, nodeLimits, type WriterSetting } from '../limits/limit-writer.ts';
 import { mountOf, openJournal, type WritablePaths } from '../limits/write-session.ts';
 
@@ -71,9 +71,9 @@ export class NodeWriteAccess {
   }
 
   /** One write to memory.reclaim. It changes no value, so it needs neither the lock nor the journal. */
-  async reclaim(place: CgroupIdentity, bytes: bigint): Promise<ReclaimResult> {
+  async reclaim(place: CgroupIdentity, bytes: bigint, isFileOnly = false): Promise<ReclaimResult> {
     if (this.#mount === undefined) return failed('ENODEV', 'the cgroup mount is unavailable');
-    return await writeReclaim(this.#mount, place, bytes);
+    return await writeReclaim(this.#mount, place, bytes, isFileOnly);
   }
 
   /** undefined while the lock or the journal is unavailable. */

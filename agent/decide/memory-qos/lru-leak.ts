@@ -1,6 +1,6 @@
 // When the whole node is short, the multi-generational LRU takes cgroups in turn. It postpones one that is within its memory.low
 // once, and then reclaims it, however much unprotected cache is left (kernel: shrink_one in mm/vmscan.c). This file says on which
-// nodes the agent prevents that by keeping memory free (keep-free.ts), and what to tell the user of the others.
+// nodes the agent prevents that by keeping memory free (keep-free/step.ts), and what to tell the user of the others.
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
@@ -17,12 +17,16 @@ export interface ProtectedNode {
   readonly policy: MemoryQosPolicy;
   /** The values were or will be written once, and no agent looks after them. */
   readonly isUnattended?: boolean;
+  /** Whether memory.reclaim takes `swappiness=0`. Only an enforcing agent finds out; without it, the kernel's release decides. */
+  readonly acceptsSwappiness?: boolean;
 }
 
 /** Why no memory is kept free, and the remedy if there is one besides the classic LRU. */
 export interface Obstacle {
   readonly because: string;
   readonly remedy?: string;
+  /** It follows from the kernel's release, and the kernel itself has not been asked. */
+  readonly isAssumed?: boolean;
 }
 
 /** How much an enforcing agent keeps free at most, or why it keeps nothing free. */
@@ -36,12 +40,30 @@ function reclaimsBelowMemoryLow({ lru, kernelRelease = '' }: Kernel): boolean {
   return lru === 'multi-generational' && !/^6\.1(?![0-9])/.test(kernelRelease);
 }
 
-export function keepFreeOn({ machine, policy, isUnattended }: ProtectedNode): KeepFree {
-  const { memoryCapacityBytes: capacityBytes = 0n, swapTotalBytes = 0n, nesting } = machine;
+const REQUESTS_WOULD_SWAP: Obstacle = {
+  because: 'the node has swap, and its kernel cannot reclaim page cache on request without swapping',
+  remedy: 'use Linux 6.11 or newer, or turn swap off',
+};
+
+function hasSwappinessArgument(kernelRelease = ''): boolean {
+  const [major = 0, minor = 0] = kernelRelease.split('.').map((part) => Number.parseInt(part, 10));
+  return major > 6 || (major === 6 && minor >= 11);
+}
+
+/** The memory outside huge pages, which is all that page cache can use. */
+function ordinaryMemoryBytes(
+  machine: Pick<PlannedMachine, 'memoryCapacityBytes' | 'hugepagesBytes'>,
+): bigint {
+  const { memoryCapacityBytes = 0n, hugepagesBytes = 0n } = machine;
+  // A capacity below the pools, such as a container's, does not include them.
+  return hugepagesBytes < memoryCapacityBytes ? memoryCapacityBytes - hugepagesBytes : memoryCapacityBytes;
+}
+
+export function keepFreeOn({ machine, policy, isUnattended, acceptsSwappiness }: ProtectedNode): KeepFree {
+  const { swapTotalBytes = 0n, nesting, kernelRelease } = machine;
+  const capacityBytes = ordinaryMemoryBytes(machine);
   if (!reclaimsBelowMemoryLow(machine)) return { because: "the node's LRU honours memory.low by itself" };
   if (!protectsRequests(policy)) return { because: 'no requests are protected' };
-  // memory.reclaim would swap, where only page cache is meant to go.
-  if (swapTotalBytes > 0n) return { because: 'the node has swap' };
   if (nesting?.limitBytes !== undefined) return { because: 'the node is a container with a memory limit' };
   if (policy.keepFree === undefined)
     return { because: 'memoryQos.protection is not safe', remedy: 'set memoryQos.protection: safe' };
@@ -51,6 +73,8 @@ export function keepFreeOn({ machine, policy, isUnattended }: ProtectedNode): Ke
       ? greatest(minBytes, least((capacityBytes * percent) / 100n, maxBytes))
       : amountIn(policy.keepFree, capacityBytes);
   if (bytes === 0n) return { because: 'memoryQos.keepFree is 0', remedy: 'delete that setting' };
+  if (swapTotalBytes > 0n && !(acceptsSwappiness ?? hasSwappinessArgument(kernelRelease)))
+    return { ...REQUESTS_WOULD_SWAP, isAssumed: acceptsSwappiness === undefined };
   if (isUnattended === true)
     return { because: 'no agent is running in enforce mode', remedy: 'start nodeqos run in that mode' };
   return { bytes };

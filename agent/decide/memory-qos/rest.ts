@@ -94,16 +94,27 @@ export interface Survey extends CacheMarks {
   readonly protectedCache: PageCache;
   /** The clean cache beyond that. */
   readonly unprotectedBytes: bigint;
+  /** How many cgroups the walk has read. */
+  readonly cgroupCount: number;
+  /** A cgroup whose `low` events show that a request has taken protected memory; undefined if none is within its memory.low. */
+  readonly witness: string | undefined;
+  /** The kernel has found less unprotected cache there than the survey. */
+  readonly isInDoubt?: true;
 }
 
-const MIN_SURVEY_AGE_MS = 1000;
+/**
+ * However fast the cache changes, a survey stands for a second, or 10 ms for each cgroup that it reads. That keeps the walks at
+ * about 1% of a CPU. An outdated survey does little harm, since the kernel itself spares what is protected.
+ */
+const MIN_SURVEY_AGE = { ms: 1000, msPerCgroup: 10 } as const;
 
-/** Whether the protected cache cannot have changed by more than a quarter of the unprotected cache since the survey. */
+/** A survey stands while the protected cache cannot have changed by more than a quarter of the unprotected cache. */
 export function isSurveyCurrent(survey: Survey, now: CacheMarks): boolean {
   const ageMs = now.atMs - survey.atMs;
   const movedBytes =
     magnitude(now.turnoverBytes - survey.turnoverBytes) +
     magnitude(now.protectionBytes - survey.protectionBytes);
   const hasMoved = movedBytes > greatest(survey.unprotectedBytes / 4n, MIN_NOISE_BYTES);
-  return ageMs < (hasMoved ? MIN_SURVEY_AGE_MS : REST_MS);
+  const minAgeMs = Math.max(MIN_SURVEY_AGE.ms, MIN_SURVEY_AGE.msPerCgroup * survey.cgroupCount);
+  return ageMs < (hasMoved || survey.isInDoubt === true ? Math.min(minAgeMs, REST_MS) : REST_MS);
 }

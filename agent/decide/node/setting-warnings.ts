@@ -11,9 +11,12 @@ import {
   unreachableSoftThresholds,
 } from '#config/eviction/capacity.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
+import { preciseBytes } from '#config/numbers/bytes.ts';
+import { amountIn } from '#config/numbers/percent.ts';
 import { evictionThresholds, ignoresUsableSwap, type WhatIf } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { alwaysMetWarnings } from '../eviction/thresholds/thresholds.ts';
+import { ROOM_DIVISOR } from '../memory-qos/keep-free/room.ts';
 import { diskThresholdsBeforeKubelet, thresholdsBehindKubelet } from './behind-kubelet.ts';
 import { softThresholdWarning } from './soft-threshold.ts';
 
@@ -66,6 +69,7 @@ export function settingWarnings(settings: BothSettings, context: SettingContext)
       soft === undefined ? [] : [{ path: ['evictionSoft'], message: soft }],
     ),
     ...writtenDespiteGate(settings, whatIf),
+    ...coded('keep-free-too-large', 'nodeqos', excessiveKeepFree(settings, capacities)),
   ];
 }
 
@@ -94,6 +98,19 @@ function alwaysMet(
       message,
     }));
   });
+}
+
+/** The agent would keep a quarter of the room free instead, which takes that much from the page cache. */
+function excessiveKeepFree({ nodeqos }: BothSettings, { bySignal }: Capacities): readonly ConfigProblem[] {
+  const { keepFree } = nodeqos.memoryQos;
+  const memoryBytes = bySignal.get('memory.available');
+  if (keepFree === undefined || memoryBytes === undefined) return [];
+  const bytes = amountIn(keepFree, memoryBytes);
+  return problemIf(
+    bytes > memoryBytes / ROOM_DIVISOR,
+    'memoryQos.keepFree',
+    `${preciseBytes(bytes)} cannot be kept free: the agent keeps at most a quarter of the node's ${preciseBytes(memoryBytes)} free; check the unit, or lower it`,
+  );
 }
 
 /** Values that nodeqos.yaml or an option asks for get no warning: turning the gate off is how a kubelet hands over. */

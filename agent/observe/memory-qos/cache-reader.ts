@@ -1,4 +1,4 @@
-import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free.ts';
+import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free/room.ts';
 import { isSurveyCurrent, type Survey } from '#agent/decide/memory-qos/rest.ts';
 import { directoriesIn, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
@@ -22,7 +22,7 @@ export class CacheReader {
   readonly #root: Pick<NodeRoot, 'files' | 'cgroups'>;
   readonly #node: () => CacheNode;
   #floor: { readonly bytes: bigint; readonly atMs: number } | undefined;
-  #surveys: ReadonlyMap<string, Survey> = new Map();
+  #surveys = new Map<string, Survey>();
 
   constructor(root: Pick<NodeRoot, 'files' | 'cgroups'>, node: () => CacheNode) {
     this.#root = root;
@@ -41,52 +41,70 @@ export class CacheReader {
     return {
       freeBytes: freeBytes - this.#floor.bytes,
       cleanCacheBytes: total('Active(file)', 'Inactive(file)') - total('Dirty', 'Writeback'),
+      hasSwap: total('SwapTotal') > 0n,
     };
   }
 
-  /** The top-level cgroups that have the memory controller. */
-  cgroups(atMs: number): readonly CgroupCache[] {
-    const read = directoriesIn(this.#root.cgroups, '').flatMap((cgroup) => this.#read(cgroup, atMs) ?? []);
-    this.#surveys = new Map(read.map(({ cache, survey }) => [cache.cgroup, survey]));
-    return read.map(({ cache }) => cache);
+  /** The top-level cgroups that have the memory controller. All cache in those of `exposedServices` counts as protected. */
+  cgroups(atMs: number, exposedServices: ReadonlySet<string>): readonly CgroupCache[] {
+    const { cgroups } = this.#root;
+    const before = this.#surveys;
+    this.#surveys = new Map();
+    return directoriesIn(cgroups, '').flatMap((cgroup): CgroupCache | readonly [] => {
+      const stat = textOf(cgroups, `${cgroup}/memory.stat`);
+      if (stat === '') return [];
+      const cache = pageCacheIn(stat);
+      const survey = exposedServices.has(cgroup)
+        ? undefined
+        : this.#survey(cgroup, stat, before.get(cgroup), atMs);
+      if (survey !== undefined) this.#surveys.set(cgroup, survey);
+      const protectedCache = survey?.protectedCache ?? cache;
+      return {
+        cgroup,
+        cleanCacheBytes: cache.cleanBytes,
+        unprotectedBytes: greatest(cache.cleanBytes - protectedCache.cleanBytes, 0n),
+        unprotectedDirtyBytes: greatest(cache.dirtyBytes - protectedCache.dirtyBytes, 0n),
+      };
+    });
   }
 
-  /** How often the kernel has reclaimed within a memory.low in this cgroup or below it. */
+  /** A count that rises when a request to this top-level cgroup takes protected memory; undefined if nothing there shows that. */
   lowEvents(cgroup: string): bigint | undefined {
-    return flatKeyedValue(textOf(this.#root.cgroups, `${cgroup}/memory.events`), 'low');
+    const witness = this.#surveys.get(cgroup)?.witness;
+    if (witness === undefined) return undefined;
+    const count = flatKeyedValue(textOf(this.#root.cgroups, `${witness}/memory.events.local`), 'low');
+    if (count === undefined) this.doubt(cgroup);
+    return count;
   }
 
-  /** Has the cgroup walked again at its next reading. */
-  forget(cgroup: string): void {
-    this.#surveys = new Map([...this.#surveys].filter(([name]) => name !== cgroup));
+  /** Has the cgroup walked again soon, even if it seems unchanged. */
+  doubt(cgroup: string): void {
+    const survey = this.#surveys.get(cgroup);
+    if (survey !== undefined) this.#surveys.set(cgroup, { ...survey, isInDoubt: true });
   }
 
-  #read(cgroup: string, atMs: number): { readonly cache: CgroupCache; readonly survey: Survey } | undefined {
+  #survey(cgroup: string, stat: string, last: Survey | undefined, atMs: number): Survey {
     const { cgroups } = this.#root;
     const { machine, layout } = this.#node();
     const { pageSizeBytes, memoryRecursiveProt = false } = machine;
-    const stat = textOf(cgroups, `${cgroup}/memory.stat`);
-    if (stat === '') return undefined;
-    const { cleanBytes: cleanCacheBytes, dirtyBytes } = pageCacheIn(stat);
+    const { cleanBytes } = pageCacheIn(stat);
     const now = {
       atMs,
-      turnoverBytes: cleanCacheBytes + (flatKeyedValue(stat, 'pgsteal') ?? 0n) * BigInt(pageSizeBytes),
+      turnoverBytes: cleanBytes + (flatKeyedValue(stat, 'pgsteal') ?? 0n) * BigInt(pageSizeBytes),
       protectionBytes: sumOf(['min', 'low'], (knob) =>
         parseCounter(textOf(cgroups, `${cgroup}/memory.${knob}`)),
       ),
     };
-    let survey = this.#surveys.get(cgroup);
-    if (survey === undefined || !isSurveyCurrent(survey, now)) {
-      // The surplus of kubepods is its pods' room to grow. Whoever floods the cache only borrows it.
-      const countsSurplus = cgroup !== layout.kubepods;
-      const protectedCache = new ReclaimableScan(cgroups, memoryRecursiveProt).protectedPageCache(
-        cgroup,
-        countsSurplus,
-      );
-      survey = { ...now, protectedCache, unprotectedBytes: cleanCacheBytes - protectedCache.cleanBytes };
-    }
-    const unprotectedBytes = greatest(cleanCacheBytes - survey.protectedCache.cleanBytes, 0n);
-    const unprotectedDirtyBytes = greatest(dirtyBytes - survey.protectedCache.dirtyBytes, 0n);
-    return { cache: { cgroup, cleanCacheBytes, unprotectedBytes, unprotectedDirtyBytes }, survey };
+    if (last !== undefined && isSurveyCurrent(last, now)) return last;
+    const scan = new ReclaimableScan(cgroups, memoryRecursiveProt);
+    // The surplus of kubepods is its pods' room to grow. Whoever floods the cache only borrows it.
+    const protectedCache = scan.protectedPageCache(cgroup, cgroup !== layout.kubepods);
+    return {
+      ...now,
+      protectedCache,
+      unprotectedBytes: cleanBytes - protectedCache.cleanBytes,
+      witness: now.protectionBytes === 0n ? undefined : scan.lowWitness(cgroup),
+      cgroupCount: scan.cgroupCount,
+    };
   }
 }

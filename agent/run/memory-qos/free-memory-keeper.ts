@@ -1,61 +1,61 @@
-import { childController } from '#agent/deadline.ts';
+import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free/room.ts';
 import {
-  type CgroupCache,
-  type FreeMemory,
-  isLacking,
-  lookIntervalMs,
-  MIN_LOOK_INTERVAL_MS,
+  type Answer,
+  type KeepFreeRules,
+  type Keeping,
+  NOTHING_KEPT,
+  needsCgroups,
+  nextStep,
   type ReclaimRequest,
-  reclaimToKeepFree,
-} from '#agent/decide/memory-qos/keep-free.ts';
+} from '#agent/decide/memory-qos/keep-free/step.ts';
 import type { KeepFree } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { AgentMode, KeepFreeEvent } from '#agent/model/agent-event.ts';
 import type { KeepFreeStats } from '#agent/model/tick.ts';
 import type { Clock } from '#agent/ports.ts';
-import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
-import { least, sumOf } from '#config/numbers/bytes.ts';
+import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
+import { greatest } from '#config/numbers/bytes.ts';
 import type { EventReporter } from '../event-reporter.ts';
 
-const REMEDY = 'let the agent write that file, or set memoryQos.keepFree: 0';
+/** A request takes milliseconds. */
+const HUNG_AFTER_MS = 10_000;
+const CONSEQUENCE = 'protected pods can lose page cache while the node is full';
+
+/** What the settings, the machine and the written protection call for right now. */
+export interface KeeperRules extends Omit<KeepFreeRules, 'keepFreeBytes'> {
+  readonly mode: AgentMode;
+  readonly keepFree: KeepFree;
+  /** Whether the last plan for a list of pods has been written. */
+  readonly isPlanWritten: boolean;
+  readonly kubepods: string;
+}
 
 export interface KeeperDependencies {
   readonly clock: Clock;
   readonly reporter: Pick<EventReporter, 'event' | 'reportFailure'>;
   /** Aborted on shutdown. */
   readonly signal: AbortSignal;
-  /** What the settings and the machine in force call for. */
-  rules(): { readonly mode: AgentMode; readonly keepFree: KeepFree };
+  /** `acceptsSwappiness` is undefined until the kernel has answered a request with `swappiness=0`. */
+  rules(acceptsSwappiness: boolean | undefined): KeeperRules;
   readonly reader: {
     memory(atMs: number): FreeMemory | undefined;
-    cgroups(atMs: number): readonly CgroupCache[];
+    cgroups(atMs: number, exposedServices: ReadonlySet<string>): readonly CgroupCache[];
     lowEvents(cgroup: string): bigint | undefined;
-    forget(cgroup: string): void;
+    doubt(cgroup: string): void;
   };
   /** One write to memory.reclaim, on a thread of the pool. */
   reclaim(request: ReclaimRequest): Promise<ReclaimResult>;
-  /** Whether relief or the ladder is writing. The pool has one thread for them and for this (mitigation/write-queue.ts). */
-  mustYield(): boolean;
 }
 
-/** Keeps memory free between ticks, as decide/memory-qos/keep-free.ts says. No tick waits for its writes. */
+/** Carries out the steps of decide/memory-qos/keep-free/step.ts between ticks. No tick waits for its writes. */
 export class FreeMemoryKeeper {
   readonly #deps: KeeperDependencies;
   #state: KeepFreeEvent['state'] = 'stopped';
-  /** How much the settings ask to keep free; undefined unless the agent enforces that. */
-  #keepFreeBytes: bigint | undefined;
-  /** How much of that the unprotected page cache allowed at the last look. */
-  #goalBytes = 0n;
-  /** Until the next tick, the cgroups are read again only if free memory falls below this. */
-  #enoughBytes = 0n;
-  #reclaimedBytes = 0n;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
-  #isWriting = false;
-  /** Ends the looks that the last tick has started. */
-  #looks: AbortController | undefined;
-  /** The cgroups that are not asked again before the next tick. */
-  readonly #paused = new Set<string>();
-  /** Why the last write to a cgroup's memory.reclaim has failed, by cgroup. */
-  readonly #failures = new Map<string, string>();
+  #keeping: Keeping = NOTHING_KEPT;
+  /** Whether a plan has been written since the keeper started. Until then, a request would take the cache that is to be protected. */
+  #isProtected = false;
+  #acceptsSwappiness: boolean | undefined;
+  #isRunning = false;
+  #writing: { readonly cgroup: string; readonly sinceMs: number } | undefined;
   #bug: { readonly error: unknown } | undefined;
 
   constructor(deps: KeeperDependencies) {
@@ -63,98 +63,95 @@ export class FreeMemoryKeeper {
   }
 
   get stats(): KeepFreeStats {
-    const keptBytes = this.#keepFreeBytes === undefined ? undefined : this.#goalBytes;
-    return { keptBytes, reclaimedBytes: this.#reclaimedBytes };
+    const { goal, reclaimedBytes } = this.#keeping;
+    if (this.#state !== 'started') return { reclaimedBytes };
+    const { clock, reader } = this.#deps;
+    // The last look is out of date if the steps are held up.
+    const isCurrent = this.#isRunning && this.#writing === undefined;
+    const freeBytes = isCurrent ? this.#keeping.freeBytes : reader.memory(clock.nowMs())?.freeBytes;
+    return {
+      keptBytes: goal?.bytes ?? 0n,
+      freeBytes: freeBytes && greatest(freeBytes, 0n),
+      limitedBy: this.#isProtected ? goal?.limitedBy : 'unprotected-pods',
+      reclaimedBytes,
+    };
   }
 
-  /** Takes over the rules in force, and looks at free memory. Rethrows if a look threw, which only a bug can cause. */
+  /** Starts the steps if they are due, and reports on them. Rethrows if a step threw, which only a bug can cause. */
   async tick(): Promise<void> {
     if (this.#bug !== undefined) throw this.#bug.error;
-    const { mode, keepFree } = this.#deps.rules();
+    const { mode, keepFree, isPlanWritten, kubepods } = this.#deps.rules(this.#acceptsSwappiness);
     const bytes = keepFree.because === undefined ? keepFree.bytes : undefined;
-    const hasKept = this.#keepFreeBytes !== undefined;
-    this.#keepFreeBytes = mode === 'enforce' ? bytes : undefined;
-    this.#enoughBytes = bytes ?? 0n;
-    this.#paused.clear();
-    // The first look waits for a tick, by which time the protection has been written.
-    if (hasKept) this.#restartLooks();
-    else this.#goalBytes = bytes ?? 0n;
     const state = bytes === undefined ? 'stopped' : mode === 'enforce' ? 'started' : 'wanted';
-    if (state === this.#state) return;
-    this.#state = state;
-    await this.#deps.reporter.event({ kind: 'keep-free', state, bytes, because: keepFree.because });
-    for (const cgroup of this.#failures.keys()) this.#noteFailure(cgroup, undefined);
+    this.#isProtected = state === 'started' && (this.#isProtected || isPlanWritten);
+    if (this.#isProtected) this.#run(() => this.#steps());
+    else this.#keeping = { ...NOTHING_KEPT, reclaimedBytes: this.#keeping.reclaimedBytes };
+    // An older release may have `swappiness=0` backported.
+    if (mode === 'enforce' && isPlanWritten && keepFree.because !== undefined && keepFree.isAssumed === true)
+      this.#run(() => this.#write({ cgroup: kubepods, bytes: 0n, isFileOnly: true }));
+    if (state !== this.#state) {
+      this.#state = state;
+      await this.#deps.reporter.event({ kind: 'keep-free', state, bytes, because: keepFree.because });
+    }
+    await this.#deps.reporter.reportFailure('keep-free', state === 'started' ? this.#trouble() : undefined);
   }
 
-  #restartLooks(): void {
-    const { clock, signal } = this.#deps;
-    if (this.#isWriting || clock.nowMs() - this.#lookedAtMs < MIN_LOOK_INTERVAL_MS) return;
-    this.#looks?.abort();
-    this.#looks = childController(signal);
-    this.#lookRepeatedly(this.#looks.signal).catch((error: unknown) => {
-      this.#bug = { error };
-    });
+  /** Runs the work in the background, unless earlier work is still running. */
+  #run(work: () => Promise<unknown>): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    work()
+      .catch((error: unknown) => {
+        this.#bug = { error };
+      })
+      .finally(() => {
+        this.#isRunning = false;
+      });
   }
 
-  async #lookRepeatedly(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#deps;
-    while (!signal.aborted) {
-      this.#lookedAtMs = clock.nowMs();
-      const freeBytes = await this.#look(this.#lookedAtMs);
-      if (freeBytes === undefined) return;
-      await clock.sleep(Math.max(0, this.#lookedAtMs + lookIntervalMs(freeBytes) - clock.nowMs()), signal);
+  /** Takes steps for as long as the rules call for them, and /proc/meminfo can be read. */
+  async #steps(): Promise<void> {
+    const { clock, reader, signal } = this.#deps;
+    let answer: Answer | undefined;
+    while (this.#isProtected && !signal.aborted) {
+      const { mode, keepFree, ...circumstances } = this.#deps.rules(this.#acceptsSwappiness);
+      if (mode !== 'enforce' || keepFree.because !== undefined) return;
+      const rules = { ...circumstances, keepFreeBytes: keepFree.bytes };
+      const atMs = clock.nowMs();
+      const memory = reader.memory(atMs);
+      // Swap can be turned on long before the rules learn of it.
+      if (memory === undefined || (memory.hasSwap && this.#acceptsSwappiness === false)) return;
+      const cgroups = needsCgroups(this.#keeping, { atMs, memory }, rules)
+        ? reader.cgroups(atMs, rules.exposedServices)
+        : undefined;
+      const step = nextStep(this.#keeping, { atMs, memory, cgroups, answer }, rules);
+      this.#keeping = step.keeping;
+      answer = undefined;
+      if (step.request === undefined) await clock.sleep(atMs + step.nextLookInMs - clock.nowMs(), signal);
+      else answer = await this.#write(step.request);
     }
   }
 
-  /** Resolves with what is free once it has reclaimed; undefined if the next look has to wait for a tick. */
-  async #look(atMs: number): Promise<bigint | undefined> {
-    const { reader, signal } = this.#deps;
-    const keepFreeBytes = this.#keepFreeBytes;
-    const memory = keepFreeBytes === undefined ? undefined : reader.memory(atMs);
-    if (keepFreeBytes === undefined || memory === undefined) return undefined;
-    const { freeBytes } = memory;
-    if (!isLacking(keepFreeBytes, freeBytes)) this.#goalBytes = keepFreeBytes;
-    if (!isLacking(this.#enoughBytes, freeBytes)) return freeBytes;
-    const { goalBytes, requests } = reclaimToKeepFree(
-      keepFreeBytes,
-      memory,
-      reader.cgroups(atMs),
-      this.#paused,
-    );
-    const reachedBytes = freeBytes + sumOf(requests, ({ bytes }) => bytes);
-    this.#goalBytes = goalBytes;
-    this.#enoughBytes = least(goalBytes, reachedBytes);
-    if (goalBytes === 0n) return undefined;
-    for (const request of requests) {
-      if (this.#keepFreeBytes === undefined || signal.aborted || this.#deps.mustYield()) return undefined;
-      // The other cgroups are asked at the next look, by their new proportions.
-      if (!(await this.#write(request))) return freeBytes;
-    }
-    return reachedBytes;
-  }
-
-  /** Resolves with whether the kernel has done just what was asked. Otherwise the cgroup is paused. */
-  async #write(request: ReclaimRequest): Promise<boolean> {
+  async #write(request: ReclaimRequest): Promise<Answer> {
     const deps = this.#deps;
-    const { cgroup, bytes } = request;
+    const { cgroup, isFileOnly } = request;
     const lowEvents = deps.reader.lowEvents(cgroup);
-    this.#isWriting = true;
+    this.#writing = { cgroup, sinceMs: deps.clock.nowMs() };
     const result = await deps.reclaim(request);
-    this.#isWriting = false;
-    this.#noteFailure(cgroup, result.kind === 'failed' ? result.error : undefined);
-    if (result.kind === 'reclaimed') this.#reclaimedBytes += bytes;
-    const isAsExpected = result.kind === 'reclaimed' && deps.reader.lowEvents(cgroup) === lowEvents;
-    if (!isAsExpected) this.#paused.add(cgroup);
-    // The cgroup had less unprotected cache than it seemed.
-    if (!isAsExpected && result.kind !== 'failed') deps.reader.forget(cgroup);
-    return isAsExpected;
+    this.#writing = undefined;
+    if (isFileOnly && result.kind !== 'failed' && result.kind !== 'vanished') this.#acceptsSwappiness = true;
+    if (isFileOnly && result.kind === 'failed' && result.code === 'EINVAL') this.#acceptsSwappiness = false;
+    const hasLowEvents = lowEvents !== undefined && (deps.reader.lowEvents(cgroup) ?? 0n) > lowEvents;
+    // The cgroup may have had less unprotected cache than it seemed.
+    if (result.kind === 'partial' || hasLowEvents) deps.reader.doubt(cgroup);
+    return { request, result, hasLowEvents };
   }
 
-  #noteFailure(cgroup: string, error: string | undefined): void {
-    if (error === undefined) this.#failures.delete(cgroup);
-    else this.#failures.set(cgroup, error);
-    const [first] = this.#failures.values();
-    const message = first && `${first}; protected pods can lose page cache while the node is full; ${REMEDY}`;
-    void this.#deps.reporter.reportFailure('keep-free', message);
+  #trouble(): string | undefined {
+    const writing = this.#writing;
+    if (writing !== undefined && this.#deps.clock.nowMs() - writing.sinceMs >= HUNG_AFTER_MS)
+      return `a write to memory.reclaim of ${writing.cgroup} has hung for over ${HUNG_AFTER_MS / 1000} s; ${CONSEQUENCE}; look for a stuck disk or file system in the kernel's log`;
+    const [error] = [...this.#keeping.rests.values()].flatMap((rest) => rest.error ?? []);
+    return error && `${error}; ${CONSEQUENCE}; let the agent write that file, or set memoryQos.keepFree: 0`;
   }
 }

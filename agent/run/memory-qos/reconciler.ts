@@ -1,4 +1,9 @@
 import { LimitWrites, type WritableLimits } from '#agent/act/memory-qos/limit-writes.ts';
+import {
+  NO_PROTECTION,
+  type StandingProtection,
+  standingProtection,
+} from '#agent/decide/memory-qos/keep-free/standing.ts';
 import { likelyResetter } from '#agent/decide/memory-qos/likely-writer.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
@@ -118,6 +123,7 @@ export class MemoryQosReconciler {
   #backoff: WriteBackoff = NO_WRITE_BACKOFF;
   #desired: CachedDesired | undefined;
   #differences: Differences | undefined;
+  #protection = NO_PROTECTION;
   readonly #totals = new WriteTotals();
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
@@ -157,6 +163,11 @@ export class MemoryQosReconciler {
     return this.#differences;
   }
 
+  /** Which protection was in the files at the last reconciliation. */
+  get protection(): StandingProtection {
+    return this.#protection;
+  }
+
   /** Reconciles all managed files once. Resolves once the writes have been started. */
   async reconcile(pods: readonly Pod[], atMs: number, left?: MemoryLeft): Promise<MemoryQosStats> {
     this.#hasStartedWrites = false;
@@ -170,6 +181,7 @@ export class MemoryQosReconciler {
     const inFlight = this.#inFlight();
     this.#desired = wanted;
     this.#differences = differences;
+    this.#protection = this.#standing(wanted, differences, atMs);
     await recorded;
     await this.#deps.reporter.reportFailure('cgroups', this.#obstacleOr(differences));
     await this.#reportUnlisted(wanted, atMs);
@@ -268,6 +280,15 @@ export class MemoryQosReconciler {
     const outdated = outdatedThrottles(lasting.differing, wanted, journal, tree);
     const { differences, postponed } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
     return { lasting, differences, postponed: new Set([...postponed, ...outdated]) };
+  }
+
+  #standing({ values }: Desired, { differing }: Differences, atMs: number): StandingProtection {
+    if (this.#rules.mode === 'dry-run') return NO_PROTECTION;
+    const inBackoff = targetsInBackoff(this.#backoff, atMs);
+    return standingProtection(values, differing, (entry) => {
+      const key = entryKey(entry);
+      return inBackoff.has(key) || this.#drift.histories.has(key);
+    });
   }
 
   #inFlight(): ReadonlySet<string> {

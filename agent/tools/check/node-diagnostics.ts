@@ -37,7 +37,7 @@ export function nodeDiagnostics(
     : { errors: impossible, warnings };
 }
 
-const DEPEND_ON_CAPACITY = ['threshold-never-met', 'threshold-always-met'];
+const DEPEND_ON_CAPACITY = ['threshold-never-met', 'threshold-always-met', 'keep-free-too-large'];
 
 function withDoubt(diagnostic: Diagnostic): Diagnostic {
   return {

@@ -18,7 +18,11 @@ function pod(calls = SYSTEM_CALLS) {
     rmSync(root, { recursive: true });
   });
   const place = { cgroup: 'pod', inode: statSync(`${root}/pod`, { bigint: true }).ino };
-  return { file, reclaim: (change = {}) => writeReclaim(mount.value, { ...place, ...change }, 4096n) };
+  return {
+    file,
+    reclaim: (change = {}, isFileOnly = false) =>
+      writeReclaim(mount.value, { ...place, ...change }, 4096n, isFileOnly),
+  };
 }
 
 describe('writeReclaim', () => {
@@ -29,6 +33,12 @@ describe('writeReclaim', () => {
     expect(readFileSync(file, 'utf8')).toBe('');
     expect(await reclaim()).toEqual({ kind: 'reclaimed' });
     expect(readFileSync(file, 'utf8')).toBe('4096\n');
+  });
+
+  it('adds swappiness=0 to a request for page cache alone', async () => {
+    const { file, reclaim } = pod();
+    await reclaim({}, true);
+    expect(readFileSync(file, 'utf8')).toBe('4096 swappiness=0\n');
   });
 
   it.each([

@@ -1,7 +1,9 @@
 // Keeping memory free in the built agent. A fake node only records the last write; test/kernel/ shows its effect.
 
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { createServer } from 'node:http';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { type AgentOnNode, beside, onCalmNode } from '../support/agent-on-node.ts';
 
 const RECLAIM = 'sys/fs/cgroup/user.slice/memory.reclaim';
@@ -20,6 +22,13 @@ function prepare(on: AgentOnNode, memoryQos = `${SAFE}, keepFree: 8Gi`): void {
 
 async function reclaimedBytes(on: AgentOnNode): Promise<number> {
   return Number(/^nodeqos_keep_free_reclaimed_bytes_total (\d+)/m.exec((await on.ask('/metrics')).text)?.[1]);
+}
+
+async function afterTenTicks(on, agent) {
+  await agent.until(
+    async () => /^nodeqos_tick_duration_seconds_count \d\d/m.test((await on.ask('/metrics')).text),
+    'ten ticks',
+  );
 }
 
 async function lruCheck({ node }: AgentOnNode) {
@@ -53,14 +62,46 @@ describe('on the multi-generational LRU', () => {
     onCalmNode(async (on) => {
       prepare(on);
       const agent = await on.started([]);
-      await agent.until(
-        async () => /^nodeqos_tick_duration_seconds_count \d\d/m.test((await on.ask('/metrics')).text),
-        'ten ticks',
-      );
+      await afterTenTicks(on, agent);
       const log = agent.stdout + agent.stderr;
       expect(log.match(/memory free/g)).toHaveLength(1);
       expect(log).toContain('would keep up to 8Gi of memory free');
       expect([on.node.read(RECLAIM), await reclaimedBytes(on)]).toEqual(['', 0]);
+    }),
+  );
+
+  it(
+    'an enforcing agent reclaims nothing while it cannot list the pods, and begins once it has a list',
+    onCalmNode(async (on) => {
+      prepare(on);
+      let status = 503;
+      const kubelet = createServer((_, response) =>
+        response
+          .writeHead(status, { 'content-type': 'application/json' })
+          .end('{"kind": "PodList", "apiVersion": "v1", "items": []}'),
+      ).listen(0, '127.0.0.1');
+      onTestFinished(() => void kubelet.close());
+      await once(kubelet, 'listening');
+      const source = `kubelet:http://127.0.0.1:${kubelet.address().port}`;
+      on.configure(`memoryQos: {${SAFE}, keepFree: 8Gi}`, `pods: {source: "${source}"}`);
+      const agent = await on.started(['--enforce']);
+      await afterTenTicks(on, agent);
+      expect(on.node.read(RECLAIM)).toBe('');
+      status = 200;
+      await agent.until(async () => (await reclaimedBytes(on)) > 0, 'a request');
+    }),
+  );
+
+  it(
+    'check warns of a keepFree above a quarter of the memory, at its line',
+    onCalmNode(async (on) => {
+      const warnings = async (keepFree) => {
+        prepare(on, `${SAFE}, keepFree: ${keepFree}`);
+        const { stdout, stderr } = await beside(['check', '--root', on.node.root]);
+        return stdout + stderr;
+      };
+      expect(await warnings('8Ti')).toMatch(/nodeqos\.yaml:\d+.*8Ti\s+cannot\s+be\s+kept\s+free/s);
+      expect(await warnings('25%')).not.toMatch(/kept\s+free/);
     }),
   );
 

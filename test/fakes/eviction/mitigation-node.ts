@@ -18,7 +18,7 @@ import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
-import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
+import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { MITIGATION_SECTIONS, mitigationSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';

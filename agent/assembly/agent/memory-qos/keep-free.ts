@@ -3,6 +3,7 @@ import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
+import type { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import type { AgentEnvironment, AgentInputs } from '../node/inputs.ts';
 import type { NodeWriteAccess } from '../write-access.ts';
 
@@ -12,32 +13,33 @@ interface DaemonParts {
   readonly inputs: AgentInputs;
   readonly reporter: EventReporter;
   readonly access: NodeWriteAccess;
+  readonly memoryQos: MemoryQosReconciler;
   readonly stopping: AbortController;
 }
 
 /** Connects the keeper of free memory to the daemon's node and settings. `queue` has the writes of relief and of the ladder. */
 export function freeMemoryKeeper(daemon: DaemonParts, queue: WriteQueue): FreeMemoryKeeper {
-  const { env, reporter, access, stopping } = daemon;
+  const { env, reporter, access, memoryQos, stopping } = daemon;
   const { root, clock, ownReclaims } = env;
   return new FreeMemoryKeeper({
     clock,
     reporter,
     signal: stopping.signal,
-    rules: () => {
-      const { settings, node } = daemon.inputs;
-      const keepFree = settings.memoryQos.enabled
-        ? keepFreeOn(node)
+    rules: (acceptsSwappiness) => {
+      const { mode, memoryQos: settings } = daemon.inputs.settings;
+      const { machine, policy, layout } = daemon.inputs.node;
+      const keepFree = settings.enabled
+        ? keepFreeOn({ machine, policy, acceptsSwappiness })
         : { because: 'Memory QoS is turned off' };
-      return { mode: settings.mode, keepFree };
+      return { mode, keepFree, kubepods: layout.kubepods, mustYield: queue.isBusy, ...memoryQos.protection };
     },
     reader: new CacheReader(root, () => daemon.inputs.node),
-    reclaim: async ({ cgroup, bytes }) => {
+    reclaim: async ({ cgroup, bytes, isFileOnly }) => {
       const inode = root.cgroups.inodeOf(cgroup);
       if (inode === undefined) return { kind: 'vanished', error: `${cgroup} is gone` };
-      const result = await access.reclaim({ cgroup, inode }, bytes);
-      if (result.kind !== 'failed') ownReclaims.count += 1n;
+      const result = await access.reclaim({ cgroup, inode }, bytes, isFileOnly);
+      if (result.kind !== 'failed' && bytes > 0n) ownReclaims.count += 1n;
       return result;
     },
-    mustYield: () => queue.isBusy,
   });
 }

@@ -3,8 +3,9 @@ import { keepFreeOn, lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { MACHINE, POLICY } from '#test/fakes/memory-qos/planning.ts';
 
 const [MIB, GIB] = [1n << 20n, 1n << 30n];
+const WOULD_SWAP = 'the node has swap, and its kernel cannot reclaim page cache on request without swapping';
 
-function nodeWith({ machine = {}, policy = {}, isUnattended = false }) {
+function nodeWith({ machine = {}, policy = {}, ...rest }) {
   return {
     machine: { ...MACHINE, lru: 'multi-generational', kernelRelease: '6.12.9', ...machine },
     policy: {
@@ -14,7 +15,7 @@ function nodeWith({ machine = {}, policy = {}, isUnattended = false }) {
       keepFree: 'default',
       ...policy,
     },
-    isUnattended,
+    ...rest,
   } as const;
 }
 
@@ -27,6 +28,14 @@ describe('the amount that is kept free', () => {
     expect(keepFreeOn(nodeWith({ machine: { memoryCapacityBytes } }))).toEqual({ bytes });
   });
 
+  it.each([
+    ['default', 120n * MIB],
+    [{ percentage: 0.125 }, 500n * MIB],
+  ])('counts only the memory outside huge pages for keepFree %j', (keepFree, bytes) => {
+    const machine = { memoryCapacityBytes: 64_000n * MIB, hugepagesBytes: 60_000n * MIB };
+    expect(keepFreeOn(nodeWith({ machine, policy: { keepFree } }))).toEqual({ bytes });
+  });
+
   it('is not bounded if it is stated', () => {
     expect(keepFreeOn(nodeWith({ policy: { keepFree: { quantity: 8n * MIB } } }))).toEqual({
       bytes: 8n * MIB,
@@ -37,7 +46,8 @@ describe('the amount that is kept free', () => {
 
 describe('the warning lru-leaks', () => {
   it.each([
-    ['the node has swap', { machine: { swapTotalBytes: GIB } }],
+    [WOULD_SWAP, { machine: { swapTotalBytes: GIB, kernelRelease: '6.8.0-51-generic' } }],
+    [WOULD_SWAP, { machine: { swapTotalBytes: GIB }, acceptsSwappiness: false }],
     ['the node is a container with a memory limit', { machine: { nesting: { limitBytes: GIB } } }],
     ['memoryQos.keepFree is 0', { policy: { keepFree: { quantity: 0n } } }],
     ['memoryQos.keepFree is 0', { policy: { keepFree: { percentage: 0 } } }],
@@ -54,6 +64,15 @@ describe('the warning lru-leaks', () => {
     expect([{}, { machine: { nesting: {} } }].flatMap((changes) => lruWarnings(nodeWith(changes)))).toEqual(
       [],
     );
+  });
+
+  it.each([
+    ['6.11.0-rc1', undefined],
+    ['7.0.1', undefined],
+    ['5.14.0-900.el9', true],
+  ])('is absent on a node with swap if Linux %s takes swappiness=0', (kernelRelease, acceptsSwappiness) => {
+    const machine = { swapTotalBytes: GIB, kernelRelease };
+    expect(lruWarnings(nodeWith({ machine, acceptsSwappiness }))).toEqual([]);
   });
 
   it.each([

@@ -24,8 +24,10 @@ function node({ memoryRecursiveProt = true } = {}) {
       .write(`${cgroup}/memory.min`, `${min * MIB}\n`)
       .write(`${cgroup}/memory.low`, `${low * MIB}\n`);
   };
-  const unprotected = (atMs = 0) =>
-    Object.fromEntries(reader.cgroups(atMs).map((one) => [one.cgroup, Number(one.unprotectedBytes) / MIB]));
+  const unprotected = (atMs = 0, exposed = []) =>
+    Object.fromEntries(
+      reader.cgroups(atMs, new Set(exposed)).map((one) => [one.cgroup, Number(one.unprotectedBytes) / MIB]),
+    );
   return { files, cgroups, reader, set, unprotected };
 }
 
@@ -45,7 +47,7 @@ describe('unprotected page cache', () => {
     set('kubepods', { cache: 350, dirty: 160, low: 200 });
     set('kubepods/db', { cache: 200, dirty: 60, low: 200 });
     set('kubepods/flood', { cache: 150, dirty: 100 });
-    expect(reader.cgroups(0)).toMatchObject([
+    expect(reader.cgroups(0, new Set())).toMatchObject([
       { unprotectedBytes: BigInt(50 * MIB), unprotectedDirtyBytes: BigInt(100 * MIB) },
     ]);
   });
@@ -93,6 +95,14 @@ describe('unprotected page cache', () => {
     expect(unprotected()).toEqual({ kubepods: 150 });
   });
 
+  it('does not include the code of services whose protection is lifted, nor after it has returned', () => {
+    const { set, unprotected } = node();
+    set('system.slice', { cache: 80 });
+    expect(unprotected(0, ['system.slice'])).toEqual({ 'system.slice': 0 });
+    set('system.slice', { cache: 80, low: 70 });
+    expect(unprotected(1)).toEqual({ 'system.slice': 10 });
+  });
+
   it('is not known for a cgroup without the memory controller', () => {
     const { cgroups, unprotected } = node();
     cgroups.write('other/cgroup.procs', '');
@@ -130,10 +140,57 @@ describe('the walk over the pods', () => {
     expect([walksAt(999), walksAt(1000), walksAt(2000)]).toEqual([false, true, false]);
   });
 
-  it('is repeated at once for a cgroup that was forgotten', () => {
+  it('is repeated after a second for a cgroup that gave less than it should have', () => {
     const { reader, walksAt } = surveyed();
-    reader.forget('kubepods');
-    expect(walksAt(1)).toBe(true);
+    reader.doubt('kubepods');
+    expect([walksAt(999), walksAt(1000), walksAt(2000)]).toEqual([false, true, false]);
+  });
+
+  it('is repeated in a flood only after 10 ms for each cgroup that it reads', () => {
+    const { set, walksAt } = surveyed();
+    for (let pod = 0; pod < 498; pod += 1) set(`kubepods/pod${pod}`, {});
+    walksAt(30_000);
+    set('kubepods', { cache: 500, low: 100, stolen: 9000 });
+    expect([walksAt(34_999), walksAt(35_000)]).toEqual([false, true]);
+  });
+});
+
+describe('the low events that show a request taking protected memory', () => {
+  /** Each cgroup has counted as many events as its name has letters. */
+  function witnessAmong(cgroups) {
+    const { set, reader, unprotected, ...own } = node();
+    for (const [cgroup, amounts] of Object.entries({ kubepods: { cache: 900, low: 500 }, ...cgroups })) {
+      set(cgroup, amounts);
+      own.cgroups.write(`${cgroup}/memory.events.local`, `low ${cgroup.length}\n`);
+    }
+    unprotected();
+    return Object.keys(cgroups).find((cgroup) => BigInt(cgroup.length) === reader.lowEvents('kubepods'));
+  }
+
+  it('are those of the pod that is furthest within its memory.low, and not of its container', () => {
+    expect(
+      witnessAmong({
+        'kubepods/full': { cache: 100, low: 100 },
+        'kubepods/db': { cache: 100, low: 200 },
+        'kubepods/db/app': { cache: 10, low: 200 },
+      }),
+    ).toBe('kubepods/db');
+  });
+
+  it('are those of a Burstable pod if its tier is beyond its memory.low', () => {
+    expect(
+      witnessAmong({
+        'kubepods/burstable': { cache: 800, low: 150 },
+        'kubepods/burstable/flood': { cache: 700, low: 20 },
+        'kubepods/burstable/db': { cache: 100, low: 200 },
+      }),
+    ).toBe('kubepods/burstable/db');
+  });
+
+  it('are not those of a cgroup that is empty or within its memory.min, which reclaim skips', () => {
+    expect(
+      witnessAmong({ 'kubepods/idle': { low: 200 }, 'kubepods/db': { cache: 50, min: 60, low: 200 } }),
+    ).toBeUndefined();
   });
 });
 
@@ -173,6 +230,7 @@ describe('free memory', () => {
     expect(reader.memory(0)).toEqual({
       freeBytes: 100_000n * 1024n - (3840n + 5900n) * 4096n,
       cleanCacheBytes: 1024n * 1024n,
+      hasSwap: false,
     });
   });
 

@@ -1,34 +1,46 @@
 import { describe, expect, it } from 'vitest';
-import type { KeepFree } from '#agent/decide/memory-qos/lru-leak.ts';
-import type { AgentEvent, AgentMode } from '#agent/model/agent-event.ts';
+import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
+import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
-import type { ReclaimResult } from '#cgroup/disk/reclaim-file.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
+import { FakeTree } from '#test/fakes/files/tree.ts';
+import { MACHINE, POLICY } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 2 ** 20;
-const WRITE_MS = 5;
+const bytes = (mib) => BigInt(mib * MIB);
+/** Each cgroup's page cache and memory.low, in Mi. */
+const CGROUPS = {
+  kubepods: [2300, 340],
+  'kubepods/db': [200, 400],
+  'kubepods/db/app': [200, 400],
+  'kubepods/streamer': [100, 100],
+  'kubepods/streamer/app': [100, 100],
+  'kubepods/flood': [2000, 0],
+};
 
-/** A node that is to keep 128Mi free, and whose pods have 2000Mi of unprotected cache. A write takes 5 ms. */
+/** A node that is to keep 128Mi free, on which two pods are protected and a third is not. */
 class Node {
-  readonly clock = new FakeClock();
-  readonly stopping = new AbortController();
-  readonly events: AgentEvent[] = [];
-  readonly looks: number[] = [];
-  readonly writes: number[] = [];
-  readonly forgotten: string[] = [];
-  mode: AgentMode = 'enforce';
-  keepFree: KeepFree = { bytes: BigInt(128 * MIB) };
+  clock = new FakeClock();
+  stopping = new AbortController();
+  files = new FakeTree();
+  cgroups = new FakeTree();
+  events = [];
+  requests = [];
+  mode = 'enforce';
+  keepFreeMib = 128;
   freeMib = 128;
-  unprotectedMib = 2000;
-  cgroupReadings = 0;
-  lowEvents = 0n;
+  swapMib = 0;
+  kernelRelease = '6.12.9';
+  isPlanWritten = true;
   mustYield = false;
+  writeMs = 5;
   mostWritesAtOnce = 0;
-  answer = (): ReclaimResult => ({ kind: 'reclaimed' });
+  answer = (_request) => ({ kind: 'reclaimed' });
   #writing = 0;
+  #lowEvents = new Map();
 
-  readonly keeper = new FreeMemoryKeeper({
+  keeper = new FreeMemoryKeeper({
     clock: this.clock,
     reporter: new EventReporter(
       [{ name: 'test', event: ({ event }) => void this.events.push(event) }],
@@ -36,159 +48,251 @@ class Node {
       'enforce',
     ),
     signal: this.stopping.signal,
-    rules: () => this,
-    reader: {
-      memory: (atMs) => {
-        this.looks.push(atMs);
-        return { freeBytes: BigInt(this.freeMib * MIB), cleanCacheBytes: BigInt(this.unprotectedMib * MIB) };
-      },
-      cgroups: () => {
-        this.cgroupReadings += 1;
-        const bytes = BigInt(this.unprotectedMib * MIB);
-        return [
-          { cgroup: 'kubepods', cleanCacheBytes: bytes, unprotectedBytes: bytes, unprotectedDirtyBytes: 0n },
-        ];
-      },
-      lowEvents: () => this.lowEvents,
-      forget: (cgroup) => void this.forgotten.push(cgroup),
+    rules: (acceptsSwappiness) => {
+      this.#showMemory();
+      const { mode, isPlanWritten, mustYield, kernelRelease } = this;
+      const machine = {
+        ...MACHINE,
+        lru: 'multi-generational',
+        kernelRelease,
+        swapTotalBytes: bytes(this.swapMib),
+      };
+      const safe = {
+        memoryReservationPolicy: 'Soft',
+        protection: 'safe',
+        keepFree: { quantity: bytes(this.keepFreeMib) },
+      };
+      const keepFree = keepFreeOn({ machine, policy: { ...POLICY, ...safe }, acceptsSwappiness });
+      return { mode, keepFree, isPlanWritten, mustYield, kubepods: 'kubepods', exposedServices: new Set() };
     },
-    reclaim: async ({ bytes }) => {
-      this.writes.push(Number(bytes) / MIB);
+    reader: new CacheReader(this, () => ({
+      machine: { pageSizeBytes: 4096 },
+      layout: { kubepods: 'kubepods' },
+    })),
+    reclaim: async (request) => {
+      this.requests.push(request);
       this.#writing += 1;
       this.mostWritesAtOnce = Math.max(this.mostWritesAtOnce, this.#writing);
-      await this.clock.sleep(WRITE_MS, new AbortController().signal);
+      await this.clock.sleep(this.writeMs, new AbortController().signal);
       this.#writing -= 1;
-      const result = this.answer();
-      if (result.kind === 'reclaimed') this.freeMib += Number(bytes) / MIB;
+      const result = this.answer(request);
+      if (result.kind === 'reclaimed') this.freeMib += Number(request.bytes) / MIB;
       return result;
     },
-    mustYield: () => this.mustYield,
   });
 
-  /** A node after the tick that has started the rule. */
-  static async started(changes: Partial<Node> = {}): Promise<Node> {
+  static with(changes = {}) {
     const node = Object.assign(new Node(), changes);
-    await node.keeper.tick();
+    for (const [cgroup, [cache, low]] of Object.entries(CGROUPS)) {
+      const files = {
+        stat: `inactive_file ${cache * MIB}`,
+        current: cache * MIB,
+        low: low * MIB,
+        min: 0,
+        'events.local': 'low 0',
+      };
+      for (const [name, text] of Object.entries(files))
+        node.cgroups.write(`${cgroup}/memory.${name}`, `${text}\n`);
+    }
     return node;
   }
 
-  async tick(thenMs = 999): Promise<void> {
+  get sizes() {
+    return this.requests.map((request) => Number(request.bytes) / MIB);
+  }
+
+  get troubles() {
+    return this.events.filter(({ kind }) => kind === 'trouble');
+  }
+
+  /** The kernel has reclaimed within the memory.low of these cgroups. */
+  countLowEvents(...cgroups) {
+    for (const cgroup of cgroups) {
+      this.#lowEvents.set(cgroup, (this.#lowEvents.get(cgroup) ?? 0) + 1);
+      this.cgroups.write(`${cgroup}/memory.events.local`, `low ${this.#lowEvents.get(cgroup)}\n`);
+    }
+    const all = [...this.#lowEvents.values()].reduce((sum, count) => sum + count);
+    this.cgroups.write('kubepods/memory.events', `low ${all}\n`);
+  }
+
+  async tick(thenMs = 1000) {
     await this.keeper.tick();
     await this.clock.advance(thenMs);
+  }
+
+  #showMemory() {
+    const lines = { MemFree: this.freeMib, 'Inactive(file)': 2300, SwapTotal: this.swapMib };
+    const text = Object.entries(lines).map(([key, mib]) => `${key}: ${mib * 1024} kB\n`);
+    this.files.write('proc/meminfo', text.join(''));
   }
 }
 
 describe('the keeper of free memory', () => {
-  it('waits for a tick after it has started, so that the protection is written first', async () => {
-    const node = await Node.started({ freeMib: 0 });
-    await node.clock.advance(5000);
-    expect(node.looks).toEqual([]);
+  it('asks for nothing until a plan has been written, and goes on while a later pod waits for its values', async () => {
+    const node = Node.with({ freeMib: 112, isPlanWritten: false });
+    await node.tick();
+    expect([node.sizes, node.keeper.stats]).toMatchObject([
+      [],
+      { keptBytes: 0n, limitedBy: 'unprotected-pods' },
+    ]);
+    node.isPlanWritten = true;
+    await node.tick();
+    Object.assign(node, { freeMib: 112, isPlanWritten: false });
+    await node.tick();
+    expect(node.sizes).toEqual([16, 16]);
   });
 
-  it('reclaims what is missing in writes of at most 16Mi, one at a time, and no tick waits for them', async () => {
-    const node = await Node.started({ freeMib: 0, keepFree: { bytes: BigInt(200 * MIB) } });
+  it('writes one request at a time, and no tick waits for them', async () => {
+    const node = Node.with({ freeMib: 0, keepFreeMib: 192 });
     await node.tick(52);
-    expect(node.keeper.stats.reclaimedBytes).toBe(BigInt(160 * MIB));
+    expect(node.keeper.stats).toMatchObject({ freeBytes: bytes(160), reclaimedBytes: bytes(160) });
     await node.tick();
-    expect([node.writes, node.mostWritesAtOnce]).toEqual([[...Array(12).fill(16), 8], 1]);
-    expect(node.keeper.stats).toEqual({ keptBytes: BigInt(200 * MIB), reclaimedBytes: BigInt(200 * MIB) });
-    expect(node.events).toEqual([{ kind: 'keep-free', state: 'started', bytes: BigInt(200 * MIB) }]);
+    expect([node.sizes, node.mostWritesAtOnce]).toEqual([Array(12).fill(16), 1]);
+    expect(node.keeper.stats).toEqual({
+      keptBytes: bytes(192),
+      freeBytes: bytes(192),
+      reclaimedBytes: bytes(192),
+    });
+    expect(node.events).toEqual([{ kind: 'keep-free', state: 'started', bytes: bytes(192) }]);
   });
 
   it('answers a flood between two ticks', async () => {
-    const node = await Node.started();
+    const node = Node.with();
     await node.tick(300);
-    node.freeMib -= 10;
+    node.freeMib -= 32;
     await node.clock.advance(100);
-    expect([node.looks, node.writes]).toEqual([[0, 125, 250, 375], [10]]);
+    expect(node.sizes).toEqual([16, 16]);
   });
 
-  it('looks at each tick while much is free, but never twice within 50 ms', async () => {
-    const node = await Node.started({ freeMib: 8192 });
-    for (const ms of [1000, 20, 1000, 0]) await node.tick(ms);
-    expect([node.looks, node.cgroupReadings]).toEqual([[0, 1000, 2020], 0]);
+  it('neither ends a rest nor walks the pods more than once a second, however often the agent ticks', async () => {
+    const node = Node.with({ freeMib: 8, answer: () => ({ kind: 'partial' }) });
+    for (let ticks = 0; ticks < 30; ticks += 1) await node.tick(100);
+    const walks = node.cgroups.reads.filter((path) => path === 'kubepods/db/app/memory.stat');
+    expect([node.sizes.length, walks.length]).toEqual([3, 3]);
   });
 
-  it('reads the cgroups once a tick on a resting node that can spare less than is set', async () => {
-    const node = await Node.started({ freeMib: 60, unprotectedMib: 180 });
-    for (let ticks = 0; ticks < 3; ticks += 1) await node.tick();
-    expect([node.cgroupReadings, node.writes]).toEqual([3, []]);
-    expect(node.keeper.stats.keptBytes).toBe(BigInt(60 * MIB));
-  });
-
-  it.each([
-    ['gives less than was asked', () => ({ kind: 'partial' })],
-    [
-      'counts a low event',
-      (node: { lowEvents: bigint }) => {
-        node.lowEvents += 1n;
-        return { kind: 'reclaimed' };
-      },
-    ],
-  ])('waits for a tick, and walks the cgroup again, if the kernel %s', async (_, answer) => {
-    const node = await Node.started({ freeMib: 0 });
-    node.answer = () => answer(node);
+  it('goes on beside a pod that counts low events at its own limit, but rests when a request takes protected memory', async () => {
+    const node = Node.with({ freeMib: 8 });
+    node.answer = () => {
+      node.countLowEvents('kubepods/streamer/app');
+      if (node.requests.length === 4) node.countLowEvents(...Object.keys(CGROUPS).slice(1, 5));
+      return { kind: 'reclaimed' };
+    };
     await node.tick();
-    expect([node.writes, node.forgotten]).toEqual([[16], ['kubepods']]);
+    expect(node.sizes).toHaveLength(4);
     await node.tick();
-    expect(node.writes).toEqual([16, 16]);
+    expect(node.sizes).toHaveLength(7);
   });
 
   it('starts no write while relief or the ladder is writing', async () => {
-    const node = await Node.started({ freeMib: 120, mustYield: true });
+    const node = Node.with({ freeMib: 112, mustYield: true });
     await node.tick();
-    expect(node.writes).toEqual([]);
+    expect(node.sizes).toEqual([]);
     node.mustYield = false;
-    await node.tick();
-    expect(node.writes).toEqual([8]);
+    await node.clock.advance(100);
+    expect(node.sizes).toEqual([16]);
   });
 
-  it('reports a refused write once with its remedy, and the recovery', async () => {
-    const node = await Node.started({ freeMib: 120 });
+  it('reports a refused write once with its remedy, and the recovery even if no memory is missing by then', async () => {
+    const node = Node.with({ freeMib: 112 });
     node.answer = () => ({ kind: 'failed', code: 'EACCES', error: 'memory.reclaim: permission denied' });
-    await node.tick();
-    await node.tick();
-    node.answer = () => ({ kind: 'reclaimed' });
-    await node.tick();
+    for (let ticks = 0; ticks < 3; ticks += 1) await node.tick();
+    Object.assign(node, { freeMib: 900, answer: () => ({ kind: 'vanished', error: 'gone' }) });
+    for (let ticks = 0; ticks < 3; ticks += 1) await node.tick();
     const sentence = expect.stringMatching(
       /^memory\.reclaim: permission denied; .* or set memoryQos\.keepFree: 0$/,
     );
-    expect(node.events.slice(1)).toEqual(
+    expect(node.troubles).toEqual(
       [false, true].map((over) => ({ kind: 'trouble', part: 'keep-free', sentence, over })),
     );
-    expect([node.writes.length, node.keeper.stats.reclaimedBytes]).toEqual([3, BigInt(8 * MIB)]);
   });
 
-  it('says once in dry-run that it would apply, and reads nothing', async () => {
-    const node = await Node.started({ freeMib: 0, mode: 'dry-run' });
+  it('reports a write that hangs for 10 s, and gives the free memory of the moment meanwhile', async () => {
+    const node = Node.with({ freeMib: 112, writeMs: 20_000 });
+    await node.tick(9999);
+    await node.tick(1);
+    expect(node.troubles).toEqual([]);
+    node.freeMib = 3;
+    await node.tick(0);
+    expect(node.keeper.stats.freeBytes).toBe(bytes(3));
+    await node.clock.advance(10_000);
+    await node.tick();
+    expect(node.troubles).toMatchObject([
+      { sentence: expect.stringContaining('memory.reclaim of kubepods has hung for over 10 s'), over: false },
+      { over: true },
+    ]);
+  });
+
+  it('says once in dry-run that it would keep memory free, and reads nothing', async () => {
+    const node = Node.with({ freeMib: 0, mode: 'dry-run' });
     await node.tick();
     await node.tick();
-    expect([node.events, node.looks]).toMatchObject([[{ kind: 'keep-free', state: 'wanted' }], []]);
+    expect([node.events, node.files.reads]).toMatchObject([[{ kind: 'keep-free', state: 'wanted' }], []]);
     expect(node.keeper.stats.keptBytes).toBeUndefined();
   });
 
   it('says nothing on a node where it never applies', async () => {
-    const node = await Node.started({ freeMib: 0, keepFree: { because: 'the node has swap' } });
+    const node = Node.with({ freeMib: 0, kernelRelease: '6.1.0' });
     await node.tick();
-    expect([node.events, node.looks]).toEqual([[], []]);
+    expect([node.events, node.files.reads]).toEqual([[], []]);
   });
 
   it.each([
-    ['dry-run', { mode: 'dry-run' }, { state: 'wanted' }],
-    ['keepFree: 0', { keepFree: { because: 'it is off' } }, { state: 'stopped', because: 'it is off' }],
-  ])('starts no further write after a reload to %s', async (_, changes, event) => {
-    const node = await Node.started({ freeMib: 0 });
-    await node.tick(WRITE_MS + 1);
+    ['dry-run', { mode: 'dry-run' }],
+    ['keepFree: 0', { keepFreeMib: 0 }],
+    ['a smaller keepFree', { keepFreeMib: 32 }],
+  ])('starts no further write after a reload to %s, even before the next tick', async (_, changes) => {
+    const node = Node.with({ freeMib: 0 });
+    await node.tick(node.writeMs + 1);
     Object.assign(node, changes);
-    await node.tick();
-    expect([node.writes, node.events.slice(1)]).toMatchObject([[16, 16], [event]]);
+    await node.clock.advance(5000);
+    expect(node.sizes).toEqual([16, 16]);
   });
 
   it('starts no further write after a shutdown has begun', async () => {
-    const node = await Node.started({ freeMib: 0 });
+    const node = Node.with({ freeMib: 0 });
     await node.tick(1);
     node.stopping.abort();
     await node.clock.advance(5000);
-    expect([node.writes, node.looks]).toEqual([[16], [0]]);
+    expect(node.sizes).toEqual([16]);
+  });
+});
+
+describe('the keeper of free memory on a node with swap', () => {
+  const refusing = ({ isFileOnly }) =>
+    isFileOnly ? { kind: 'failed', code: 'EINVAL', error: 'invalid argument' } : { kind: 'reclaimed' };
+
+  async function after5Ticks(changes) {
+    const node = Node.with({ freeMib: 96, swapMib: 1024, ...changes });
+    for (let ticks = 0; ticks < 5; ticks += 1) await node.tick();
+    return node;
+  }
+
+  it.each([
+    ['6.12.9', [16, 16]],
+    ['5.14.0-900.el9', [0, 16, 16]],
+  ])('asks Linux %s for page cache alone if it accepts that', async (kernelRelease, sizes) => {
+    const node = await after5Ticks({ kernelRelease });
+    expect(node.sizes).toEqual(sizes);
+    expect(node.requests.filter(({ isFileOnly }) => !isFileOnly)).toEqual([]);
+  });
+
+  it.each([
+    ['6.8.0-51-generic', []],
+    ['6.12.9', [{ state: 'started' }, { state: 'stopped', because: expect.stringContaining('has swap') }]],
+  ])(
+    'makes no plain request once Linux %s has refused swappiness=0, until swap is turned off',
+    async (kernelRelease, events) => {
+      const node = await after5Ticks({ kernelRelease, answer: refusing });
+      expect([node.requests, node.events]).toMatchObject([[{ isFileOnly: true }], events]);
+      node.swapMib = 0;
+      await node.tick();
+      expect(node.requests.slice(1)).toMatchObject([{ isFileOnly: false }, { isFileOnly: false }]);
+    },
+  );
+
+  it('makes no request in dry-run to find out what an older kernel accepts', async () => {
+    const node = await after5Ticks({ kernelRelease: '6.8.0', mode: 'dry-run' });
+    expect(node.requests).toEqual([]);
   });
 });

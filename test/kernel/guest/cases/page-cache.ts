@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import { BOTH_LRUS } from '../kernels.ts';
 import { counter, MIB, MOUNT, numberIn, sleep, until, writeCgroup } from '../machine.ts';
@@ -29,11 +31,23 @@ function cacheMib({ cgroup }: TestPod): number {
   return Math.round(counter(cgroup, 'memory.stat', 'file') / MIB);
 }
 
+/** A Guaranteed pod that reads files at its own limit until the case ends. Each of its reclaims counts a `low` event. */
+function startStreamer(node: TestNode): TestPod {
+  const pod = node.add({ name: 'streamer', class: 'Guaranteed', request: '48Mi', limit: '48Mi' });
+  for (const cgroup of [pod.cgroup, pod.container]) writeCgroup(cgroup, 'memory.max', '48M');
+  // As a pause container does, this makes the pod meet its limit before the container.
+  mkdirSync(`${MOUNT}/${pod.cgroup}/pause`);
+  new Workload(`${pod.cgroup}/pause`, ['sleep', '9999']);
+  floodCache(pod.container, { fileMib: 256, rounds: 9999, mibPerSecond: 50 }).catch(() => undefined);
+  return pod;
+}
+
 /** The node has room for half of the neighbour's file. */
-async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void> {
+async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = false): Promise<void> {
   assert.notEqual(Number(readFileSync('/sys/kernel/mm/lru_gen/enabled', 'utf8')), 0);
   const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi', limit: '512Mi' });
   const neighbour = node.add({ name: 'neighbour', class: 'BestEffort' });
+  const streamer = hasStreamer ? startStreamer(node) : undefined;
   configure(node, RECOMMENDED);
   const agent = await node.startAgent();
   await readFileAgain(database.container, DATABASE_MIB);
@@ -43,6 +57,11 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void>
 
   await floodCache(neighbour.container, FLOOD);
   const keptMib = cacheMib(database);
+  if (streamer !== undefined) {
+    const events = counter(streamer.cgroup, 'memory.events', 'low');
+    notes(`the streamer counted ${events} low events`);
+    assert.ok(events > 100);
+  }
   configure(node, { ...RECOMMENDED, keepFree: 0 });
   await agent.recorded('keep-free', 2);
   await floodCache(neighbour.container, FLOOD);
@@ -52,6 +71,30 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes): Promise<void>
   assert.ok(keptMib > 0.75 * DATABASE_MIB, `the database kept only ${keptMib}Mi\n${agent.said}`);
   assert.ok(leftMib < 0.5 * DATABASE_MIB, `the database kept ${leftMib}Mi with keepFree: 0 too`);
   assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
+}
+
+async function tellsLowEventsApart(node: TestNode): Promise<void> {
+  const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi' });
+  await readFileAgain(database.container, 64);
+  const streamer = startStreamer(node);
+  configure(node, { ...RECOMMENDED, keepFree: 0 });
+  await (await node.startAgent()).settled();
+  const reader = new CacheReader({ files: diskTree('/'), cgroups: diskTree(MOUNT) }, () => ({
+    machine: { pageSizeBytes: 4096, memoryRecursiveProt: true },
+    layout: { kubepods: node.kubepods },
+  }));
+  const ownEvents = (): number => counter(streamer.cgroup, 'memory.events', 'low');
+  await until(() => ownEvents() > 0, 'the streamer at its limit');
+  await sleep(1500);
+  reader.cgroups(0, new Set());
+  const [before, ownBefore] = [reader.lowEvents(node.kubepods), ownEvents()];
+  await until(() => ownEvents() > ownBefore + 100, 'more low events of the streamer');
+  assert.ok(before !== undefined);
+  assert.equal(reader.lowEvents(node.kubepods), before);
+
+  writeCgroup(node.kubepods, 'memory.reclaim', '32M');
+  assert.ok(cacheMib(database) < 64);
+  assert.ok((reader.lowEvents(node.kubepods) ?? 0n) > before);
 }
 
 /** The init container of a pod of 96Mi leaves 20Mi in memory, and no volume in the spec tells of that. */
@@ -105,6 +148,18 @@ export const PAGE_CACHE_CASES: readonly KernelCase[] = [
     machine: { cpus: 2 },
     isFullOnly: true,
     run: (notes) => onNode((node) => keepsCacheOnFullNode(node, notes)),
+  },
+  {
+    name: `${FULL_NODE}, with two CPUs, beside a Guaranteed pod that streams files at its limit`,
+    kernels: ['qemu-6.12'],
+    machine: { cpus: 2 },
+    isFullOnly: true,
+    run: (notes) => onNode((node) => keepsCacheOnFullNode(node, notes, true)),
+  },
+  {
+    name: 'the low events that make a cgroup rest are counted when a request takes protected memory, and not for a pod at its own limit',
+    kernels: BOTH_LRUS,
+    run: () => onNode(tellsLowEventsApart),
   },
   {
     name: FULL_NODE,

@@ -1,0 +1,38 @@
+import { describe, expect, it } from 'vitest';
+import { standingProtection } from '#agent/decide/memory-qos/keep-free/standing.ts';
+
+const low = (cgroup, current, desired, isService = undefined) => ({
+  cgroup,
+  file: 'memory.low',
+  current,
+  desired,
+  isService,
+});
+const never = () => false;
+
+describe('the protection that stands', () => {
+  it.each([
+    ['a memory.low waits for its first write', low('kubepods/db', '0', '4096'), false],
+    ['a memory.low is only being raised', low('kubepods', '4096', '8192'), true],
+    ['a memory.high waits', { ...low('kubepods/db/app', 'max', '4096'), file: 'memory.high' }, true],
+  ])('includes the whole plan or not if %s', (_, entry, isPlanWritten) => {
+    expect(standingProtection([], [entry], never).isPlanWritten).toBe(isPlanWritten);
+  });
+
+  it('does not wait for a value that cannot be written', () => {
+    expect(standingProtection([], [low('kubepods/db', '0', '4096')], () => true).isPlanWritten).toBe(true);
+  });
+
+  it('leaves out the top-level cgroups of services whose memory.low is lifted or not written yet', () => {
+    const desired = [
+      low('system.slice', null, 0n, true),
+      low('init.scope', null, 4096n, true),
+      low('kubepods', null, 0n),
+    ];
+    const differing = [low('ovs.slice', '0', '4096', true), low('dns.slice/dns.service', '0', '4096', true)];
+    expect([...standingProtection(desired, differing, never).exposedServices]).toEqual([
+      'system.slice',
+      'ovs.slice',
+    ]);
+  });
+});
