@@ -9,6 +9,8 @@ const INIT_SCOPE = 'init.scope';
 /** A kubelet or a container runtime, under systemd or OpenRC. */
 const NODE_SERVICE =
   /^(?:openrc\.)?(?:kubelet|containerd|crio|k3s|k3s-agent|rke2-server|rke2-agent)(?:\.service|\.slice)?$/;
+/** Their services belong to logged-in users, to virtual machines and containers, or to nodeqos, whose unit protects it. */
+const OTHER_SLICES = ['user.slice', 'machine.slice', 'nodeqos.slice'];
 
 /**
  * The top-level cgroups that hold the kubelet, the runtime and the other system services. One that also holds kubepods is left
@@ -27,12 +29,23 @@ export function serviceCgroups(
     cgroup === INIT_SCOPE ||
     SERVICE_GROUP.test(cgroup) ||
     reserved.includes(cgroup) ||
-    [cgroup, ...directoriesIn(tree, cgroup)].some((name) => NODE_SERVICE.test(name));
+    [cgroup, ...directoriesIn(tree, cgroup)].some((name) => NODE_SERVICE.test(name)) ||
+    (!OTHER_SLICES.includes(cgroup) && isSliceWithService(tree, cgroup));
   return directoriesIn(tree, '').filter(
     (cgroup) =>
       cgroup !== topOf(layout.kubepods) &&
       holdsServices(cgroup) &&
       tree.readFile(`${cgroup}/memory.low`).kind !== 'missing',
+  );
+}
+
+/** systemd puts the instances of a template, and any slice with a dash in its name, one level further down. */
+function isSliceWithService(tree: FileTree, cgroup: string): boolean {
+  return (
+    cgroup.endsWith('.slice') &&
+    directoriesIn(tree, cgroup).some(
+      (name) => name.endsWith('.service') || isSliceWithService(tree, `${cgroup}/${name}`),
+    )
   );
 }
 

@@ -344,3 +344,19 @@ describe('the multi-generational LRU', () => {
     },
   );
 });
+
+it('a service in a slice of its own is protected by the agent and planned in a capture, and reset restores it', async () => {
+  const node = await nodeWith(RECOMMENDED);
+  const [slice, service] = ['resolver.slice', 'resolver.slice/unbound.service'];
+  for (const cgroup of [slice, service]) {
+    node.use({ anon: 40, mapped: 30, cache: 90 }, cgroup);
+    node.write(`${node.mount}/${cgroup}/memory.low`, '0');
+  }
+  const archive = `${node.root}.tar.gz`;
+  await node.run('capture', archive);
+  expect((await run('plan', '--root', archive)).stdout).toContain(slice);
+  const { agent } = agentOn(node);
+  await agent.until(() => node.low(slice) >= 70 && node.low(service) >= 70, 'a protected service');
+  await agent.kill('SIGTERM');
+  expect([await node.after('reset', slice), node.low(service)]).toEqual([0, 0]);
+});
