@@ -73,8 +73,9 @@ export function keepFreeOn({ machine, policy, isUnattended, acceptsSwappiness }:
       ? greatest(minBytes, least((capacityBytes * percent) / 100n, maxBytes))
       : amountIn(policy.keepFree, capacityBytes);
   if (bytes === 0n) return { because: 'memoryQos.keepFree is 0', remedy: 'delete that setting' };
-  if (swapTotalBytes > 0n && !(acceptsSwappiness ?? hasSwappinessArgument(kernelRelease)))
-    return { ...REQUESTS_WOULD_SWAP, isAssumed: acceptsSwappiness === undefined };
+  const canSpareSwap = acceptsSwappiness ?? hasSwappinessArgument(kernelRelease);
+  const isAssumed = acceptsSwappiness === undefined;
+  if (swapTotalBytes > 0n && !canSpareSwap) return { ...REQUESTS_WOULD_SWAP, isAssumed };
   if (isUnattended === true)
     return { because: 'no agent is running in enforce mode', remedy: 'start nodeqos run in that mode' };
   return { bytes };

@@ -41,7 +41,14 @@ function run(
     pods: pods.map(({ name, limitMib = 0 }, index) => ({
       name,
       endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
-      ...{ jobMs: 10_000, transactions: 1000, perSecond: 100, p99Ms: 5, peakMib: limitMib, cacheMib: 800 },
+      ...{
+        jobMs: 10_000,
+        transactions: 1000,
+        perSecond: 100,
+        p99Ms: 5,
+        peakMib: limitMib,
+        cacheMib: aim === 'flood' ? 800 : 60,
+      },
       ...{ swapMib: 0, causes: { limit: 1, throttled: 1, 'within-request': 1, 'beyond-request': 1 } },
       ...{
         highestMinMib: 0,

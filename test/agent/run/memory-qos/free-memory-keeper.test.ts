@@ -36,7 +36,7 @@ class Node {
   mustYield = false;
   writeMs = 5;
   mostWritesAtOnce = 0;
-  answer = (_request) => ({ kind: 'reclaimed' });
+  answer = () => ({ kind: 'reclaimed' });
   #writing = 0;
   #lowEvents = new Map();
 

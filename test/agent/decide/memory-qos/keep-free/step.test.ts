@@ -18,7 +18,7 @@ class Node {
   unprotected = { kubepods: 1000 };
   keeping = NOTHING_KEPT;
   cgroupReadings = 0;
-  answer = (_request) => ({ result: { kind: 'reclaimed' } });
+  answer = () => ({ result: { kind: 'reclaimed' } });
 
   static with(changes) {
     return Object.assign(new Node(), changes);
