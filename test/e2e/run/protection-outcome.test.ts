@@ -55,3 +55,43 @@ it('status and doctor say that free memory does not help a pod that is bound to 
   expect(await node.ask('status')).toContain(bound);
   expect(await node.ask('doctor')).toMatch(new RegExp(`warning Kept free up to .*${bound}`));
 });
+
+it("explain names each cause with its remedy, and its override ends the pod's throttling", async () => {
+  const pods = { ...PODS, feed: ROOMY, tiles: { ...ROOMY, request: '310Mi' } };
+  const node = await RereadingNode.start({ mode: 'enforce', pods });
+  const churn = { reclaimedMib: 30, rereadMib: 20 };
+  node.turnOver({
+    wiki: churn,
+    tiles: churn,
+    mail: { ...churn, meets: 'max' },
+    feed: { ...churn, meets: 'high' },
+  });
+  await node.untilCounted(80);
+  expect(await node.ask('explain', 'mail')).toMatch(
+    /It has had its present memory.low.* since \d{4}-\S+ \S+ UTC\..* Container app has reread 20Mi .* reclaimed at its limit. Raise its memory limit/,
+  );
+  expect(await node.ask('explain', 'tiles')).toMatch(
+    /reclaimed beyond its request.* Raise its memory request/,
+  );
+  expect(await node.ask('explain', 'wiki')).toContain(
+    'reclaimed within its request. So its protection does not hold.',
+  );
+
+  const pasted = /reclaimed by throttling.* add this to nodeqos.yaml: (overrides: .*?\]\})/.exec(
+    await node.ask('explain', 'feed'),
+  );
+  const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration';
+  node.files.write('etc/nodeqos/nodeqos.yaml.d/feed.yaml', `${head}\n${pasted?.[1] ?? ''}\n`);
+  node.agent.child.kill('SIGHUP');
+  const highOf = (pod: string): string => node.files.read(`${node.cgroupOf(pod)}/memory.high`).trim();
+  await node.agent.says(/wrote memory.high of default\/feed.* -> max/);
+  expect([highOf('feed'), highOf('mail')]).toEqual(['max', expect.stringMatching(/^\d+$/)]);
+  const after = await node.ask('explain', 'feed');
+  expect(after).toContain('reclaimed by throttling. It has no memory.high any more');
+  expect(after).not.toContain('overrides: {');
+
+  await node.agent.kill();
+  expect((await node.files.run('explain', 'wiki')).stdout.replaceAll(/\s+/g, ' ')).toContain(
+    'only a running agent can tell',
+  );
+});

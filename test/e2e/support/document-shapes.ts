@@ -365,6 +365,7 @@ const POD_EXPLANATION = fields({
     strain: z.array(z.object({ container: text })),
     events: z.array(z.object({ time: text, reason: text, message: text })),
   }),
+  rereads: z.array(z.object({ container: text, totalBytes: bytes })).optional(),
   sentences: z.array(text.min(1)),
   warnings: warnings.optional(),
 });

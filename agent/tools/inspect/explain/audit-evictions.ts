@@ -17,7 +17,7 @@ import { failedRead, HOST_PATHS, STANDARD_INPUT } from '#agent/observe/files/inp
 import { errorCode } from '#cgroup/disk/system-error.ts';
 import { PROFILES, type Profile } from '#config/nodeqos/profile-names.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
-import type { RecordedNode } from './rules/pod-past.ts';
+import type { RecordedNode, RecordedWrite } from './rules/pod-past.ts';
 
 /** The audit log's records for one pod name. Only the last stall is kept. */
 export interface AuditPast extends RecordedNode {
@@ -35,6 +35,15 @@ const IS_OOM_KILL = /"kind":\s*"oom-kill"/;
 const IS_STALL = /"kind":\s*"stuck"/;
 const IS_START = /"kind":\s*"start"/;
 const START = z.object({ host: z.object({ profile: z.enum(PROFILES) }) });
+const IS_WRITE = /"kind":\s*"write"/;
+const WRITE = z.object({
+  time: z.string(),
+  pod: z.string(),
+  cgroup: z.string(),
+  file: z.string(),
+  to: z.string(),
+  outcome: z.literal('written'),
+});
 /** A cap, since a pod in a crash loop adds an OOM kill every few minutes. */
 const MAX_OOM_KILLS = 1000;
 /** An older forecast is likely to be about another shortage. */
@@ -51,9 +60,11 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const otherPods = new Set<string>();
   const unreadable: string[] = [];
   const forecasts = new Map<string, RecordedForecast>();
+  const writes = new LatestWrites(pod);
   for (const file of files) {
     await forEachLine(file, (line, number) => {
       if (IS_START.test(line)) profile = parseAs(START, line)?.host.profile;
+      writes.take(line);
       const forecast = IS_FORECAST.test(line) ? parseAs(FORECAST, line) : undefined;
       if (forecast !== undefined) forecasts.set(forecast.signal, forecast);
       const kill = IS_OOM_KILL.test(line) ? parseAs(OOM_KILL, line) : undefined;
@@ -71,7 +82,41 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
       }
     });
   }
-  return { evictions, oomKills, stalls, profile, otherPods: [...otherPods].reverse(), unreadable };
+  return {
+    evictions,
+    oomKills,
+    stalls,
+    writes: writes.all,
+    profile,
+    otherPods: [...otherPods].reverse(),
+    unreadable,
+  };
+}
+
+/** Collects the write that gave each file of a pod its latest value. */
+class LatestWrites {
+  readonly #pod: string;
+  readonly #byFile = new Map<string, RecordedWrite & { readonly agentRun: number }>();
+  #agentRun = 0;
+
+  constructor(pod: string) {
+    this.#pod = pod;
+  }
+
+  get all(): readonly RecordedWrite[] {
+    return [...this.#byFile.values()];
+  }
+
+  take(line: string): void {
+    if (IS_START.test(line)) this.#agentRun += 1;
+    const write = IS_WRITE.test(line) && line.includes(this.#pod) ? parseAs(WRITE, line) : undefined;
+    if (write?.pod !== this.#pod) return;
+    const key = `${write.cgroup}/${write.file}`;
+    const last = this.#byFile.get(key);
+    // An agent that writes the same value again only repairs it. After a restart, the value may have been reset for days.
+    if (last?.to !== write.to || last.agentRun !== this.#agentRun)
+      this.#byFile.set(key, { ...write, agentRun: this.#agentRun });
+  }
 }
 
 function withForecast(

@@ -33,6 +33,7 @@ import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
+import { readPodRereads } from './pod-rereads.ts';
 import {
   belongsTo,
   cgroupsOfPod,
@@ -45,6 +46,8 @@ import {
 import { happenedLines } from './rules/happened.ts';
 import { type HiddenUse, hiddenUse, hiddenUseLines } from './rules/outside-containers.ts';
 import type { PodPast } from './rules/pod-past.ts';
+import { type ContainerRereads, type RereadContext, rereadLines, throttlingRemedy } from './rules/rereads.ts';
+import { valuesSinceLines } from './rules/values-since.ts';
 
 /** The signals for which a pod's rank is shown. containerfs is left out, since it ranks like imagefs or nodefs. */
 const EXPLAINED_SIGNALS = [
@@ -58,12 +61,12 @@ const EXPLAINED_SIGNALS = [
 ] as const satisfies readonly Signal[];
 
 const SEE_ADVICE = 'Run nodeqos advise to check its request and limit.';
-const THROTTLING_REMEDY =
-  'If that slows it down, raise its limit or its request, either of which raises its memory.high.';
 const NOTHING_HAPPENED = 'No OOM kill, restart, throttling or eviction is on record.';
 
 interface PodExplanation extends PodFacts {
   readonly happened: PodPast;
+  /** Absent if no container has reread more than a few pages. */
+  readonly rereads?: readonly ContainerRereads[];
   readonly outsideContainers?: HiddenUse;
   readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
@@ -123,6 +126,16 @@ function isOnlyThrottled({ strain, containers, oomKills, evictions }: PodPast): 
   return !hasEnded && strain.some(({ highEvents = 0n }) => highEvents > 0n);
 }
 
+/** Where the cause of its rereads is known, that decides the remedy for a throttled pod. */
+function nextStep(
+  happened: PodPast,
+  rereads: readonly ContainerRereads[],
+  present: RereadContext,
+): readonly string[] {
+  if (!isOnlyThrottled(happened)) return [SEE_ADVICE];
+  return rereads.some(({ cause }) => cause !== undefined) ? [] : [throttlingRemedy(present)];
+}
+
 async function explainActive(
   pod: Pod,
   node: LoadedNode,
@@ -136,12 +149,14 @@ async function explainActive(
   const hasAgent = await hasEnforcingAgent(node);
   const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const isHypothetical = await areEvictionsHypothetical(node, policy);
+  const { rereads, agentMode } = await readPodRereads(pod, happened.strain, node, context.signal);
+  const present = { pod, cgroups: facts.cgroups, agentMode };
   const past = {
     heading: 'What happened',
-    sentences:
-      events.length > 0
-        ? [...events, isOnlyThrottled(happened) ? THROTTLING_REMEDY : SEE_ADVICE]
-        : [NOTHING_HAPPENED],
+    sentences: [
+      ...(events.length > 0 ? [...events, ...nextStep(happened, rereads, present)] : [NOTHING_HAPPENED]),
+      ...valuesSinceLines(facts.cgroups, recorded.writes ?? []),
+    ],
   };
   const outsideContainers = hiddenUseOn(node, [pod]);
   const hidden = outsideContainers && {
@@ -151,9 +166,11 @@ async function explainActive(
   return {
     ...facts,
     happened,
+    rereads: rereads.length === 0 ? undefined : rereads,
     outsideContainers,
     sections: [
       past,
+      ...(rereads.length === 0 ? [] : [{ heading: 'Rereads', sentences: rereadLines(rereads, present) }]),
       ...(hidden === undefined ? [] : [hidden]),
       ...explanationSections({ ...facts, isHypothetical }, positions, node.machine.kernelRelease),
     ],

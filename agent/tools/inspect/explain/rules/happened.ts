@@ -59,7 +59,7 @@ export function happenedLines(pod: Pod | undefined, past: PodPast): readonly str
 }
 
 /** Formats a time like `2026-03-01 03:10:00 UTC`. */
-function clockText(time: string): string {
+export function clockText(time: string): string {
   const date = new Date(time);
   return Number.isNaN(date.getTime()) ? time : date.toISOString().replace('T', ' ').replace(/\..*/, ' UTC');
 }

@@ -30,8 +30,12 @@ export interface RecordedPast {
   readonly stalls: readonly RecordedStall[];
 }
 
-/** RecordedPast, plus the profile of the last agent that wrote a start record. */
+/** The write with which a file of a cgroup got its latest value. */
+export type RecordedWrite = Readonly<Record<'time' | 'cgroup' | 'file' | 'to', string>>;
+
+/** RecordedPast, plus the pod's values, and the profile of the last agent that wrote a start record. */
 export interface RecordedNode extends RecordedPast {
+  readonly writes?: readonly RecordedWrite[];
   readonly profile?: Profile;
 }
 

@@ -1,0 +1,31 @@
+import { groupedBy } from '#agent/text/grouped-by.ts';
+import { listed } from '#agent/text/sentences.ts';
+import { formatLimit, kernelDefault } from '#cgroup/tree/memory-files.ts';
+import type { ExplainedCgroup } from './explain.ts';
+import { clockText } from './happened.ts';
+import type { RecordedWrite } from './pod-past.ts';
+
+/** Since when a pod has had the values that its files hold now, by the latest write to each kind of file. Empty if it has none. */
+export function valuesSinceLines(
+  cgroups: readonly ExplainedCgroup[],
+  writes: readonly RecordedWrite[],
+): readonly string[] {
+  const timeOf = ({ cgroup, file, current }: ExplainedCgroup): string | undefined =>
+    writes.find((one) => one.cgroup === cgroup && one.file === file && one.to === current)?.time;
+  const isSet = ({ file, current }: ExplainedCgroup): boolean =>
+    current !== null && current !== formatLimit(kernelDefault(file));
+  const relevant = cgroups.filter((one) => isSet(one) || timeOf(one) !== undefined);
+  const files = [...groupedBy(relevant, ({ file }) => file)].map(([file, all]) => {
+    const time = all
+      .flatMap((one) => timeOf(one) ?? [])
+      .sort()
+      .at(-1);
+    return { file, since: time && clockText(time) };
+  });
+  return [...groupedBy(files, ({ since }) => since ?? '')].map(([since, all]) => {
+    const names = listed(all.map(({ file }) => file));
+    return since === ''
+      ? `The audit log does not say since when it has had its present ${names}.`
+      : `It has had its present ${names} since ${since}.`;
+  });
+}

@@ -1,0 +1,110 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { readAuditPast } from '#agent/tools/inspect/explain/audit-evictions.ts';
+import type { ExplainedCgroup } from '#agent/tools/inspect/explain/rules/explain.ts';
+import {
+  type ContainerRereads,
+  type RereadContext,
+  rereadLines,
+} from '#agent/tools/inspect/explain/rules/rereads.ts';
+import { valuesSinceLines } from '#agent/tools/inspect/explain/rules/values-since.ts';
+import { MIB } from '#config/numbers/bytes.ts';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+
+const entry = (file: string, current: string, desired = current) =>
+  ({ container: 'pg', cgroup: 'pod/pg', file, current, desired }) as ExplainedCgroup;
+const VALUES = [entry('memory.low', '4096'), entry('memory.high', '8192')];
+
+function explained(
+  rereads: Partial<ContainerRereads>,
+  context: Partial<RereadContext> = {},
+  labels = {},
+): string {
+  const pod = { namespace: 'books', labels: new Map<string, string>(Object.entries(labels)) };
+  const all = [{ container: 'pg', totalBytes: 90n * MIB, ...rereads }];
+  return rereadLines(all, { pod, cgroups: VALUES, agentMode: 'enforce', ...context }).join(' ');
+}
+
+describe("explain's remedy for rereads", () => {
+  it.each<[string, Partial<RereadContext>, string]>([
+    ['in dry-run', { agentMode: 'dry-run' }, 'Set mode: enforce.'],
+    [
+      'of a pod without protection',
+      { cgroups: [entry('memory.low', '0')] },
+      'the settings do not protect this pod',
+    ],
+  ])('within the request %s does not blame the protection', (_, context, remedy) => {
+    const text = explained({ cause: 'within-request' }, context);
+    expect(text).toContain(remedy);
+    expect(text).not.toContain('does not hold');
+  });
+
+  it.each([
+    [{ app: '12', team: 'x', 'pod-template-hash': 'f7' }, 'its workload', '{app: "12"}'],
+    [{ team: 'x', 'statefulset.kubernetes.io/pod-name': 'pg-0' }, 'its workload', '{team: "x"}'],
+    [{ 'controller-revision-hash': 'f7' }, 'its whole namespace', '{}'],
+  ])('by throttling is an override that outlasts a pod with the labels %o', (labels, scope, matching) => {
+    const text = explained({ cause: 'throttled' }, {}, labels);
+    expect(text).toContain(scope);
+    expect(text).toContain(`{namespaces: ["books"], labels: ${matching}, set: {memory-high: max}}`);
+  });
+
+  it("by another writer's throttling is to enforce, if nodeqos plans no memory.high", () => {
+    const cgroups = [entry('memory.high', '8192', 'max')];
+    expect(explained({ cause: 'throttled' }, { cgroups })).toContain('ends once nodeqos enforces');
+  });
+
+  it('is for the latest cause, and earlier causes are only listed', () => {
+    expect(
+      explained({
+        cause: 'limit',
+        bytesByCause: { limit: 5 << 20, throttled: 80 << 20, 'beyond-request': 4096 },
+      }),
+    ).toMatch(
+      /at its limit. Raise its memory limit; [^.]*. Earlier it reread 80Mi that was reclaimed by throttling.$/,
+    );
+  });
+
+  it('is left out if the agent has seen no reclaim', () => {
+    expect(explained({ bytesPerMinute: 0 })).toMatch(
+      /nothing in the last minute. The cause is not known: [^.]*before the agent started/,
+    );
+  });
+});
+
+describe('since when a pod has had its values', () => {
+  const write = (day: number, file: string, to: string, outcome = 'written') => ({
+    ...{ time: `2026-05-0${day}T08:00:00.000Z`, kind: 'write', pod: 'books/pg-0' },
+    ...{ cgroup: 'pod/pg', file, to, outcome },
+  });
+  const FIRST = [write(1, 'memory.low', '4096'), write(1, 'memory.high', '8192')];
+
+  it.each([
+    [
+      'a repair',
+      [write(3, 'memory.low', '4096')],
+      /present memory.low and memory.high since 2026-05-01 08:00:00 UTC/,
+    ],
+    ['a dry run', [write(3, 'memory.high', '1', 'wanted')], /memory.low and memory.high since 2026-05-01/],
+    [
+      'a restart that wrote again',
+      [{ kind: 'start' }, write(4, 'memory.low', '4096')],
+      /memory.low since 2026-05-04.*memory.high since 2026-05-01/,
+    ],
+    [
+      'a value that another writer has replaced',
+      [write(3, 'memory.high', '1')],
+      /does not say since when it has had its present memory.high/,
+    ],
+  ])('follows from the audit log after %s', async (_, later, expected) => {
+    const place = new TempFolder();
+    onTestFinished(() => {
+      place.remove();
+    });
+    const log = place.write(
+      'audit.jsonl',
+      [...FIRST, ...later].map((one) => `${JSON.stringify(one)}\n`).join(''),
+    );
+    const { writes = [] } = await readAuditPast(log, 'books/pg-0');
+    expect(valuesSinceLines(VALUES, writes).join(' ')).toMatch(expected);
+  });
+});
