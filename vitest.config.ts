@@ -11,7 +11,7 @@ const NOT_QUICK: Readonly<Record<string, string[]>> = {
     'test/{browser,package,terminal}/**/*.test.ts',
     'test/agent/act/systemd/unit-manager.test.ts',
     'test/config/kubelet/real/agreement.test.ts',
-    'test/e2e/{no-child-processes,node-versions,prometheus-modes,prometheus-setups,prometheus-week,systemd-unit}.test.ts',
+    'test/e2e/{no-child-processes,node-versions,prometheus-alerts,prometheus-modes,prometheus-setups,prometheus-week,systemd-unit}.test.ts',
     'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
   ],
   simulation: ['test/simulation/many-seeds.test.ts'],

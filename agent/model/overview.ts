@@ -123,6 +123,11 @@ const container = z.object({
   heldBytes: number,
   /** null: it has none of its own. */
   limitBytes: known,
+  requestBytes: number.optional(),
+  /** Its memory files as they are now. */
+  minBytes: limit.optional(),
+  lowBytes: limit.optional(),
+  highBytes: limit.optional(),
   /** The share of time in which some task waited for memory (PSI). */
   stallPercent: known,
   /** Page cache that was read back after reclaim had taken it. */
@@ -228,6 +233,8 @@ const OVERVIEW = z.object({
   pods: listOf(pod),
   /** kubepods, then the three classes; empty without a cgroup tree. */
   tiers: listOf(tier),
+  /** The memory in use that memory.min or memory.low covers now; absent without a cgroup tree. */
+  protected: z.object({ podsBytes: number, servicesBytes: number }).optional(),
   /** null: there is no audit log that can be read. */
   recent: recent.nullable(),
   /** What is wrong with the agent or with the inputs, one message each. */

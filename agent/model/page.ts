@@ -1,14 +1,23 @@
 import type { NodeOverview, OverviewLimit } from './overview.ts';
+import type { ProtectionOutcome } from './rereads.ts';
 
 /** Everything that the web page shows at one moment. Like the overview, it survives JSON and its texts are raw. */
 export interface PageSnapshot {
   readonly origin: PageOrigin;
   readonly overview: NodeOverview;
+  /** Absent for a trace, which has no cgroups. */
+  readonly memoryQos?: PageMemoryQos;
   /** Oldest first. */
   readonly memory: readonly MemorySample[];
   /** Newest first. */
   readonly decisions: readonly PageDecision[];
   readonly plan: PagePlan | { readonly unavailable: string };
+}
+
+/** The lines with which `status` begins, and what they come to. */
+export interface PageMemoryQos {
+  readonly state: ProtectionOutcome['state'] | 'off';
+  readonly facts: readonly { readonly term: string; readonly text: string }[];
 }
 
 export type PageOrigin =

@@ -2,7 +2,7 @@
 
 import { conditionOf } from '#config/signal.ts';
 import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../model/overview.ts';
-import { byNumber, orderedBy } from './ordered-by.ts';
+import { byNumber, orderedBy, whereFirst } from './ordered-by.ts';
 
 const MIB = 1 << 20;
 /** From here on the shipped alert fires. */
@@ -42,7 +42,7 @@ export interface NamedContainer extends OverviewContainer {
   readonly pod: string;
 }
 
-/** Those that suffer most come first, then the largest. */
+/** Those that suffer most now come first, then those that have suffered most, then the largest. */
 export function containersOf(pods: readonly OverviewPod[]): readonly NamedContainer[] {
   return pods
     .flatMap(({ namespace, name, containers = [] }) =>
@@ -50,9 +50,12 @@ export function containersOf(pods: readonly OverviewPod[]): readonly NamedContai
     )
     .sort(
       orderedBy<NamedContainer>(
+        whereFirst((one) => strainOf(one).stall === 'met'),
+        byNumber((one) => -Math.floor((one.refaultedBytesPerMinute ?? 0) / MIB)),
         byNumber((one) => -Math.floor(one.stallPercent ?? 0)),
         byNumber((one) => -(one.highHitsPerMinute ?? 0)),
-        byNumber((one) => -Math.floor((one.refaultedBytesPerMinute ?? 0) / MIB)),
+        byNumber((one) => -Math.floor((one.refaultedBytes ?? 0) / MIB)),
+        byNumber((one) => -(one.highHits ?? 0)),
         byNumber((one) => -one.heldBytes),
       ),
     );
@@ -61,12 +64,12 @@ export function containersOf(pods: readonly OverviewPod[]): readonly NamedContai
 /** How bad each of a container's three figures is. */
 export function strainOf(
   one: OverviewContainer,
-): Readonly<Record<'stall' | 'refaults' | 'throttling', Severity>> {
+): Readonly<Record<'stall' | 'rereads' | 'throttling', Severity>> {
   const percent = one.stallPercent ?? 0;
   const slight = percent >= 1 ? 'near' : 'ok';
   return {
     stall: percent >= STALLED_PERCENT ? 'met' : slight,
-    refaults: (one.refaultedBytesPerMinute ?? 0) >= 10 * MIB ? 'near' : 'ok',
+    rereads: (one.refaultedBytesPerMinute ?? 0) >= 10 * MIB ? 'near' : 'ok',
     throttling: (one.highHitsPerMinute ?? 0) > 0 ? 'near' : 'ok',
   };
 }

@@ -1,15 +1,11 @@
 // The state of Memory QoS in a few lines, as `status`, `doctor` and the page give it.
 
 import type { KeepFreeState, MemoryQosSetup, MemoryQosSummary } from '../model/agent-state.ts';
+import type { PageMemoryQos } from '../model/page.ts';
 import type { KeepFreeLimit } from '../model/tick.ts';
 import { humanBytes } from './human.ts';
 import { protectionText } from './rereads.ts';
 import { truncatedList } from './sentences.ts';
-
-export interface Fact {
-  readonly term: string;
-  readonly text: string;
-}
 
 const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
   'little-cache': 'there is too little unprotected page cache to reclaim',
@@ -18,7 +14,7 @@ const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
 };
 
 /** Leaves out what is not known. `isDryRun` is about the running agent. */
-export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): readonly Fact[] {
+export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos['facts'] {
   const { setup, values, protected: amounts, keepFree } = summary;
   const texts = {
     'Memory QoS': setupText(setup),

@@ -64,3 +64,8 @@ export async function expectUsable(page: Page): Promise<void> {
     expect(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`))).toEqual([]);
   }
 }
+
+/** The ID of the first panel that is shown. */
+export function leadingCard(page: Page): Promise<string | null> {
+  return page.locator('main section:visible').first().getAttribute('id');
+}

@@ -1,7 +1,4 @@
-import { once } from 'node:events';
 import { readFileSync, renameSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
-import { pipeline } from 'node:stream';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
@@ -12,34 +9,13 @@ import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { BuiltNode } from '../fakes/node/built-node.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
 import { run } from '../fakes/program/run-command.ts';
-import { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
-import { CHROMIUM, expectUsable, launch, openTab, shows, tabTo } from './browser.ts';
+import type { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
+import { CHROMIUM, expectUsable, launch, leadingCard, openTab, shows, tabTo } from './browser.ts';
 import { demoNight } from './night.ts';
+import { forwarded, started, viewed } from './servers.ts';
 
 const isSkipped = CHROMIUM === undefined && process.env['CI'] !== 'true';
 if (isSkipped) console.log('chromium is not on the PATH, so the web page is not tested');
-
-/** Forwards a free port to a socket, as ssh -L does, and returns its URL. It outlasts an agent. */
-async function forwarded(socket: string): Promise<string> {
-  const server = createServer((client) => pipeline(client, connect(socket), client, () => undefined));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-}
-
-function started(...args: readonly string[]): RunningNodeqos {
-  const program = new RunningNodeqos(args);
-  onTestFinished(async () => {
-    await program.kill();
-  });
-  return program;
-}
-
-async function viewed(...args: readonly string[]): Promise<string> {
-  const view = started('view', ...args);
-  await view.says(/^http:.*\/$/m);
-  return view.stdout.trim();
-}
 
 function enforcing(on: AgentOnNode): Promise<RunningNodeqos> {
   return on.started(['--enforce', '--page', `unix:${on.node.path('page.sock')}`]);
@@ -132,16 +108,19 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     const picture = (name: string) => page.screenshot({ path: `reports/page-${name}.png` });
     await shows(page, '#next', /No pressure\s+No shortage/);
     await picture('calm');
+    expect(await leadingCard(page)).toBe('memory-qos');
 
     started('fake-tree', '--dir', root, '--grow', 'batch');
     await shows(page, '#next', /Next to be evicted.*Growing\s+default\/batch/s);
     await picture('leak');
+    expect(await leadingCard(page)).toBe('next');
 
     await shows(page, '#decisions', 'was evicted for allocatableMemory.available');
     await shows(page, '#badges', /MemoryPressure clears in \d+ (?:min|s)/);
     await shows(page, '#history-title', 'allocatableMemory.available');
     await shows(page, '#next', /Recovered\s+No shortage/);
     await picture('after');
+    expect(await leadingCard(page)).toBe('memory-qos');
     await expectUsable(page);
     expect(faults).toEqual([]);
   });
@@ -175,6 +154,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       on.kernel.stop();
       const [stat, away] = [`${on.node.mount}/memory.stat`, on.node.path('memory.stat.away')];
       renameSync(stat, away);
+      await shows(page, '#memory-qos', 'Whether protection holds is not known');
       await shows(page, '#next.near', /Cannot see the node.*no current reading of memory.available/s);
       await titled(/^State unknown|^No signal/);
       renameSync(away, stat);
@@ -203,7 +183,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
 
     for (const url of [live, await viewed(node.scratch.path('node.tar.gz'))]) {
       const { page, faults } = await openTab(browser, url);
-      for (const panel of ['#ranking', '#outcome', '#plan']) {
+      for (const panel of ['#ranking', '#outcome', '#plan', '#containers']) {
         const text = await page.locator(panel).textContent();
         for (const name of names) expect(text).toContain(visible(name));
         expect(text).not.toMatch(CONTROL_CHARACTER);
@@ -218,7 +198,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     }
   });
 
-  it("shows who grows in the guide's example; UPDATE=1 takes the documentation's picture", async () => {
+  it("shows who grows in the guide's example", async () => {
     const place = new TempFolder();
     onTestFinished(() => {
       place.remove();
@@ -243,7 +223,6 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     const { page, faults } = await openTab(browser, url);
     started('fake-tree', '--dir', root, '--grow', 'web');
     await shows(page, '#next', /Next to be evicted.*default\/web.*Growing\s+default\/web/s);
-    if (process.env['UPDATE'] === '1') await page.screenshot({ path: 'docs/images/page.png' });
     await shows(page, '#decisions', /default\/web was evicted/);
     expect(faults).toEqual([]);
   });
@@ -265,10 +244,10 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
 
     await tabTo(page, '#all-pods');
     await page.keyboard.press('Enter');
-    expect(await page.locator('tbody tr').count()).toBe(14);
-    await page.keyboard.press('Shift+Tab');
+    expect(await page.locator('#ranking tbody tr').count()).toBe(14);
+    await tabTo(page, '#filter');
     await page.keyboard.type('shop/c');
-    expect(await page.locator('tbody tr').count()).toBe(3);
+    expect(await page.locator('#ranking tbody tr').count()).toBe(3);
     await shows(page, '#chart-summary', '1 decision to evict');
     await tabTo(page, '#span');
     await page.keyboard.press('ArrowDown');

@@ -5,8 +5,11 @@ import { type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { Forecast } from '#agent/model/forecast.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
+import { readContainerValues } from '#agent/observe/overview/container-values.ts';
 import { readMemoryTree } from '#agent/observe/overview/memory-tree.ts';
+import { readProtectedMemory } from '#agent/observe/overview/protected-memory.ts';
 import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
@@ -46,22 +49,33 @@ export class OverviewSeries {
     const lingering =
       observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];
     const forecasts = [...(inputs.forecasts ?? []), ...lingering];
+    const containers = inputs.containers ?? this.#readContainers(node, inputs);
+    const containerValues = node.root && (await readContainerValues(node.root.cgroups, containers, pause));
+    const covered = node.root && tree?.kubepods && readProtectedMemory(node.root.cgroups, tree, node);
     await pause();
-    return nodeOverview({
+    const overview = nodeOverview({
       ...inputs,
       nodeName: node.nodeName,
       tree,
-      containers: inputs.containers ?? this.#readContainers(node, inputs),
+      containers,
+      containerValues,
       recent,
       forecasts,
       samples: this.#samples,
     });
+    return {
+      ...overview,
+      protected: covered && {
+        podsBytes: Number(covered.podsBytes),
+        servicesBytes: Number(covered.servicesBytes),
+      },
+    };
   }
 
   #readContainers(
     { root, layout, machine }: NodeSetup,
     { observation }: OverviewInputs,
-  ): OverviewInputs['containers'] {
+  ): readonly WatchedContainer[] {
     if (root === undefined) return [];
     const node = { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes };
     this.#containers.noteViewer(observation.atMs);

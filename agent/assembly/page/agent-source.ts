@@ -1,15 +1,17 @@
 import type { RequestListener } from 'node:http';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
-import type { MemorySample, PageDecision, PageSnapshot } from '#agent/model/page.ts';
+import type { MemorySample, PageDecision, PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
-import { evictionDecision, pagePlan } from '#agent/report/page/content.ts';
+import { evictionDecision, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
 import type { History } from '#agent/report/page/history.ts';
 import type { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { pageRoutes } from '#agent/report/page/routes.ts';
 import type { Agent } from '#agent/run/agent.ts';
 import type { Daemon } from '../agent/daemon.ts';
+import { memoryQosOutcome } from '../agent/report/memory-qos-outcome.ts';
 import { inAgentSpareTime, measuredInputs, type OverviewReader } from '../overview/agent-view.ts';
 import { shortageOutcome } from './what-if.ts';
 
@@ -29,6 +31,7 @@ export function agentRoutes(
       return {
         origin: { kind: 'agent' },
         overview,
+        memoryQos: memoryQosOf(daemon, agent.last, overview),
         memory: memoryUntil(overview, history, agent.last),
         decisions: decisions(recorder, overview),
         plan: plan(agent),
@@ -46,6 +49,19 @@ export function agentRoutes(
       return eviction && evictionReport(eviction, daemon.inputs.node.nodeName);
     },
   });
+}
+
+function memoryQosOf(daemon: Daemon, tick: TickRecord, { protected: covered }: NodeOverview): PageMemoryQos {
+  const summary = {
+    setup: memoryQosSetupOf(daemon.inputs.node),
+    values: tick.memoryQos && { asPlanned: tick.memoryQos.keep, toWrite: tick.memoryQos.write },
+    protected: covered && {
+      podsBytes: BigInt(covered.podsBytes),
+      servicesBytes: BigInt(covered.servicesBytes),
+    },
+    ...memoryQosOutcome(daemon, tick),
+  };
+  return pageMemoryQos(summary, tick.agent.mode === 'dry-run');
 }
 
 /** The history on the wall clock. It ends with the overview's own reading, and not with the lowest of the last step. */

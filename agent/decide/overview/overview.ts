@@ -25,7 +25,7 @@ import { countedMemoryBytes, type MemoryAccounting } from '../signals/accounting
 import { availableForThresholds } from '../signals/own-pages.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
-import { overviewContainers } from './containers.ts';
+import { type ContainerValues, overviewContainers } from './containers.ts';
 import { joinedCaveats, kubeletCaveat, lookaheadText, whenText } from './next-eviction.ts';
 import { overStorageLimit } from './over-storage-limit.ts';
 import {
@@ -54,6 +54,8 @@ export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTren
   readonly psi?: Pressure | null;
   readonly tree?: MemoryTree;
   readonly containers?: readonly WatchedContainer[];
+  /** By cgroup. */
+  readonly containerValues?: ReadonlyMap<string, ContainerValues>;
   readonly recent?: RecentActions;
   readonly warnings?: readonly string[];
 }
@@ -189,7 +191,13 @@ function caveatOf(
 function overviewPods(
   judged: EvictionQueue,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
-  { observation: { usage = new Map(), atMs }, tree, samples = [], containers = [] }: OverviewInputs,
+  {
+    observation: { usage = new Map(), atMs },
+    tree,
+    samples = [],
+    containers = [],
+    containerValues,
+  }: OverviewInputs,
   growthOf: GrowthRates,
 ): readonly OverviewPod[] {
   const { queue, next, rules } = judged;
@@ -204,7 +212,7 @@ function overviewPods(
     starvedResource(rules.signal) === 'memory'
       ? undefined
       : ({ ...rules, signal: 'memory.available' } as const);
-  const containersByPod = overviewContainers(containers, atMs);
+  const containersByPod = overviewContainers(containers, atMs, containerValues);
   const inLine = ranking.flatMap(({ candidate, skipReason }) => (skipReason === undefined ? candidate : []));
   return ranking.map(({ candidate, skipReason }, index) => {
     const { pod, priority } = candidate;

@@ -1,7 +1,9 @@
 import { shownOutcome } from '#agent/decide/explain/eviction-outcome.ts';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
+import type { MemoryQosSummary } from '#agent/model/agent-state.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
-import type { PageDecision, PagePlan } from '#agent/model/page.ts';
+import type { PageDecision, PageMemoryQos, PagePlan } from '#agent/model/page.ts';
+import { memoryQosFacts } from '#agent/text/memory-qos.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 
@@ -28,6 +30,12 @@ export function evictionDecision(
     text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
     eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
+}
+
+/** `isDryRun` is about the running agent. Without one, only the absence of all protection is known. */
+export function pageMemoryQos(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos {
+  const state = summary.protection?.state ?? (summary.protected?.podsBytes === 0n ? 'none' : 'unknown');
+  return { state: summary.setup.enabled ? state : 'off', facts: memoryQosFacts(summary, isDryRun) };
 }
 
 export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary): PagePlan {

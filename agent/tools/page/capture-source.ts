@@ -5,8 +5,9 @@ import { kubeletEvictionEntry } from '#agent/decide/overview/ended-pods.ts';
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import type { PageDecision, PageSnapshot } from '#agent/model/page.ts';
-import { evictionDecision, pagePlan } from '#agent/report/page/content.ts';
+import { evictionDecision, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
+import { readMemoryQosStatus } from '../inspect/status/memory-qos.ts';
 import { planOfNode } from '../limits/load-plan.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { loadForOverview, ownInputs, ownOverview } from '../top/own-view.ts';
@@ -23,6 +24,7 @@ export async function captureSource(
   const snapshot: PageSnapshot = {
     origin: { kind: 'capture', file: basename(file) },
     overview,
+    memoryQos: pageMemoryQos(readMemoryQosStatus(node, { isRunning: false }), false),
     memory: [],
     decisions: [
       ...(overview.recent?.evictions ?? []).map((eviction) => evictionDecision(eviction)),

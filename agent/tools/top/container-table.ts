@@ -13,10 +13,19 @@ export function strainCell(content: string, severity: Severity): Line {
   return ['0', '0%', UNKNOWN].includes(content) ? text(content, 'dim') : text(content);
 }
 
-/** A narrow screen drops columns from the end. */
-const COLUMNS: readonly (readonly [head: string, cell: (one: NamedContainer) => Line])[] = [
+type Column = readonly [head: string, cell: (one: NamedContainer) => Line];
+
+/** As wide as the longest cause. It is shown only if a container has one. */
+const CAUSE: Column = [
+  'CAUSE'.padStart(14),
+  (one) => strainCell(one.rereadCause ?? UNKNOWN, strainOf(one).rereads),
+];
+
+/** A narrow screen drops the last three, from the end. */
+const COLUMNS: readonly Column[] = [
   ['STALL', (one) => strainCell(percentText(one.stallPercent), strainOf(one).stall)],
-  ['REFAULTS/MIN', (one) => strainCell(bytesText(one.refaultedBytesPerMinute), strainOf(one).refaults)],
+  ['REREADS/MIN', (one) => strainCell(bytesText(one.refaultedBytesPerMinute), strainOf(one).rereads)],
+  CAUSE,
   ['THROTTLED/MIN', (one) => strainCell(countText(one.highHitsPerMinute), strainOf(one).throttling)],
   ['UNRECLAIMABLE', (one) => text(bytesText(one.heldBytes))],
   ['LIMIT', (one) => (one.limitBytes === null ? text('none', 'dim') : text(bytesText(one.limitBytes)))],
@@ -30,9 +39,13 @@ export function containerTable(
   width: number,
 ): readonly Line[] {
   const longest = Math.max(MIN_NAME_WIDTH, ...containers.map((one) => widthOf(text(nameOf(one)))));
+  const hasCause = containers.some(({ rereadCause }) => rereadCause !== undefined);
+  const wanted = COLUMNS.filter((column) => hasCause || column !== CAUSE);
   const roomBeside = (count: number): number =>
-    COLUMNS.slice(0, count).reduce((rest, [head]) => rest - Math.max(head.length, 6) - 2, width - 1);
-  const columns = COLUMNS.filter((_, index) => index < 3 || roomBeside(index + 1) >= Math.min(longest, 50));
+    wanted.slice(0, count).reduce((rest, [head]) => rest - Math.max(head.length, 6) - 2, width - 1);
+  const columns = wanted.filter(
+    (_, index) => index < wanted.length - 3 || roomBeside(index + 1) >= Math.min(longest, 50),
+  );
   const nameWidth = Math.max(MIN_NAME_WIDTH, roomBeside(columns.length));
   return aligned(
     [

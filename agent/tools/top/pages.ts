@@ -137,7 +137,7 @@ const COLUMNS: readonly Fact[] = [
   ['WITH CACHE', 'usage and all page cache, which is what limits and protection count'],
   ['PROTECTED', 'how much of that it keeps when the node reclaims memory'],
   ['WHY', 'why it ranks before the next pod, or why it is skipped'],
-  ['REFAULTS', 'page cache that it read back after reclaim had taken it'],
+  ['REREADS', 'page cache read back after reclaim; CAUSE says what took it'],
   ['-', 'unknown'],
 ];
 

@@ -136,7 +136,8 @@ export class RereadingNode {
         agent: { mode: Mode; lastTickAt: string };
         memoryQos: { write: number } | null;
       };
-      if (agent.mode === mode && (mode === 'dry-run' || memoryQos?.write === 0)) ticks.add(agent.lastTickAt);
+      if (agent.mode === mode && (mode === 'dry-run' || (memoryQos?.write ?? 0) === 0))
+        ticks.add(agent.lastTickAt);
       return ticks.size > 1;
     }, `two ticks in ${mode} mode`);
   }

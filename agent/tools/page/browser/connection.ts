@@ -1,6 +1,7 @@
 import type { PageSnapshot } from '#agent/model/page.ts';
 import { byId, show } from './dom.ts';
 import { time } from './format.ts';
+import { showMemoryQosUnknown } from './memory-qos.ts';
 import { latestOnly, request } from './requests.ts';
 import { showOutdated } from './summary.ts';
 
@@ -35,6 +36,7 @@ export function followAgent(first: PageSnapshot, render: Render): void {
     stream?.close();
     showStatus('met', `Disconnected: showing ${time(last.overview.atMs, last.origin)}, retrying`);
     showOutdated('Disconnected', last);
+    showMemoryQosUnknown(last);
     schedule(connect, RETRY_MS);
   };
   const connect = (): void => {

@@ -1,65 +1,125 @@
-import type { OverviewPod, Severity } from '#agent/model/overview.ts';
+import type { OverviewCgroup, OverviewLimit, OverviewPod, Severity } from '#agent/model/overview.ts';
 import { containersOf, type NamedContainer, percentText, strainOf } from '#agent/text/highlights.ts';
-import { byId, h, show } from './dom.ts';
+import { counted } from '#agent/text/human.ts';
+import { CAUSE_LABELS } from '#agent/text/rereads.ts';
+import { byId, type Child, h, show } from './dom.ts';
+import { filtered, onFilterChange } from './filter.ts';
 import { bytes } from './format.ts';
 
-const SHOWN = 6;
+const COLUMNS = ['Usage', 'Protection', 'Throttling', 'Rereads', 'Cause'] as const;
+const MIB = 1 << 20;
 
-/** Shows the stalls, refaults and throttling of the containers that are worst affected by a lack of memory. */
-export function showContainers(pods: readonly OverviewPod[]): void {
-  const all = containersOf(pods);
-  byId('strain', HTMLElement).hidden = all.length === 0;
-  const hasRates = all.some(
-    (one) => (one.stallPercent ?? one.refaultedBytesPerMinute ?? one.highHitsPerMinute) !== null,
-  );
-  const heads = ['Container', ...(hasRates ? ['Stalled', 'Refaults', 'Throttled'] : []), 'Unreclaimable'];
-  show(
-    'containers',
-    h(
-      'table',
-      h('thead', h('tr', ...heads.map((head) => h('th', head)))),
-      h('tbody', ...all.slice(0, SHOWN).map((one) => row(one, hasRates))),
-    ),
-    h(
-      'p.note',
-      hasRates
-        ? 'Over the last minute: the share of time spent waiting for memory, page cache read back after reclaim, and hits of memory.high.'
-        : 'Stalls, refaults and throttling need more than one reading.',
-      all.length > SHOWN &&
-        ` Only ${hasRates ? 'the worst' : 'the first'} ${SHOWN} of ${all.length} containers are shown.`,
-    ),
-  );
+type Cells = Partial<Record<(typeof COLUMNS)[number], readonly Child[]>>;
+type Values = Partial<Pick<OverviewCgroup, 'minBytes' | 'lowBytes' | 'highBytes'>>;
+
+/** Every container with its Memory QoS values and what a lack of memory costs it. Returns the function that updates them. */
+export function containersPanel(): (pods: readonly OverviewPod[]) => void {
+  let all: readonly OverviewPod[] = [];
+  const render = (): void => {
+    const pods = filtered(all);
+    const cgroups = new Map(pods.map(({ namespace, name, cgroup }) => [`${namespace}/${name}`, cgroup]));
+    const rows = [
+      ...containersOf(pods).map((one) => containerRow(one, cgroups.get(one.pod) ?? {})),
+      ...pods.filter(({ containers = [] }) => containers.length === 0).map(podRow),
+    ];
+    const head = h('thead', h('tr', ...['Container', ...COLUMNS].map((title) => h('th', title))));
+    show(
+      'containers',
+      rows.length === 0 ? h('p.note', 'No pod or container matches.') : h('table', head, h('tbody', ...rows)),
+    );
+    show('containers-count', `${pods.length} of ${counted(BigInt(all.length), 'pod', 'pods')}`);
+  };
+  onFilterChange(render);
+  return (pods) => {
+    all = pods;
+    // A trace and a summary have no cgroups.
+    byId('strain', HTMLElement).hidden = pods.every(({ cgroup }) => cgroup === null);
+    render();
+  };
 }
 
-function row(one: NamedContainer, hasRates: boolean): HTMLElement {
-  const {
-    stallPercent,
-    refaultedBytesPerMinute: refaults,
-    highHitsPerMinute: hits,
-    heldBytes,
-    limitBytes,
-  } = one;
-  const { stall, refaults: ofRefaults, throttling } = strainOf(one);
-  const cell = (label: string, text: string | null, severity: Severity): HTMLElement =>
-    h(
-      'td',
-      h('span.label', `${label} `),
-      h(severity === 'ok' ? 'span.muted' : `strong.toned.${severity}`, text ?? 'unknown'),
-    );
-  return h(
-    'tr',
-    h('td', h('strong', one.name), h('p.note', one.pod)),
-    ...(hasRates
-      ? [
-          cell('Stalled', stallPercent === null ? null : percentText(stallPercent), stall),
-          cell('Refaults', refaults === null ? null : `${bytes(refaults)}/min`, ofRefaults),
-          cell('Throttled', hits === null ? null : `${hits}/min`, throttling),
-        ]
-      : []),
-    cell(
-      'Unreclaimable',
-      `${bytes(heldBytes)}, ${limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`}`,
-      'ok',
-    ),
-  );
+function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
+  const { requestBytes = 0, limitBytes, stallPercent, highHits, highHitsPerMinute } = one;
+  const { stall, throttling } = strainOf(one);
+  const sizes = [
+    requestBytes === 0 ? 'no request' : `request ${bytes(requestBytes)}`,
+    limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`,
+  ];
+  const hits = (highHitsPerMinute ?? 0) > 0 ? `${highHitsPerMinute}× a minute` : `${highHits}× so far`;
+  // With pod-level resources, the values are on the pod's cgroup.
+  const shared = (text: string | undefined): string | undefined => text && `${text}, for the pod`;
+  return row([h('strong', one.pod), h('p.note', one.name)], {
+    Usage: [
+      h('span', bytes(one.currentBytes)),
+      h('p.note', sizes.join(', ')),
+      stall !== 'ok' && note(`stalled ${percentText(stallPercent)} of the time`, stall),
+    ],
+    Protection: [
+      value(protectionText(one) ?? (requestBytes === 0 ? shared(protectionText(ofPod)) : undefined)),
+    ],
+    Throttling: [
+      value(highText(one) ?? shared(highText(ofPod))),
+      (highHits ?? 0) > 0 && note(`throttled ${hits}`, throttling),
+    ],
+    ...rereadCells(one),
+  });
+}
+
+function rereadCells(one: NamedContainer): Cells {
+  const { refaultedBytes = 0, refaultedBytesPerMinute: perMinute, rereadCause: cause } = one;
+  const { rereads } = strainOf(one);
+  const why = cause === undefined ? 'not known' : `reclaimed ${CAUSE_LABELS[cause]}`;
+  return {
+    Rereads: [
+      h(refaultedBytes < MIB ? 'span.muted' : 'span', bytes(refaultedBytes)),
+      (perMinute ?? 0) > 0 && note(`now ${bytes(perMinute)} a minute`, rereads),
+    ],
+    Cause:
+      refaultedBytes < MIB
+        ? undefined
+        : [h(rereads === 'ok' ? 'span.muted' : `strong.toned.${rereads}`, why)],
+  };
+}
+
+/** A pod whose containers cannot be read, as in a sandbox. */
+function podRow({ namespace, name, cgroup, requestBytes }: OverviewPod): HTMLElement {
+  const unknown = [h('span.muted', 'unknown')];
+  return row([h('strong', `${namespace}/${name}`), h('p.note', 'the whole pod')], {
+    Usage: [
+      h('span', bytes(cgroup?.currentBytes ?? null)),
+      h('p.note', requestBytes === 0 ? 'no request' : `request ${bytes(requestBytes)}`),
+    ],
+    Protection: cgroup === null ? unknown : [value(protectionText(cgroup))],
+    Throttling: cgroup === null ? unknown : [value(highText(cgroup))],
+    Rereads: unknown,
+  });
+}
+
+function row(name: readonly Child[], cells: Cells): HTMLElement {
+  const cell = (column: keyof Cells): HTMLElement => {
+    const content = cells[column];
+    return content === undefined ? h('td') : h('td', h('span.label', `${column} `), ...content);
+  };
+  return h('tr', h('td', ...name), ...COLUMNS.map(cell));
+}
+
+/** undefined if there is none. */
+function protectionText({ minBytes = null, lowBytes = null }: Values): string | undefined {
+  const part = (file: string, amount: OverviewLimit): readonly string[] =>
+    amount === 0 ? [] : [`${file} ${bytes(amount)}`];
+  const parts = [...part('min', minBytes), ...part('low', lowBytes)];
+  return parts.length === 0 ? undefined : parts.join(', ');
+}
+
+/** undefined if there is none. */
+function highText({ highBytes = null }: Values): string | undefined {
+  return highBytes === 'max' ? undefined : `high ${bytes(highBytes)}`;
+}
+
+function value(text: string | undefined): HTMLElement {
+  return text === undefined ? h('span.muted', 'none') : h('span', text);
+}
+
+function note(text: string, severity: Severity): HTMLElement {
+  return h(severity === 'ok' ? 'p.note' : `p.note.toned.${severity}`, text);
 }

@@ -2,8 +2,9 @@ import type { PageSnapshot } from '#agent/model/page.ts';
 import { showDecisions, showPlan } from './actions.ts';
 import { chartPanel } from './chart.ts';
 import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';
-import { showContainers } from './containers.ts';
+import { containersPanel } from './containers.ts';
 import { byId } from './dom.ts';
+import { showMemoryQos } from './memory-qos.ts';
 import { rankingPanel } from './ranking.ts';
 import { showSummary } from './summary.ts';
 import { showTiers } from './tiers.ts';
@@ -15,9 +16,11 @@ byId('main', HTMLElement).hidden = false;
 byId('history', HTMLElement).hidden = origin.kind === 'capture';
 const showChart = origin.kind === 'capture' ? undefined : chartPanel(first);
 const showRanking = rankingPanel();
+const showContainers = containersPanel();
 const showWhatIf = whatIfPanel();
 
 function render(snapshot: PageSnapshot): void {
+  showMemoryQos(snapshot);
   showSummary(snapshot);
   showChart?.(snapshot);
   showWhatIf(snapshot);

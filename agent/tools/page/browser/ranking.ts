@@ -1,22 +1,19 @@
 import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
 import { isGrowing } from '#agent/text/highlights.ts';
 import { byId, h, key, layer, show, withAttributes } from './dom.ts';
+import { filtered, onFilterChange } from './filter.ts';
 import { bytes } from './format.ts';
 
 const FIRST_PODS = 6;
 
 /** The pods in eviction order. Returns the function that updates them. */
 export function rankingPanel(): (overview: NodeOverview) => void {
-  const filter = byId('filter', HTMLInputElement);
   const toggle = byId('all-pods', HTMLButtonElement);
   let pods: readonly OverviewPod[] = [];
   let hasVictim = false;
   let isExpanded = false;
   const render = (): void => {
-    const wanted = filter.value.trim().toLowerCase();
-    const matching = pods.filter(({ namespace, name }) =>
-      `${namespace}/${name}`.toLowerCase().includes(wanted),
-    );
+    const matching = filtered(pods);
     const scale = Math.max(...pods.map((pod) => Math.max(pod.workingSetBytes ?? 0, pod.requestBytes)));
     const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) =>
       row(pod, scale, hasVictim),
@@ -29,7 +26,7 @@ export function rankingPanel(): (overview: NodeOverview) => void {
     toggle.ariaExpanded = String(isExpanded);
     show('all-pods', isExpanded ? `Show the first ${FIRST_PODS}` : `Show all ${matching.length} pods`);
   };
-  filter.addEventListener('input', render);
+  onFilterChange(render);
   toggle.addEventListener('click', () => {
     isExpanded = !isExpanded;
     render();

@@ -191,3 +191,18 @@ it.each([160, 200])('cuts no reason off at %i columns', (columns) => {
     / lower priority than #12\n/,
   );
 });
+
+it('puts a container that rereads before one that is only throttled, and names the cause', () => {
+  const { overview } = withContainers(contentOf(['a', 'b']), 'app');
+  const strains = [
+    { stallPercent: 2 },
+    { refaultedBytesPerMinute: 300 << 20, rereadCause: 'within-request' as const },
+  ];
+  const pods = overview.pods.map((pod, index) => ({
+    ...pod,
+    containers: pod.containers?.map((one) => ({ ...one, ...strains[index] })),
+  }));
+  expect(screenOf({ overview: { ...overview, pods } }, INITIAL_VIEW)).toMatch(
+    /REREADS\/MIN +CAUSE +THROTTLED\/MIN *\n default\/b\/app +0% +300Mi +within-request +0 *\n default\/a\/app +2% +0 +- +7/,
+  );
+});

@@ -1,0 +1,48 @@
+import type { PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
+import { byId, h, show } from './dom.ts';
+
+const HEADLINES: Readonly<Record<PageMemoryQos['state'], readonly [text: string, tone: string]>> = {
+  holds: ['Protection holds', 'ok'],
+  fails: ['Protection does not hold', 'met'],
+  'dry-run': ['Dry run: nothing is enforced', ''],
+  none: ['No container is protected', ''],
+  off: ['Memory QoS is off', ''],
+  unknown: ['Whether protection holds is not known', 'near'],
+};
+
+/** The setup in force and whether it holds. It leads the page, unless a threshold is near or met, or nothing is known of it. */
+export function showMemoryQos({ memoryQos, overview }: PageSnapshot): void {
+  const card = byId('memory-qos', HTMLElement);
+  card.hidden = memoryQos === undefined;
+  const isShort = overview.signals.some(({ severity }) => severity !== 'ok');
+  putFirst(memoryQos === undefined || isShort ? 'evictions' : 'qos');
+  if (memoryQos === undefined) return;
+  const [headline, tone] = HEADLINES[memoryQos.state];
+  card.className = `card ${tone}`;
+  show(
+    'memory-qos',
+    h('h2', 'Memory QoS'),
+    h('p.victim', headline),
+    h(
+      'dl',
+      ...memoryQos.facts.flatMap(({ term, text }, index) => [
+        h('dt', index === 0 ? 'Setup' : term),
+        h('dd', text),
+      ]),
+    ),
+  );
+}
+
+/** A page that has lost its agent keeps only the setup, and makes no claim about protection. */
+export function showMemoryQosUnknown(snapshot: PageSnapshot): void {
+  const facts = snapshot.memoryQos?.facts.slice(0, 1);
+  showMemoryQos({ ...snapshot, memoryQos: facts && { state: 'unknown', facts } });
+}
+
+/** The elements are moved, so that the keyboard and a screen reader follow the same order. The sliders stay, and keep their focus. */
+function putFirst(part: 'qos' | 'evictions'): void {
+  const [qos, evictions] = [byId('qos', HTMLElement), byId('evictions', HTMLElement)];
+  const isQosFirst = qos.nextElementSibling === evictions;
+  if (part === 'qos' && !isQosFirst) evictions.before(qos);
+  if (part === 'evictions' && isQosFirst) evictions.after(qos);
+}
