@@ -1,4 +1,4 @@
-import { type MemoryUsage, wholePages } from './memory-usage.ts';
+import { type MemoryUsage, PAGE_BYTES, type Reclaims, wholePages } from './memory-usage.ts';
 
 /** One cgroup of a fake node. Its counters include those of the cgroups below it, as the kernel's do. */
 export interface FakeCgroup {
@@ -18,7 +18,6 @@ export interface FakeCgroup {
 export const LIMIT_FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
 
 const CONTROLLERS = 'cpuset cpu io memory hugetlb pids rdma misc\n';
-const EVENTS = 'low 0\nhigh 0\nmax 0\noom 0\noom_kill 0\noom_group_kill 0\n';
 const NO_PRESSURE =
   'some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n';
 
@@ -35,8 +34,8 @@ export function cgroupFiles(cgroup: FakeCgroup): ReadonlyMap<string, string> {
     ['cgroup.subtree_control', processIds.length > 0 ? '' : CONTROLLERS],
     ['cgroup.type', 'domain\n'],
     ['memory.current', `${usage.currentBytes}\n`],
-    ['memory.events', EVENTS],
-    ['memory.events.local', EVENTS],
+    ['memory.events', eventsText(usage.reclaims)],
+    ['memory.events.local', eventsText(isContainer ? usage.reclaims : undefined)],
     ['memory.high', 'max\n'],
     ['memory.low', '0\n'],
     ['memory.max', maxBytes === null ? 'max\n' : `${wholePages(maxBytes)}\n`],
@@ -53,6 +52,11 @@ export function cgroupFiles(cgroup: FakeCgroup): ReadonlyMap<string, string> {
     ['pids.current', `${tasks}\n`],
     ['pids.max', 'max\n'],
   ]);
+}
+
+function eventsText(reclaims: Reclaims | undefined): string {
+  const { highEvents = 0n, maxEvents = 0n } = reclaims ?? {};
+  return `low 0\nhigh ${highEvents}\nmax ${maxEvents}\noom 0\noom_kill 0\noom_group_kill 0\n`;
 }
 
 /** The root's files: it has neither limits nor memory.current. */
@@ -80,8 +84,6 @@ const KEYS = [
   'thp_collapse_alloc',
 ] as const;
 
-const PAGE_BYTES = 4096n;
-
 /** memory.stat of a cgroup with this usage: all keys of Linux 6.1 in the kernel's order, amounts in bytes. */
 export function memoryStatText(usage: MemoryUsage): string {
   const { anonBytes, fileBytes, inactiveFileBytes } = usage;
@@ -89,6 +91,7 @@ export function memoryStatText(usage: MemoryUsage): string {
   const reclaimable = kernel / 2n;
   const unreclaimable = kernel / 8n;
   const stacks = wholeQuarter(kernel);
+  const reclaimedPages = usage.reclaims?.pages ?? 0n;
   const values = new Map<string, bigint>([
     ['anon', anonBytes],
     ['file', fileBytes],
@@ -102,6 +105,9 @@ export function memoryStatText(usage: MemoryUsage): string {
     ['slab_reclaimable', reclaimable],
     ['slab_unreclaimable', unreclaimable],
     ['slab', reclaimable + unreclaimable],
+    ['workingset_refault_file', reclaimedPages],
+    ['pgscan', reclaimedPages],
+    ['pgsteal', reclaimedPages],
     ['pgfault', (anonBytes / PAGE_BYTES) * 3n],
     ['pgmajfault', fileBytes / (PAGE_BYTES * 64n)],
   ]);

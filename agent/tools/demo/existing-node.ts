@@ -9,9 +9,9 @@ import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import { greatest } from '#config/numbers/bytes.ts';
-import { containerCgroups } from './fake-cgroups.ts';
+import { CACHE_FILLER, containerCgroups } from './fake-cgroups.ts';
 import { FAKE_CGROUP_MOUNT } from './fake-node.ts';
-import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
+import type { MemoryUsage, Reclaims, UsageByContainer } from './memory-usage.ts';
 
 /** Each fact is undefined in a directory that has no fake node yet. */
 export function existingMachine(
@@ -21,6 +21,7 @@ export function existingMachine(
   readonly memoryCapacityBytes?: bigint;
   readonly kernelRelease?: string;
   readonly driver?: CgroupDriver;
+  readonly isFull: boolean;
 } {
   const files = diskTree(directory);
   const totalBytes = readMeminfo(files).get('MemTotal');
@@ -28,6 +29,7 @@ export function existingMachine(
     memoryCapacityBytes: totalBytes === 0n ? undefined : totalBytes,
     kernelRelease: /\S+/.exec(textOf(files, 'proc/sys/kernel/osrelease'))?.[0],
     driver: detectDriver(subtree(files, FAKE_CGROUP_MOUNT), cgroupRoot),
+    isFull: files.inodeOf(`${FAKE_CGROUP_MOUNT}/${CACHE_FILLER}`) !== undefined,
   };
 }
 
@@ -51,7 +53,17 @@ export function existingUsage(
       anonBytes,
       fileBytes,
       inactiveFileBytes,
+      reclaims: reclaimsIn(stat, textOf(cgroups, `${cgroup}/memory.events`)),
     });
   }
   return usage;
+}
+
+/** A running agent would take counters that fall back to 0 for a new container. */
+function reclaimsIn(stat: string, events: string): Reclaims {
+  return {
+    pages: flatKeyedValue(stat, 'pgsteal') ?? 0n,
+    highEvents: flatKeyedValue(events, 'high') ?? 0n,
+    maxEvents: flatKeyedValue(events, 'max') ?? 0n,
+  };
 }

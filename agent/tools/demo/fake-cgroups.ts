@@ -7,10 +7,10 @@ import { withParents } from '#agent/text/paths.ts';
 import { compareBytewise } from '#cgroup/byte-order.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
-import { KIB, MIB } from '#config/numbers/bytes.ts';
+import { greatest, KIB, MIB } from '#config/numbers/bytes.ts';
 import type { FakeCgroup } from './cgroup-files.ts';
 import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
-import { addUsage, NO_USAGE, plausibleUsage, usageOf } from './memory-usage.ts';
+import { addUsage, NO_USAGE, plausibleUsage, usageOf, wholePages } from './memory-usage.ts';
 
 /** What the cgroups of a fake node are made from. */
 export interface FakeCgroupInputs {
@@ -23,7 +23,12 @@ export interface FakeCgroupInputs {
   readonly kubepodsMaxBytes: bigint;
   /** memory.max of the reserved cgroups by their paths. */
   readonly reserved: ReadonlyMap<string, bigint>;
+  /** Idle page cache fills the node up to this usage. */
+  readonly filledToBytes?: bigint;
 }
+
+/** Holds the page cache of a full node, as a login session does that has copied large files. Nothing protects it. */
+export const CACHE_FILLER = 'user.slice/session-1.scope';
 
 const FIRST_PROCESS_ID = 2001;
 
@@ -59,6 +64,11 @@ export function fakeCgroups(inputs: FakeCgroupInputs): readonly FakeCgroup[] {
     if (!isFinished(pod)) {
       addPod(tree, pod, inputs);
     }
+  }
+  if (inputs.filledToBytes !== undefined) {
+    const bytes = wholePages(greatest(0n, inputs.filledToBytes - rootUsage(tree.cgroups()).currentBytes));
+    const usage = { currentBytes: bytes, anonBytes: 0n, fileBytes: bytes, inactiveFileBytes: bytes };
+    tree.addLeaf({ cgroup: CACHE_FILLER, usage, maxBytes: null, isContainer: false });
   }
   return tree.cgroups();
 }

@@ -1,6 +1,8 @@
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import type { Lru } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { LRU_FILE } from '#agent/observe/node/lru.ts';
 import { FAKE_MARKER, PODS_FILE } from '#agent/observe/node/root.ts';
 import { podListText } from '#agent/report/trace/pod-document.ts';
 import { makeDirectories } from '#cgroup/disk/directories.ts';
@@ -28,6 +30,10 @@ export interface FakeNodeInputs {
   readonly usage: UsageByContainer;
   readonly memoryCapacityBytes: bigint;
   readonly kernelRelease: string;
+  /** Absent: an existing node keeps its LRU, and a new one does not tell. */
+  readonly lru?: Lru;
+  /** Page cache takes nearly all the memory that is left. */
+  readonly isFull?: boolean;
 }
 
 /** The path of the fake node's KubeletConfiguration, the same as on a real node. */
@@ -40,6 +46,8 @@ const MARKER_TEXT =
   'This folder is a fake node, built by nodeqos fake-tree. No process of this machine is in it.\n';
 /** Tasks outside pods: kernel threads and system services. */
 const OTHER_TASKS = 214;
+/** A full node has this share of its memory free, a little above where kswapd stops. */
+const FULL_NODE_FREE_DIVISOR = 200n;
 
 export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
   const { layout, memoryCapacityBytes } = inputs;
@@ -51,6 +59,8 @@ export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
     usage: inputs.usage,
     kubepodsMaxBytes: kubelet.enforceNodeAllocatable.includes('pods') ? allocatable : memoryCapacityBytes,
     reserved: new Map(reservedCgroups(kubelet, layout).map(({ cgroup, bytes }) => [cgroup, bytes])),
+    filledToBytes:
+      inputs.isFull === true ? memoryCapacityBytes - memoryCapacityBytes / FULL_NODE_FREE_DIVISOR : undefined,
   });
 }
 
@@ -70,6 +80,7 @@ export function fakeNodeFiles(inputs: FakeNodeInputs): ReadonlyMap<string, strin
   if (inputs.kubeletText !== undefined) {
     files.set(KUBELET_FILE, inputs.kubeletText);
   }
+  if (inputs.lru !== undefined) files.set(LRU_FILE, inputs.lru === 'classic' ? '0x0000\n' : '0x0007\n');
   addAll(files, FAKE_CGROUP_MOUNT, rootCgroupFiles(usage));
   for (const cgroup of cgroups) {
     addAll(files, `${FAKE_CGROUP_MOUNT}/${cgroup.cgroup}`, cgroupFiles(cgroup));

@@ -7,6 +7,7 @@ import { memoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { smallCapacityWarnings } from '#agent/inputs/machine.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
+import type { Lru } from '#agent/model/node.ts';
 import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
@@ -38,6 +39,7 @@ import {
 } from './fake-node.ts';
 import { containerNamed, growUntilEviction } from './grow.ts';
 import { readUsage, type UsageByContainer, usageKeyRemedy } from './memory-usage.ts';
+import { rereadersOf, rereadUntilStopped } from './reread.ts';
 import { SimulatedKernel } from './simulated-kernel.ts';
 
 export const fakeTreeCommand = defineCommand({
@@ -85,7 +87,26 @@ export const fakeTreeCommand = defineCommand({
       describe:
         'Start or stop a pretend kubelet, which evicts nothing [default: as it is; a new node has none]',
     },
-    kernel: { type: 'string', requiresArg: true, describe: 'Kernel release to report [default: 6.1.0]' },
+    kernel: {
+      type: 'string',
+      requiresArg: true,
+      describe: 'Kernel release to report [default: 6.1.0, or 6.12.0 with the multi-generational LRU]',
+    },
+    lru: {
+      choices: ['classic', 'multi-generational'],
+      requiresArg: true,
+      describe: "The kernel's LRU [default: as it is; a new node does not tell]",
+    },
+    full: {
+      type: 'boolean',
+      describe: 'Fill the free memory with idle page cache; --no-full frees it [default: as it is]',
+    },
+    reread: {
+      type: 'string',
+      requiresArg: true,
+      describe:
+        'Let pods reread page cache until you stop it: POD=CAUSE,... with limit, throttled, within-request or beyond-request',
+    },
     grow: {
       type: 'string',
       requiresArg: true,
@@ -97,7 +118,9 @@ export const fakeTreeCommand = defineCommand({
       describe: 'Node to select if the pods are on several nodes',
     },
   },
-  run: async ({ memoryCapacity, grow, ...params }, io) => {
+  run: async ({ memoryCapacity, grow, reread, ...params }, io) => {
+    if (grow !== undefined && reread !== undefined)
+      throw new Failure(EXIT.usage, '--grow cannot be combined with --reread; give one of them');
     const { pods, dir } = params;
     const memoryCapacityBytes = memoryCapacity === undefined ? undefined : capacityOf(memoryCapacity);
     const node = buildFakeTree({ ...params, memoryCapacityBytes }, io);
@@ -105,15 +128,10 @@ export const fakeTreeCommand = defineCommand({
       io.warn(
         'dir: reads one static pod from each file, and those are never evicted; for ordinary pods, leave out dir:',
       );
-    if (grow !== undefined) {
-      const container = containerNamed(grow, node);
-      io.flushWarnings?.();
-      io.signals?.catch();
-      await growUntilEviction(new SimulatedKernel(dir, node), container, io, systemClock).catch(
-        (error: unknown) => {
-          throw writeFailure(dir, error);
-        },
-      );
+    if (grow !== undefined || reread !== undefined) {
+      await simulate({ dir, grow, reread }, node, io).catch((error: unknown) => {
+        throw writeFailure(dir, error);
+      });
       return EXIT.ok;
     }
     // The IDs in this file match the cgroup names.
@@ -127,6 +145,22 @@ export const fakeTreeCommand = defineCommand({
     return EXIT.ok;
   },
 });
+
+/** Plays the kernel for `--grow` or `--reread`. Throws Failure and system errors. */
+async function simulate(
+  { dir, grow, reread }: { readonly dir: string; readonly grow?: string; readonly reread?: string },
+  node: FakeNodeInputs,
+  io: Io,
+): Promise<void> {
+  const kernel = new SimulatedKernel(dir, node);
+  const growing = grow === undefined ? undefined : containerNamed(grow, node);
+  const rereaders = reread === undefined ? [] : rereadersOf(reread, node, kernel);
+  io.flushWarnings?.();
+  io.signals?.catch();
+  await (growing === undefined
+    ? rereadUntilStopped(kernel, rereaders, io, systemClock)
+    : growUntilEviction(kernel, growing, io, systemClock));
+}
 
 function copiesText({ dir, pods, kubeletConfig }: FakeTreeParams): string {
   const copies = [
@@ -168,6 +202,8 @@ interface FakeTreeParams {
   readonly kubeletConfig?: string;
   readonly kubeletState?: 'running' | 'stopped';
   readonly kernel?: string;
+  readonly lru?: Lru;
+  readonly full?: boolean;
   readonly nodeName?: string;
 }
 
@@ -234,15 +270,24 @@ function machineOf(
   params: FakeTreeParams,
   directory: string,
   kubelet: KubeletSettings,
-): Pick<FakeNodeInputs, 'layout' | 'memoryCapacityBytes' | 'kernelRelease'> {
+): Pick<FakeNodeInputs, 'layout' | 'memoryCapacityBytes' | 'kernelRelease' | 'lru' | 'isFull'> {
   const existing = existingMachine(directory, kubelet.cgroupRoot);
   const isNewlyStated = kubelet.cgroupDriverStated && (params.kubeletConfig ?? params.pods) !== undefined;
   const driver = params.driver ?? (isNewlyStated ? kubelet.cgroupDriver : existing.driver);
   return {
     layout: cgroupLayout(driver ?? 'systemd', kubelet.cgroupRoot),
     memoryCapacityBytes: params.memoryCapacityBytes ?? existing.memoryCapacityBytes ?? 16n * GIB,
-    kernelRelease: params.kernel ?? existing.kernelRelease ?? '6.1.0',
+    kernelRelease: params.kernel ?? kernelFor(params.lru, existing.kernelRelease),
+    lru: params.lru,
+    isFull: params.full ?? existing.isFull,
   };
+}
+
+const DEFAULT_KERNEL = '6.1.0';
+
+/** The multi-generational LRU of the default kernel still honours memory.low, so no memory would be kept free. */
+function kernelFor(lru: Lru | undefined, existing = DEFAULT_KERNEL): string {
+  return lru === 'multi-generational' && existing === DEFAULT_KERNEL ? '6.12.0' : existing;
 }
 
 function stateOf(directory: string, name: string): TargetState {

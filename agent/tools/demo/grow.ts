@@ -17,7 +17,7 @@ const GROWTH_SECONDS = 12;
 const PATIENCE_SECONDS = 3;
 
 /** Resolves `NAMESPACE/POD/CONTAINER`, or `[NAMESPACE/]POD` to the pod's first regular container. Throws Failure 65. */
-export function containerNamed(name: string, { running, layout }: FakeNodeInputs): string {
+export function containerNamed(name: string, { running, layout }: FakeNodeInputs, option = '--grow'): string {
   const containers = [...containerCgroups(running, layout).keys()];
   if (containers.includes(name)) return name;
   const pods = running.filter((pod) => pod.name === name || podName(pod) === name);
@@ -31,7 +31,7 @@ export function containerNamed(name: string, { running, layout }: FakeNodeInputs
     pods.length > 1
       ? `several pods have that name; give one of ${pods.map(podName).join(', ')}`
       : 'no such pod runs on the fake node; nodeqos rank lists its pods, and --pods brings back an evicted one';
-  throw new Failure(EXIT.badData, `--grow ${name}: ${why}`);
+  throw new Failure(EXIT.badData, `${option} ${name}: ${why}`);
 }
 
 /** Lets the container grow until a pod is evicted. If none is, the container gets its former usage back. Throws system errors. */

@@ -18,6 +18,17 @@ export interface MemoryUsage {
   readonly anonBytes: bigint;
   readonly fileBytes: bigint;
   readonly inactiveFileBytes: bigint;
+  /** Absent if nothing was ever reclaimed from it. */
+  readonly reclaims?: Reclaims;
+}
+
+/** The kernel's counters of reclaim. */
+export interface Reclaims {
+  /** pgsteal and workingset_refault_file: every page that is reclaimed is read again. */
+  readonly pages: bigint;
+  /** The counters `high` and `max` of memory.events. */
+  readonly highEvents: bigint;
+  readonly maxEvents: bigint;
 }
 
 export const NO_USAGE: MemoryUsage = {
@@ -27,7 +38,7 @@ export const NO_USAGE: MemoryUsage = {
   inactiveFileBytes: 0n,
 };
 
-const PAGE_BYTES = 4096n;
+export const PAGE_BYTES = 4096n;
 
 /** The sum, as a parent's counters include its children's. */
 export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
@@ -36,6 +47,16 @@ export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
     anonBytes: a.anonBytes + b.anonBytes,
     fileBytes: a.fileBytes + b.fileBytes,
     inactiveFileBytes: a.inactiveFileBytes + b.inactiveFileBytes,
+    reclaims: addReclaims(a.reclaims, b.reclaims),
+  };
+}
+
+function addReclaims(a: Reclaims | undefined, b: Reclaims | undefined): Reclaims | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return {
+    pages: a.pages + b.pages,
+    highEvents: a.highEvents + b.highEvents,
+    maxEvents: a.maxEvents + b.maxEvents,
   };
 }
 

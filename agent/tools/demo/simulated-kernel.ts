@@ -8,6 +8,7 @@ import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { withParents } from '#agent/text/paths.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { containerCgroups, rootUsage } from './fake-cgroups.ts';
 import {
@@ -65,6 +66,11 @@ export class SimulatedKernel {
     const sharedBytes = least(this.availableBytes, ...headroomUnder([this.#node.layout.kubepods]));
     const bytes = least(sharedBytes, ...headroomUnder(paths));
     return { bytes: wholePages(greatest(bytes, 0n)), isOwnLimit: bytes < sharedBytes };
+  }
+
+  /** The limit in one of a container's files; undefined if it is `max`. */
+  limitOf(container: string, file: 'memory.high' | 'memory.max'): bigint | undefined {
+    return parseCounter(textOf(this.#cgroups, `${this.#containers.get(container) ?? ''}/${file}`));
   }
 
   /** Adds anonymous memory, as far as there is room and the container is not frozen. Returns whether it grew. */
