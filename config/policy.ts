@@ -167,13 +167,19 @@ export function liftsThrottles(
   return mode === 'enforce' && (profile === 'protect' || protection === 'safe');
 }
 
+/** Whether the settings give containers any swap, apart from overrides. */
+export function podsMaySwap(kubelet: KubeletSettings, { swap }: NodeQosSettings['memoryQos']): boolean {
+  return swap === undefined ? kubelet.podsMaySwap === true : swap !== 'NoSwap';
+}
+
 /** Whether `protect` would evict a pod that the kernel is about to swap out. */
 export function ignoresUsableSwap(
   kubelet: KubeletSettings,
   { profile, eviction, memoryQos }: NodeQosSettings,
 ): boolean {
-  const maySwap = memoryQos.swap === undefined ? kubelet.podsMaySwap === true : memoryQos.swap !== 'NoSwap';
-  return maySwap && profile === 'protect' && eviction.enabled && eviction.swap !== 'count';
+  return (
+    podsMaySwap(kubelet, memoryQos) && profile === 'protect' && eviction.enabled && eviction.swap !== 'count'
+  );
 }
 
 /** The thresholds in force on a node. */

@@ -102,7 +102,7 @@ export class Relief {
     const to = sample && relievedStart(sample, planned, temporary.raisedFromBytes(cgroup) !== undefined);
     if (sample === undefined || to === undefined) return undefined;
     const reason = wouldStall(sample.neededBytes, planned)
-      ? `relieved: it would stall under the planned value of ${humanLimit(planned)}`
+      ? `relieved: it could stall under the planned value of ${humanLimit(planned)}`
       : `still relieved: the planned value is now ${humanLimit(planned)}`;
     return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
   }

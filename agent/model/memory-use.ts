@@ -6,6 +6,8 @@ export interface MemoryUse {
   readonly neededBytes?: bigint;
   /** Set if it may need more than `neededBytes`. */
   readonly neededAtMostBytes?: bigint;
+  /** Its inactive page cache, which reclaim takes first; absent if that is not known. */
+  readonly inactiveFileBytes?: bigint;
 }
 
 /** From a /stats/summary: by a pod's cgroup UID, then by container name, with null for the pod itself. */

@@ -1,4 +1,4 @@
-import { greatest } from '#config/numbers/bytes.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
 import { flatKeyedValue } from '../tree/parse.ts';
 
 /**
@@ -19,6 +19,16 @@ export function neededBytes(currentBytes: bigint | undefined, memoryStat: string
   const mapped = greatest(0n, (bytes('file_mapped') ?? 0n) - (bytes('shmem') ?? 0n));
   const spare = greatest(0n, active + inactive - mapped) + (bytes('slab_reclaimable') ?? 0n);
   return greatest(0n, currentBytes - spare);
+}
+
+/**
+ * The least that a cgroup needs, which is below `neededBytes` if mapped files are inactive: the kernel does not say whether the
+ * program still uses those.
+ */
+export function leastNeededBytes(currentBytes: bigint, memoryStat: string): bigint {
+  const bytes = (key: string): bigint => flatKeyedValue(memoryStat, key) ?? 0n;
+  const withoutInactive = greatest(0n, currentBytes - bytes('inactive_file') - bytes('slab_reclaimable'));
+  return least(withoutInactive, neededBytes(currentBytes, memoryStat) ?? currentBytes);
 }
 
 /** Whether a cgroup that needs this much would sleep or thrash under this memory.high, rather than lose idle page cache. */

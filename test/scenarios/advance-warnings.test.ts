@@ -97,7 +97,7 @@ describe('on a node', () => {
   default/mapped (app) would stall: its memory.current is 1200Mi, of which it cannot give up 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
   default/over (app) would stall: its memory.current is 1110Mi, of which it cannot give up 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
   default/tight (app) would stall: its memory.current is 980Mi, of which it cannot give up 980Mi, which leaves it no room to work under a memory.high of 1000Mi
-  default/cache (app) would only lose idle page cache: its memory.current is 1200Mi, of which it cannot give up 200Mi under a memory.high of 1000Mi
+  default/cache (app) would lose 200Mi of page cache, and may have to reread 200Mi of it: its memory.current is 1200Mi, of which it cannot give up 200Mi under a memory.high of 1000Mi
 1 container would be near memory.high, at 90% or more:
   default/near (app) is close to being throttled: its memory.current is 900Mi, of which it cannot give up 900Mi under a memory.high of 1000Mi
 1 container would stay below memory.high: default/idle (app).
@@ -117,11 +117,55 @@ Under nodeqos run none of them stalls: it gives such a container a higher memory
     const { stdout } = await run('fleet', node.root, '--writes', ...FACTOR);
     expect(stdout).toMatch(/ 7 +4\? /);
     expect(stdout).toMatch(/default\/over\/app +memory.high +max +1000Mi +1110Mi \(111%\)/);
-    expect(stdout).toContain('\n  default/over (app) on n1 would stall');
+    expect(stdout).toContain('\n  default/over (app) on n1 needs relief');
+    expect(stdout).not.toContain('would stall');
     expect(outcomes(await node.ask('explain', 'cache', ...FACTOR))).toEqual(['cache loses-cache']);
     expect((await node.run('explain', 'cache', ...FACTOR)).stdout).toMatch(
-      /^ {2}Container app would only lose idle page cache/m,
+      /^ {2}Container app would lose 200Mi of page cache/m,
     );
+  });
+
+  it.each([
+    ['enough inactive page cache', 300, 0, 'would lose 200Mi of page cache, all of it inactive:'],
+    [
+      'too little inactive page cache',
+      30,
+      0,
+      'would lose 200Mi of page cache, and may have to reread 170Mi of it:',
+    ],
+    [
+      'inactive mapped files',
+      800,
+      950,
+      'may stall: its memory.current is 1200Mi, of which it cannot give up at least 400Mi',
+    ],
+  ])('plan says what a container with %s has to expect', async (_, inactive, mapped, sentence) => {
+    const node = await busyNode();
+    const stat = { anon: 200, active_file: 1000 - inactive, inactive_file: inactive, file_mapped: mapped };
+    node.edit(fileOf('cache', 'memory.stat'), () =>
+      Object.entries(stat)
+        .map(([key, mib]) => `${key} ${mib * MI}\n`)
+        .join(''),
+    );
+    expect((await node.run('plan', ...FACTOR)).stdout).toContain(`default/cache (app) ${sentence}`);
+  });
+
+  it('fleet says that a container would stall on a node whose relief is turned off', async () => {
+    const node = await busyNode();
+    const own = {
+      apiVersion: 'nodeqos.dev/v1alpha1',
+      kind: 'NodeQosConfiguration',
+      stuckContainers: { mode: 'disabled' },
+    };
+    const { stdout } = await run(
+      'fleet',
+      node.root,
+      '--writes',
+      '--config',
+      node.json('own.json', own),
+      ...FACTOR,
+    );
+    expect(stdout).toContain('default/over (app) on n1 would stall');
   });
 
   it('run relieves those of which plan says that they would stall', async () => {

@@ -1,9 +1,9 @@
 import type { MemoryUse } from '#agent/model/memory-use.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
+import { leastNeededBytes, neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { parseCounter } from '#cgroup/tree/parse.ts';
+import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import { stoppedContainerTest } from './skipped-containers.ts';
@@ -69,10 +69,16 @@ function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | unde
   const text = (file: string): string => (tree === undefined ? '' : textOf(tree, `${cgroup}/${file}`));
   const usedBytes = parseCounter(text('memory.current'));
   if (usedBytes === undefined) return undefined;
-  const needed = neededBytes(usedBytes, text('memory.stat'));
-  return needed === undefined
-    ? { usedBytes, neededAtMostBytes: usedBytes }
-    : { usedBytes, neededBytes: needed };
+  const stat = text('memory.stat');
+  const needed = neededBytes(usedBytes, stat);
+  if (needed === undefined) return { usedBytes, neededAtMostBytes: usedBytes };
+  const least = leastNeededBytes(usedBytes, stat);
+  return {
+    usedBytes,
+    neededBytes: least,
+    ...(least < needed && { neededAtMostBytes: needed }),
+    inactiveFileBytes: flatKeyedValue(stat, 'inactive_file'),
+  };
 }
 
 function outcomeOf(use: MemoryUse | undefined, highBytes: bigint): ThrottlingOutcome {

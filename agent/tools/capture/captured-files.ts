@@ -69,6 +69,9 @@ export const CAPTURED_CGROUP_FILES = [
   'pids.current',
 ] as const;
 
+/** Of these only the presence is captured, on kubepods, since `doctor` cannot tell it from the release of a kernel with backports. */
+const CONTROL_FILES = ['cgroup.freeze', 'cgroup.kill', 'memory.reclaim'];
+
 /** Enough for a container with a nested cgroup. A bound is needed, since a workload can nest without limit. */
 const MAX_DEPTH = 12;
 
@@ -99,6 +102,9 @@ export function captureCgroups(
   for (const { ancestors, kubepods } of layouts) {
     for (const ancestor of ancestors) copy(ancestor, 1);
     copy(kubepods, MAX_DEPTH);
+    const listing = cgroups.readDirectory(kubepods);
+    for (const file of listing.kind === 'read' ? listing.files : [])
+      if (CONTROL_FILES.includes(file)) captured.add(`${CAPTURED_CGROUPS}/${kubepods}/${file}`, '');
   }
   const stray = findStrayProcesses(cgroups)?.cgroup;
   for (const cgroup of stray === undefined ? reserved : [...reserved, stray]) copy(cgroup, 0);

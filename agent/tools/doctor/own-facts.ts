@@ -12,7 +12,7 @@ import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
-import { ignoresUsableSwap, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { ignoresUsableSwap, memoryQosPolicy, podsMaySwap, protectsRequests } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { findRunningAgent } from '../shared/running-agent.ts';
 import { hasUnattendedValues } from '../shared/unattended.ts';
@@ -53,6 +53,7 @@ export async function ownFacts(
     policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy) },
     lruLeak: lruLeak({ machine, policy, isUnattended: hasUnattendedValues(context, running) }),
     areServicesProtected: areServicesProtected(context),
+    podsMaySwap: podsMaySwap(kubelet, nodeqos.memoryQos),
     ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),
     memoryRoom: hidden && memoryHeadroom(thresholds, hidden, nodeqos.eviction),
     signals: {

@@ -12,8 +12,13 @@ import { counted, preciseBytes } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { Warning } from '#cgroup/warning.ts';
 
-/** A cgroup with its throttling outlook, and its node if several nodes are shown. */
-type Located = ThrottledCgroup & { readonly node?: string };
+/** A cgroup with its throttling outlook. */
+interface Located extends ThrottledCgroup {
+  /** Set if several nodes are shown. */
+  readonly node?: string;
+  /** The outlook is for an agent that relieves it, and may have done so already. */
+  readonly hasRelief?: boolean;
+}
 
 const REMEDY = 'raise its limit, remove the throttling factor, or leave memory.high to nodeqos run';
 
@@ -95,7 +100,7 @@ function reliefText(relief: boolean): string {
 }
 
 /** The predicate of a sentence about a container. */
-function outlookText(one: ThrottledCgroup): string {
+function outlookText(one: Located): string {
   const { outcome, usedBytes, neededBytes, neededAtMostBytes, highBytes } = one;
   const high = `a memory.high of ${preciseBytes(highBytes)}`;
   if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
@@ -103,21 +108,31 @@ function outlookText(one: ThrottledCgroup): string {
   const needs =
     neededBytes === undefined ? '' : `, of which it cannot give up ${atLeast}${preciseBytes(neededBytes)}`;
   const uses = `its memory.current is ${preciseBytes(usedBytes)}${needs}`;
+  const [stalls, mayStall] =
+    one.hasRelief === true ? ['needs relief', 'may need relief'] : ['would stall', 'may stall'];
   switch (outcome) {
     case 'stalls':
       return (neededBytes ?? 0n) > highBytes
-        ? `would stall: ${uses}, so it cannot reclaim its way below ${high}`
-        : `would stall: ${uses}, which leaves it no room to work under ${high}`;
+        ? `${stalls}: ${uses}, so it cannot reclaim its way below ${high}`
+        : `${stalls}: ${uses}, which leaves it no room to work under ${high}`;
     case 'may-stall':
-      return `may stall: ${uses} under ${high}, and how much of it is idle page cache is not known`;
+      return `${mayStall}: ${uses} under ${high}, and how much of it is idle page cache is not known`;
     case 'loses-cache':
-      return `would only lose idle page cache: ${uses} under ${high}`;
+      return `${cacheLossText(usedBytes - highBytes, one.inactiveFileBytes)}: ${uses} under ${high}`;
     case 'near':
       return `is close to being throttled: ${uses} under ${high}`;
     case 'clear':
     case 'unknown':
       return `would not be throttled: ${uses} under ${high}`;
   }
+}
+
+/** Reclaim takes inactive page cache first. Whatever else has to go, the container has used lately. */
+function cacheLossText(lostBytes: bigint, inactiveBytes = 0n): string {
+  const lost = `would lose ${preciseBytes(lostBytes)} of page cache`;
+  return inactiveBytes >= lostBytes
+    ? `${lost}, all of it inactive`
+    : `${lost}, and may have to reread ${preciseBytes(lostBytes - inactiveBytes)} of it`;
 }
 
 function nameOf(one: Located): string {

@@ -49,6 +49,7 @@ function memoryUse(memory: PlainRecord | undefined): MemoryUse | undefined {
     usedBytes,
     ...(anonymous === undefined || anonymous === 0n ? {} : { neededBytes: anonymous }),
     neededAtMostBytes: workingSet ?? usedBytes,
+    ...(workingSet !== undefined && workingSet < usedBytes && { inactiveFileBytes: usedBytes - workingSet }),
   };
 }
 

@@ -250,7 +250,7 @@ describe.concurrent('run that is told to read its configuration again', () => {
           .records('write')
           .filter(({ cgroup }) => cgroup === ORDERS.leaf)
           .map(({ reason }) => reason),
-      ).toContain('relieved: it would stall under the planned value of 640Mi');
+      ).toContain('relieved: it could stall under the planned value of 640Mi');
       expect(on.kernel.killed).toEqual([]);
       // Half an edit is no configuration: the kubelet's is as closely looked at as nodeqos' own.
       const refused = await reloaded(on, agent, false, () =>

@@ -168,6 +168,7 @@ const throttling = fields({
       usedBytes: bytes.optional(),
       neededBytes: bytes.optional(),
       neededAtMostBytes: bytes.optional(),
+      inactiveFileBytes: bytes.optional(),
       outcome: z.enum(['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown']),
     }),
   ),

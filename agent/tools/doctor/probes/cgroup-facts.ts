@@ -84,14 +84,14 @@ function wordsOf(tree: FileTree, path: string): readonly string[] | undefined {
   return read.kind === 'read' ? read.text.split(/\s+/).filter((word) => word !== '') : undefined;
 }
 
-/** Checked in kubepods, or any other non-root cgroup. Unknown for a capture, which omits some cgroup files. */
+/** Checked in kubepods, or any other non-root cgroup. A capture without cgroup.freeze is from a release that omitted these files. */
 function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts['files'] {
-  if (capture !== undefined) return {};
   const here = cgroups.readDirectory(kubepods);
   const top = here.kind === 'read' ? undefined : cgroups.readDirectory('');
   const [first] = top?.kind === 'read' ? top.directories : [];
   const listed = here.kind === 'read' || first === undefined ? here : cgroups.readDirectory(first);
   if (listed.kind !== 'read' || listed.files.length === 0) return {};
+  if (capture !== undefined && !listed.files.includes('cgroup.freeze')) return {};
   return Object.fromEntries(NEWER_FILES.map(({ file }) => [file, listed.files.includes(file)]));
 }
 

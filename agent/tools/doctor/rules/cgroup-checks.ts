@@ -231,7 +231,7 @@ export const NEWER_FILES = [
   },
 ] as const;
 
-/** Captures omit write-only files, so the kernel version is the fallback. */
+/** Where no cgroup shows it, a kernel's version can vouch for a file but not rule it out, since distributions backport them. */
 function fileCheck(
   { file, since, consequence }: (typeof NEWER_FILES)[number],
   { files }: CgroupFacts,
@@ -239,18 +239,19 @@ function fileCheck(
 ): DoctorCheck {
   const subject: Subject = { id: file.replace('.', '-'), group, title: file };
   const sinceText = since.join('.');
-  const advice = { consequence, remedy: `use kernel ${sinceText} or newer` };
+  const isNewEnough = version !== undefined && isAtLeast(version, since);
   if (files[file] === true) return ok(subject, 'there');
-  if (files[file] === false) return problem(subject, 'missing', 'not there', advice);
-  if (version === undefined) {
-    return problem(subject, 'not-known', 'no cgroup to inspect', {
-      consequence,
-      remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
-    });
+  if (files[file] === false) {
+    const remedy = isNewEnough
+      ? 'this kernel should have it, so check that the cgroup mount is the real one, and that the memory controller is enabled'
+      : `use kernel ${sinceText} or newer`;
+    return problem(subject, 'missing', 'not there', { consequence, remedy });
   }
-  return isAtLeast(version, since)
-    ? ok(subject, `this kernel has it (from ${sinceText})`)
-    : problem(subject, 'missing', `this kernel does not have it (from ${sinceText})`, advice);
+  if (isNewEnough) return ok(subject, `this kernel has it (from ${sinceText})`);
+  return problem(subject, 'not-known', 'no cgroup to inspect', {
+    consequence,
+    remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
+  });
 }
 
 /** Warns if an ancestor of kubepods limits its protection. Most nodes have no such ancestor, and get no check. */

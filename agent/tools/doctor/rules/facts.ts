@@ -251,6 +251,8 @@ export interface NodeqosFacts {
   readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
+  /** The settings give containers swap. */
+  readonly podsMaySwap?: boolean;
   /** Pods may swap, and `protect` does not count that. */
   readonly ignoresUsableSwap?: boolean;
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */

@@ -34,7 +34,7 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
     ...containerChecks(kernel, own),
     pageSizeCheck(kernel),
     ...lruChecks(kernel, own),
-    swapCheck(kernel, own.ignoresUsableSwap === true),
+    swapCheck(kernel, own),
     pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
   ];
 }
@@ -130,7 +130,7 @@ function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly D
   ];
 }
 
-function swapCheck({ swapTotalBytes }: KernelFacts, isIgnored: boolean): DoctorCheck {
+function swapCheck({ swapTotalBytes }: KernelFacts, own: NodeqosFacts): DoctorCheck {
   if (swapTotalBytes === undefined) {
     return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
       consequence:
@@ -138,7 +138,7 @@ function swapCheck({ swapTotalBytes }: KernelFacts, isIgnored: boolean): DoctorC
       remedy: 'look at SwapTotal in /proc/meminfo on the node',
     });
   }
-  if (swapTotalBytes > 0n && isIgnored) {
+  if (swapTotalBytes > 0n && own.ignoresUsableSwap === true) {
     return problem(
       SWAP,
       'warning',
@@ -149,9 +149,12 @@ function swapCheck({ swapTotalBytes }: KernelFacts, isIgnored: boolean): DoctorC
       },
     );
   }
-  return swapTotalBytes === 0n
-    ? ok(SWAP, 'none: memory.high reclaims page cache, and throttles a process that has none')
-    : ok(SWAP, `${humanBytes(swapTotalBytes)}: memory.high moves anonymous memory there`);
+  const withoutSwap = 'memory.high reclaims page cache, and throttles a process that has none';
+  if (swapTotalBytes === 0n) return ok(SWAP, `none: ${withoutSwap}`);
+  const size = humanBytes(swapTotalBytes);
+  return own.podsMaySwap === true
+    ? ok(SWAP, `${size}: memory.high moves anonymous memory there, in the containers that may swap`)
+    : ok(SWAP, `${size}, which NoSwap keeps from pods: ${withoutSwap}`);
 }
 
 function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {

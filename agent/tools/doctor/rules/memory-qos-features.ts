@@ -92,7 +92,7 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
     return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
   }
-  return kernel.swapTotalBytes === 0n
+  return kernel.swapTotalBytes === 0n || own.podsMaySwap !== true
     ? yes(THROTTLING, 'without swap it reclaims page cache, and throttles a process that has none')
     : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }

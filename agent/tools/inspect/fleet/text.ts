@@ -78,7 +78,9 @@ function evictionNotes(nodes: readonly ReadNode[]): readonly string[] {
 
 function throttlingVerdict(nodes: readonly ReadNode[]): readonly string[] {
   const cgroups = nodes
-    .flatMap(({ name, memoryQos }) => memoryQos.throttling.cgroups.map((one) => ({ ...one, node: name })))
+    .flatMap(({ name, memoryQos: { throttling } }) =>
+      throttling.cgroups.map((one) => ({ ...one, node: name, hasRelief: throttling.relief })),
+    )
     .sort(worstOutcomeFirst);
   // Relief is promised only if every node that needs it has it.
   const relief = nodes.every(

@@ -268,7 +268,7 @@ describe('the cgroup v2 checks', () => {
     [
       'no cgroup.kill',
       'cgroup-kill',
-      { cgroup: { files: { 'cgroup.kill': false } } },
+      { kernel: { release: '5.1.0' }, cgroup: { files: { 'cgroup.kill': false } } },
       'missing: not there | without it a pod is killed by signalling each of its processes, which a fork can escape | use kernel 5.14 or newer',
     ],
     [
@@ -278,10 +278,10 @@ describe('the cgroup v2 checks', () => {
       'ok: this kernel has it (from 5.14)',
     ],
     [
-      'no cgroup.kill by the version',
+      'a kernel that has cgroup.kill only as a backport',
       'cgroup-kill',
       { kernel: { release: '5.13.9' }, cgroup: { files: {} } },
-      'missing: this kernel does not have it (from 5.14) | without it a pod is killed by signalling each of its processes, which a fork can escape | use kernel 5.14 or newer',
+      'not-known: no cgroup to inspect | without it a pod is killed by signalling each of its processes, which a fork can escape | look at cgroup.kill of any cgroup on the node; kernel 5.14 or newer has it',
     ],
     [
       'no cgroup to inspect and an unknown kernel',
@@ -292,7 +292,7 @@ describe('the cgroup v2 checks', () => {
     [
       'no cgroup.freeze',
       'cgroup-freeze',
-      { cgroup: { files: { 'cgroup.freeze': false } } },
+      { kernel: { release: '5.1.0' }, cgroup: { files: { 'cgroup.freeze': false } } },
       'missing: not there | without it a pod that leaks fast keeps growing while its eviction is requested | use kernel 5.2 or newer',
     ],
     [
@@ -304,19 +304,25 @@ describe('the cgroup v2 checks', () => {
     [
       'no memory.reclaim',
       'memory-reclaim',
-      { cgroup: { files: { 'memory.reclaim': false } } },
+      { kernel: { release: '5.1.0' }, cgroup: { files: { 'memory.reclaim': false } } },
       'missing: not there | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
     ],
     [
-      'no memory.reclaim by the version',
+      'a kernel that has memory.reclaim only as a backport',
       'memory-reclaim',
       { kernel: { release: '5.18.0' }, cgroup: { files: {} } },
-      'missing: this kernel does not have it (from 5.19) | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | use kernel 5.19 or newer',
+      'not-known: no cgroup to inspect | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | look at memory.reclaim of any cgroup on the node; kernel 5.19 or newer has it',
+    ],
+    [
+      'no memory.reclaim on a kernel that is new enough',
+      'memory-reclaim',
+      { cgroup: { files: { 'memory.reclaim': false } } },
+      'missing: not there | without it no memory can be kept free, and page cache can be reclaimed from a pod only by lowering its limits | this kernel should have it, so check that the cgroup mount is the real one, and that the memory controller is enabled',
     ],
     [
       'no memory.peak',
       'memory-peak',
-      { cgroup: { files: { 'memory.peak': false } } },
+      { kernel: { release: '5.1.0' }, cgroup: { files: { 'memory.peak': false } } },
       'missing: not there | without it the peak usage of a pod is not known | use kernel 5.19 or newer',
     ],
     [

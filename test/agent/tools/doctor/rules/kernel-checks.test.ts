@@ -86,8 +86,14 @@ describe('the kernel checks', () => {
     [
       'swap',
       'swap',
+      { kernel: { swapTotalBytes: 2147483648n }, own: { podsMaySwap: true } },
+      'ok: 2Gi: memory.high moves anonymous memory there, in the containers that may swap',
+    ],
+    [
+      'swap under NoSwap',
+      'swap',
       { kernel: { swapTotalBytes: 2147483648n } },
-      'ok: 2Gi: memory.high moves anonymous memory there',
+      'ok: 2Gi, which NoSwap keeps from pods: memory.high reclaims page cache, and throttles a process that has none',
     ],
     [
       'swap of unknown size',

@@ -182,7 +182,7 @@ describe('the report of which Memory QoS features will work', () => {
     [
       'throttling with swap',
       'throttling',
-      { kernel: { swapTotalBytes: 4096n } },
+      { own: { podsMaySwap: true }, kernel: { swapTotalBytes: 4096n } },
       'yes: memory.high reclaims memory before memory.max is reached',
     ],
     [
