@@ -88,17 +88,14 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
         'search-0': { reclaimedMib: 70, rereadMib: 60, meets: 'high' },
         'tiles-0': { reclaimedMib: 30, rereadMib: 20 },
       });
-      await shows(
-        page,
-        '#containers tbody tr:nth-child(3)',
-        /tiles-0.*now \S+ a minute.*beyond its request/s,
-      );
+      await shows(page, '#containers tbody tr:nth-child(3)', /tiles-0.*now \S+\/min.*beyond its request/s);
       await shows(page, '#memory-qos.ok', 'Protection holds');
       expect(await leadingCard(page)).toBe('memory-qos');
       if (process.env['UPDATE'] === '1') await page.screenshot({ path: 'docs/images/page.png' });
 
       node.turnOver({ 'orders-0': { reclaimedMib: 600, rereadMib: 535 } });
       await shows(page, '#memory-qos.met', /Protection does not hold.*default\/orders-0 \(postgres\) 535Mi/s);
+      expect(await page.title()).toMatch(/^Protection does not hold/);
       const status = await node.ask('status');
       expect(status).toContain(`${await factsOf(page)} Throttled most`);
       const rows = await rowsOf(page);

@@ -109,7 +109,7 @@ export function strainClauses({
   return [
     ...(highEvents > 0n ? [`was throttled at memory.high ${timesText(highEvents)}`] : []),
     ...(stalledMs >= 1 ? [`waited ${humanDuration(stalledMs)} for memory`] : []),
-    ...(refaultedBytes > 0n ? [`read back ${humanBytes(refaultedBytes)} that had been reclaimed`] : []),
+    ...(refaultedBytes > 0n ? [`reread ${humanBytes(refaultedBytes)} that had been reclaimed`] : []),
   ];
 }
 

@@ -3,7 +3,6 @@ import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
 import { thresholdsOf } from '#agent/inputs/thresholds.ts';
-import type { ReportedAgentState } from '#agent/model/agent-state.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { readNodeCounters } from '#agent/observe/node/node-counters.ts';
@@ -39,8 +38,7 @@ export async function ownFacts(
   const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
-  const state = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : undefined;
-  const agent = state?.view;
+  const { agent, outcome } = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : {};
   const running = lock?.kind === 'taken' ? (agent ?? {}) : lock?.kind === 'free' ? null : undefined;
   return {
     configuration: context.nodeqosFacts,
@@ -65,7 +63,7 @@ export async function ownFacts(
     lock,
     unlikeAgent: context.unlikeAgent,
     agent,
-    outcome: state && { protection: state.protection, keepFree: state.keepFree },
+    outcome,
     user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
@@ -77,9 +75,11 @@ export async function ownFacts(
 async function askedAgent(
   { stateDirectory = '', nodeqos }: DoctorContext,
   listen: string = nodeqos.listen,
-): Promise<ReportedAgentState | undefined> {
+): Promise<Pick<NodeqosFacts, 'agent' | 'outcome'>> {
   const found = await findRunningAgent(stateDirectory, listen);
-  return found.kind === 'answers' ? found.memory : undefined;
+  if (found.kind !== 'answers') return {};
+  const { view, protection, keepFree } = found.memory;
+  return { agent: view, outcome: { protection, keepFree } };
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

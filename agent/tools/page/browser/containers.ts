@@ -45,7 +45,7 @@ function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
     requestBytes === 0 ? 'no request' : `request ${bytes(requestBytes)}`,
     limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`,
   ];
-  const hits = (highHitsPerMinute ?? 0) > 0 ? `${highHitsPerMinute}× a minute` : `${highHits}× so far`;
+  const hits = (highHitsPerMinute ?? 0) > 0 ? `${highHitsPerMinute}×/min` : `${highHits}× so far`;
   // With pod-level resources, the values are on the pod's cgroup.
   const shared = (text: string | undefined): string | undefined => text && `${text}, for the pod`;
   return row([h('strong', one.pod), h('p.note', one.name)], {
@@ -72,7 +72,7 @@ function rereadCells(one: NamedContainer): Cells {
   return {
     Rereads: [
       h(refaultedBytes < MIB ? 'span.muted' : 'span', bytes(refaultedBytes)),
-      (perMinute ?? 0) > 0 && note(`now ${bytes(perMinute)} a minute`, rereads),
+      (perMinute ?? 0) > 0 && note(`now ${bytes(perMinute)}/min`, rereads),
     ],
     Cause:
       refaultedBytes < MIB

@@ -14,11 +14,14 @@ const BLIND = 'Cannot see the node';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
-export function showSummary({ origin, overview }: PageSnapshot): void {
+export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void {
   const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
   const urgency = urgencyOf(overview);
-  showTitle(urgency, name);
+  showTitle(
+    memoryQos?.state === 'fails' && next.severity === 'ok' ? 'Protection does not hold' : urgency,
+    name,
+  );
   show('node', name);
   const modes =
     agent === null ? [] : [agent.mode, ...(agent.mode === 'enforce' ? [EVICTIONS[agent.evictions]] : [])];

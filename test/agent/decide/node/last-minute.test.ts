@@ -33,7 +33,7 @@ it('describes an OOM-killed container by its highest sample, not by the cgroup t
   expect(oomText(kill)).toBe(
     "the kernel's OOM killer killed 1 process of shop/web, container app. The container reached its own limit of 1Gi. " +
       'At its highest reading, 2 s earlier, the container held 1000Mi: 700Mi anonymous (heap and stacks), 280Mi tmpfs and shared memory and 20Mi page cache. ' +
-      'In the 12 s before, it grew by 880Mi, was throttled at memory.high 40 times, waited 3 s for memory and read back 64Mi that had been reclaimed',
+      'In the 12 s before, it grew by 880Mi, was throttled at memory.high 40 times, waited 3 s for memory and reread 64Mi that had been reclaimed',
   );
 });
 
