@@ -92,7 +92,7 @@ describe('an incomplete list', () => {
     const node = await protectedNode();
     expect((await node.run('rank')).stdout).not.toContain('incomplete');
     expect((await node.run('rank', '--pods', node.list([WEB]))).stdout).toContain(
-      'no pod is evicted: the pod list is incomplete',
+      'no pod would be evicted: the pod list is incomplete',
     );
   });
 
