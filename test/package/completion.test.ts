@@ -36,6 +36,7 @@ const FREE_VALUES = [
   'prometheus',
   'prometheus-cluster',
   'remove',
+  'reread',
   'scheduler-name',
   'selector',
   'stats',
