@@ -1,14 +1,19 @@
 import { derivedThresholds, type NodeFacts, underLimit } from './eviction/derived.ts';
 import { FORMER_THROTTLING_FACTOR } from './kubelet/defaults.ts';
+import { hasOwnReservation, writesMemoryQos } from './kubelet/memory-qos.ts';
 import type { KubeletSettings, MemoryReservationPolicy, UnmodelledFiles } from './kubelet/settings.ts';
-import { DEFAULT_MINOR, rulesMinor } from './kubelet/version.ts';
+import { DEFAULT_MINOR, FIRST_TIERED_MINOR, rulesMinor } from './kubelet/version.ts';
 import type { OverrideSettings } from './nodeqos/overrides.ts';
 import { PROTECT } from './nodeqos/profile.ts';
 import type { NodeQosSettings, SwapBehavior } from './nodeqos/settings.ts';
-import type { Amount, Threshold } from './signal.ts';
-
-/** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
-export const FIRST_TIERED_MINOR = 36;
+import {
+  protectsRequests,
+  resolveScheme,
+  type Scheme,
+  type SchemeSettings,
+  type Surroundings,
+} from './scheme.ts';
+import type { Threshold } from './signal.ts';
 
 /** Command-line overrides, which take precedence over both configurations. */
 export interface WhatIf {
@@ -19,25 +24,16 @@ export interface WhatIf {
   readonly withoutAgent?: true;
 }
 
-/** The effective Memory QoS settings. */
-export interface MemoryQosPolicy {
+/** The effective Memory QoS settings. The names of the policy and the protection are for messages; code reads `scheme`. */
+export interface MemoryQosPolicy extends SchemeSettings {
+  readonly scheme: Scheme;
   /** null: no memory.high. */
   readonly memoryThrottlingFactor: number | null;
-  readonly memoryReservationPolicy: MemoryReservationPolicy;
-  readonly protection: 'kubelet' | 'safe';
   /** A share of the limit that `safe` leaves unprotected. */
   readonly headroom: number;
-  /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
-  readonly protectsServices?: true;
-  /** How much memory the agent keeps free where the LRU calls for it. Absent unless requests are protected with `safe`. */
-  readonly keepFree?: Amount | 'default';
   /** Absent: memory.swap.max is left to the runtime. */
   readonly swap?: SwapBehavior;
   readonly overrides?: OverrideSettings;
-  /** The kubelet release whose rules apply, 34 for 1.34; absent for the default one. */
-  readonly kubeletMinor?: number;
-  /** That release protects requests without a memoryReservationPolicy, and nothing has turned it off. */
-  readonly protectsByDefault?: true;
   /** Files that get no value, although they would by these settings. Absent if there are none. */
   readonly leftToKubelet?: readonly UnmodelledFiles[];
 }
@@ -60,39 +56,41 @@ export function memoryQosPolicy(
     files === 'swap' ? own.swap !== undefined : ownReservation === undefined,
   );
   const kubeletMinor = memoryQosMinor(kubelet, nodeqos.profile);
-  const reservation: Reservation = {
+  const settings: SchemeSettings = {
     memoryReservationPolicy,
+    protection,
     ...(kubeletMinor < FIRST_TIERED_MINOR && ownReservation !== 'None' && { protectsByDefault: true }),
+    ...(kubeletMinor !== DEFAULT_MINOR && { kubeletMinor }),
   };
-  const isSafe = protection === 'safe' && protectsRequests(reservation);
+  const scheme = resolveScheme(settings, {
+    profile: nodeqos.profile,
+    protectServices: own.protectServices,
+    keepFree: own.keepFree,
+    kubeletsRootLow: kubeletsRootLow(kubelet),
+  });
   return {
+    ...settings,
+    protection: scheme.isSafe ? 'safe' : 'kubelet',
+    scheme,
     memoryThrottlingFactor: throttlingFactor(kubelet, nodeqos, whatIf),
-    ...reservation,
-    // A kubelet with Soft writes its own sums every minute, and they cannot kill.
-    protection:
-      memoryReservationPolicy === 'Soft' && kubelet.memoryReservationPolicy === 'Soft'
-        ? 'kubelet'
-        : protection,
     headroom: own.headroom,
-    ...(isSafe && safeguards(own)),
     ...(own.swap === undefined || leftToKubelet.includes('swap') ? {} : { swap: own.swap }),
     ...(leftToKubelet.length > 0 && { leftToKubelet }),
     overrides: nodeqos.overrides,
-    ...(kubeletMinor !== DEFAULT_MINOR && { kubeletMinor }),
   };
 }
 
-/** What `safe` does besides protecting the pods' requests. */
-function safeguards({
-  protectServices,
-  keepFree,
-}: NodeQosSettings['memoryQos']): Pick<MemoryQosPolicy, 'protectsServices' | 'keepFree'> {
-  return { ...(protectServices && { protectsServices: true }), keepFree: keepFree ?? 'default' };
-}
-
-/** Whether the kubelet's own configuration protects requests. */
-export function hasOwnReservation({ memoryReservationPolicy, unmodelled }: KubeletSettings): boolean {
-  return memoryReservationPolicy !== 'None' || unmodelled?.includes('protection') === true;
+/** The policy by which the kubelet keeps rewriting the memory.low of kubepods; undefined if it does not. */
+function kubeletsRootLow(kubelet: KubeletSettings): Surroundings['kubeletsRootLow'] {
+  const { memoryReservationPolicy, unmodelled, version } = kubelet;
+  if (memoryReservationPolicy === 'Soft') return 'Soft';
+  const own = resolveScheme({
+    memoryReservationPolicy,
+    protection: 'kubelet',
+    kubeletMinor: rulesMinor(version),
+  });
+  const mayHaveRootLow = own.hasRootLow || unmodelled?.includes('protection') === true;
+  return mayHaveRootLow && writesMemoryQos(kubelet) ? 'other' : undefined;
 }
 
 function reservationOf(
@@ -139,32 +137,6 @@ function memoryQosMinor(
   return (version?.source === 'option' && profile !== 'protect') || memoryQosGateStatedTrue === true
     ? minor
     : Math.max(minor, DEFAULT_MINOR);
-}
-
-/** The part of a policy that turns protection on. */
-export type Reservation = Pick<MemoryQosPolicy, 'memoryReservationPolicy' | 'protectsByDefault'>;
-
-/** Whether requests get a memory.min or memory.low. */
-export function protectsRequests(policy: Reservation): boolean {
-  return policy.memoryReservationPolicy !== 'None' || policy.protectsByDefault === true;
-}
-
-/** Whether the running agent makes protection follow usage, and keeps the pods' memory.min within what the node can spare. */
-export function followsUsage(policy: Reservation & Pick<MemoryQosPolicy, 'protection'>): boolean {
-  return policy.protection === 'safe' && protectsRequests(policy);
-}
-
-/** Whether pods have the recommended protection, as under `protect`: a memory.low of their requests, under parents that follow their usage. */
-export function isSafeSoft(policy: Pick<MemoryQosPolicy, 'protection' | 'memoryReservationPolicy'>): boolean {
-  return policy.protection === 'safe' && policy.memoryReservationPolicy === 'Soft';
-}
-
-/** Whether nodeqos' values of memory.high go when an agent with these settings stops enforcing, since its relief ends then. */
-export function liftsThrottles(
-  { mode, profile, memoryQos }: NodeQosSettings,
-  protection: MemoryQosPolicy['protection'] = memoryQos.protection,
-): boolean {
-  return mode === 'enforce' && (profile === 'protect' || protection === 'safe');
 }
 
 /** Whether the settings give containers any swap, apart from overrides. */
@@ -234,6 +206,6 @@ export function maxPodGracePeriodSeconds(kubelet: KubeletSettings, nodeqos: Node
 
 /** Nothing is throttled or protected, and neither swap nor an override can give a pod a value. */
 export function isMemoryQosOff(policy: MemoryQosPolicy): boolean {
-  if (policy.memoryThrottlingFactor !== null || protectsRequests(policy)) return false;
+  if (policy.memoryThrottlingFactor !== null || protectsRequests(policy.scheme)) return false;
   return policy.swap === undefined && policy.overrides === undefined;
 }

@@ -16,7 +16,7 @@ import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { isMemoryQosOff, type MemoryQosPolicy, protectsRequests, statedThresholds } from '#config/policy.ts';
+import { isMemoryQosOff, type MemoryQosPolicy, statedThresholds } from '#config/policy.ts';
 import type { Daemon } from './agent/daemon.ts';
 import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/node/inputs.ts';
 
@@ -65,7 +65,7 @@ function memoryQosWarnings(
 ): readonly Warning[] {
   const { kubelet, policy, machine, layout } = node;
   // Only the warnings about memory.min are worth reading every cgroup for.
-  const plansMin = protectsRequests(policy) && policy.memoryReservationPolicy !== 'Soft';
+  const plansMin = policy.scheme.min !== 'none';
   const ofPlan = warningsOfPlan({
     ...node,
     pods: pods.list.read(clock.nowMs()).pods ?? [],

@@ -1,7 +1,8 @@
-import { unthrottleRemedy, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { unthrottleRemedy } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
+import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { MemoryQosSetup } from '../model/agent-state.ts';
 import type { NodeObject } from '../model/node.ts';

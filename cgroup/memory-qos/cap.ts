@@ -1,4 +1,4 @@
-// The cap on the parents' memory.low under Soft. kswapd reclaims nothing under memory.low, so if the pods' requests protected all
+// The cap on the parents' memory.low with `protection: safe`. kswapd reclaims nothing under memory.low, so if the pods' requests protected all
 // page cache, every allocation would wait for direct reclaim. The cap leaves kswapd some of that cache.
 import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import type { FileTree } from '../tree/file-tree.ts';

@@ -1,3 +1,6 @@
+// The Memory QoS values (KEP-2570) that follow from requests and limits. Sizes are in bytes, rounded down to a page. The defaults 0
+// and `max` are included, so that stale values get overwritten. plan/write-order.ts decides the order of the writes.
+
 import { humanLimit } from '#config/numbers/bytes.ts';
 import { isProtectionFile, type MemoryFile, toKernelLimit } from '../tree/memory-files.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from './model.ts';
@@ -8,15 +11,6 @@ import type { ExplainedLimit } from './throttling.ts';
 import { containerHigh, podHigh } from './throttling-overrides.ts';
 import { tierProtection } from './tier-protection.ts';
 import { markedIfUnknown } from './unknown-requests.ts';
-
-/**
- * All desired Memory QoS values (KEP-2570), by the rules of the kubelet release that the policy follows. Sizes are in bytes,
- * rounded down to a page. The defaults 0 and `max` are included, so that stale values get overwritten. Node-level values come
- * first, then the QoS tiers, then the pods in the given order; plan/write-order.ts decides the write order.
- */
-export function desiredMemoryQos(pods: readonly QosPod[], inputs: QosInputs): readonly DesiredValue[] {
-  return [...nodeValues(pods, inputs), ...pods.flatMap((pod) => podValues(pod, inputs))];
-}
 
 /** The values of one pod and its containers. They depend on no other pod. */
 export function podValues(pod: QosPod, inputs: QosInputs): readonly DesiredValue[] {

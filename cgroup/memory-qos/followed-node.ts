@@ -39,7 +39,7 @@ export interface NodeReading {
   readonly spareBytes: bigint | undefined;
 }
 
-/** Reads the protection now in the files. It gives the starting values at the first reading, and for a new or resized pod. */
+/** Reads the memory.min now in the files. It gives the starting values at the first reading, and for a new or resized pod. */
 export interface WrittenProtection {
   ofKubepods(): bigint;
   ofPod(cgroup: string): bigint;

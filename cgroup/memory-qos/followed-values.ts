@@ -3,8 +3,7 @@ import { humanLimit, sumOf } from '#config/numbers/bytes.ts';
 import { floorToPage } from '../tree/memory-files.ts';
 import type { FollowedNode, FollowedPod, ProtectedPod } from './followed-node.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
-import { plannedProtection } from './protection.ts';
-import { releaseRules } from './releases.ts';
+import { plannedProtection, strongestProtectionBytes } from './protection.ts';
 
 type FollowedValue = Pick<DesiredValue, 'desired' | 'reason' | 'followsUsage' | 'loan'>;
 /** The usage-based values of one file, by cgroup. */
@@ -12,9 +11,9 @@ export type FollowedValues = ReadonlyMap<string, FollowedValue>;
 
 /** The pod's planned protection as a one-element array; empty if the pod is BestEffort, unprotected or without a cgroup. */
 export function protectedPod(pod: QosPod, inputs: QosInputs): readonly ProtectedPod[] {
-  const { minBytes, lowBytes } = plannedProtection(pod, inputs);
+  const { minBytes } = plannedProtection(pod, inputs);
   const { cgroup, qosClass, overrides } = pod;
-  const plannedBytes = minBytes + lowBytes;
+  const plannedBytes = strongestProtectionBytes(pod, inputs);
   if (cgroup === null || plannedBytes === 0n || qosClass === 'BestEffort') return [];
   return [
     {
@@ -62,7 +61,7 @@ function sumValues(
     const reason = `follows what ${classes.join(' and ')} pods use of their protection: ${humanLimit(wantedBytes)}, plus room to grow`;
     return { desired, reason, followsUsage: true, ...(isBounded && { loan: 'bounded' }) };
   };
-  if (releaseRules(policy).isTiered) return [[layout.kubepods, minOf('Guaranteed')]];
+  if (policy.scheme.min === 'Guaranteed') return [[layout.kubepods, minOf('Guaranteed')]];
   return [
     [layout.kubepods, minOf('Guaranteed', 'Burstable')],
     [layout.burstable, minOf('Burstable')],

@@ -1,4 +1,4 @@
-// The memory.low of kubepods and of the Burstable tier with `protection: safe`, under Soft and TieredReservation. A pod claims
+// The memory.low of kubepods and of the Burstable tier with `protection: safe`. A pod claims
 // min(usage, request) from its parent. If the parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot
 // hands the surplus to pods beyond their requests.
 import { greatest, humanLimit, least, MIB, sumOf } from '#config/numbers/bytes.ts';
@@ -36,7 +36,7 @@ export function parentLows(
   const claims = pods.map((pod) => {
     const { minBytes, lowBytes } = plannedProtection(pod, inputs);
     const usageBytes = usageOf(pod) ?? lowBytes;
-    const excessBytes = greatest(usageBytes - minBytes - lowBytes, 0n);
+    const excessBytes = greatest(usageBytes - greatest(minBytes, lowBytes), 0n);
     return { pod, lowBytes, excessBytes, usedBytes: least(usageBytes, lowBytes) };
   });
   const excessBytes = sumOf(claims, (claim) => claim.excessBytes);
@@ -61,7 +61,7 @@ export function parentLows(
   const guaranteed = share('Guaranteed', greatest(finite(current.rootLow) - tierBytes, 0n));
   return {
     rootLow: explained(
-      inputs.policy.memoryReservationPolicy === 'Soft' ? 'Guaranteed and Burstable' : 'Burstable',
+      inputs.policy.scheme.low === 'both' ? 'Guaranteed and Burstable' : 'Burstable',
       guaranteed.neededBytes + burstable.neededBytes,
       guaranteed.bytes + burstable.bytes,
     ),

@@ -1,9 +1,8 @@
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { humanLimit } from '#config/numbers/bytes.ts';
-import { protectsRequests } from '#config/policy.ts';
+import { covers, protectsRequests } from '#config/scheme.ts';
 import { greatestLimitBytes, toKernelLimit } from '../tree/memory-files.ts';
 import type { LimitSharer, QosContainer, QosInputs, QosPod } from './model.ts';
-import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 export const NO_POLICY: ExplainedLimit = { limit: 0n, reason: 'memoryReservationPolicy is None' };
@@ -29,17 +28,15 @@ export interface Claimant {
   readonly hugetlbBytes?: bigint;
 }
 
-/** memory.min of a pod or container. Under TieredReservation (KEP-2570), Guaranteed pods get their request and others 0. */
+/** memory.min of a pod or container: its request, if the scheme gives its class that file (config/scheme.ts). */
 export function minProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {
     return without;
   }
-  if (inputs.policy.memoryReservationPolicy === 'Soft') return ONLY_LOW;
-  // Without tiers (the Hard policy, or the rules of kubelets before 1.36), Burstable pods get a memory.min too.
-  if (pod.qosClass !== 'Guaranteed' && releaseRules(inputs.policy).isTiered) {
-    return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
-  }
+  const { min } = inputs.policy.scheme;
+  if (min === 'none') return ONLY_LOW;
+  if (!covers(min, pod.qosClass)) return pod.qosClass === 'Burstable' ? MIN_OF_BURSTABLE : BEST_EFFORT;
   const override = pod.overrides?.protection;
   const value = hardProtection(claimant, isSafe(pod, inputs), inputs);
   return override === undefined
@@ -69,7 +66,7 @@ export function containerMin(pod: QosPod, claimant: Claimant, inputs: QosInputs)
 
 /** Whether `protection: safe` applies to this pod, by the policy or by an override. */
 export function isSafe({ overrides }: QosPod, { policy }: QosInputs): boolean {
-  return (overrides?.protection?.value ?? policy.protection) === 'safe';
+  return overrides?.protection === undefined ? policy.scheme.isSafe : overrides.protection.value === 'safe';
 }
 
 function hardProtection(claimant: Claimant, hasHeadroom: boolean, inputs: QosInputs): ExplainedLimit {
@@ -88,7 +85,7 @@ function hardProtection(claimant: Claimant, hasHeadroom: boolean, inputs: QosInp
 
 /** Huge pages that count in memory.current would use up the protection, so `protection: safe` adds them to the request. */
 export function claimedBytes({ requestBytes, hugetlbBytes = 0n }: Claimant, { policy }: QosInputs): bigint {
-  return requestBytes + (policy.protection === 'safe' ? hugetlbBytes : 0n);
+  return requestBytes + (policy.scheme.isSafe ? hugetlbBytes : 0n);
 }
 
 function wholeClaim(claimant: Claimant, inputs: QosInputs): ExplainedLimit {
@@ -99,30 +96,25 @@ function wholeClaim(claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   return { limit, reason: `${what} ${humanLimit(requestBytes)}${huge}` };
 }
 
-/**
- * memory.low of a pod or container. Under TieredReservation (KEP-2570), Burstable pods get their request and others 0. Under
- * Soft, the policy of `profile: protect`, Guaranteed pods get their request too.
- */
+/** memory.low of a pod or container: its request, if the scheme gives its class that file. */
 export function lowProtection(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit {
   const without = unprotected(pod, claimant, inputs);
   if (without !== undefined) {
     return without;
   }
-  if (!releaseRules(inputs.policy).isTiered) {
-    return noLow(inputs);
-  }
-  return pod.qosClass === 'Guaranteed' && inputs.policy.memoryReservationPolicy !== 'Soft'
+  const { low } = inputs.policy.scheme;
+  if (low === 'none') return noLow(inputs);
+  return low === 'Burstable' && pod.qosClass === 'Guaranteed'
     ? LOW_OF_GUARANTEED
     : wholeClaim(claimant, inputs);
 }
 
 export function noLow({ policy }: QosInputs): ExplainedLimit {
-  const name = policy.memoryReservationPolicy === 'Hard' ? 'Hard' : releaseRules(policy).name;
-  return { limit: 0n, reason: `${name} protects by memory.min only` };
+  return { limit: 0n, reason: `${policy.scheme.name} protects by memory.min only` };
 }
 
 function unprotected(pod: QosPod, claimant: Claimant, inputs: QosInputs): ExplainedLimit | undefined {
-  if (!protectsRequests(inputs.policy)) {
+  if (!protectsRequests(inputs.policy.scheme)) {
     return NO_POLICY;
   }
   if (pod.overrides?.protection?.value === 'none') {
@@ -155,7 +147,13 @@ export function containerClaimant(
   return { what: 'request', requestBytes, limitBytes: limitBytes ?? pod.podLevelLimitBytes, hugetlbBytes };
 }
 
-/** The memory.min and memory.low of a pod's own cgroup, before any adjustment to usage. At least one of them is 0. */
+/** The pod's memory.min, or its memory.low if it has no memory.min. */
+export function strongestProtectionBytes(pod: QosPod, inputs: QosInputs): bigint {
+  const { minBytes, lowBytes } = plannedProtection(pod, inputs);
+  return minBytes > 0n ? minBytes : lowBytes;
+}
+
+/** The memory.min and memory.low of a pod's own cgroup, before any adjustment to usage. */
 export function plannedProtection(
   pod: QosPod,
   inputs: QosInputs,

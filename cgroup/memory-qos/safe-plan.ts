@@ -1,11 +1,11 @@
-// Plans `protection: safe` under TieredReservation or Hard from a single reading, as `plan` and `apply` do. One reading cannot tell
+// Plans the memory.min of `protection: safe` from a single reading, as `plan` and `apply` do. One reading cannot tell
 // needed page cache from idle, so any value that a running agent could have set is kept.
 
 import { humanLimit, least } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import { SPARE_BYTES, STEPS, TOLERATED_STEPS } from './followed.ts';
 import type { QosInputs, QosPod } from './model.ts';
-import { containerClaimant, containerMin, lowProtection, plannedProtection } from './protection.ts';
+import { containerClaimant, containerMin, lowProtection, strongestProtectionBytes } from './protection.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
@@ -65,15 +65,14 @@ export function keptPodMin(pod: QosPod, planned: ExplainedLimit, inputs: QosInpu
   if (workingSetBytes === undefined || currentBytes === undefined) return planned;
   if (!isLowered(planned, current, inputs) || overrides?.protection?.value === 'kubelet') return planned;
   if (!isApplied(pod, inputs)) return planned;
-  const { minBytes, lowBytes } = plannedProtection(pod, inputs);
-  const plannedBytes = minBytes + lowBytes;
+  const plannedBytes = strongestProtectionBytes(pod, inputs);
   const mostBytes = currentBytes + tolerance(plannedBytes);
   return keptBetween(planned, current, least(workingSetBytes, plannedBytes), mostBytes, inputs.node.hasAgent);
 }
 
 function isLowered({ limit }: ExplainedLimit, current: Limit | undefined, { policy }: QosInputs): boolean {
   const isBelow = typeof current === 'bigint' && current > 0n && (limit === 'max' || current < limit);
-  return policy.protection === 'safe' && isBelow;
+  return policy.scheme.isSafe && isBelow;
 }
 
 /** Whether the pod's containers already have their planned protection. If not, the pod is probably new or resized. */
@@ -102,8 +101,7 @@ function usedProtection(
   let [neededBytes, heldBytes, allBytes] = [0n, 0n, 0n];
   for (const pod of pods) {
     const reading = current?.get(pod.cgroup ?? '');
-    const { minBytes, lowBytes } = plannedProtection(pod, inputs);
-    const plannedBytes = minBytes + lowBytes;
+    const plannedBytes = strongestProtectionBytes(pod, inputs);
     allBytes += plannedBytes;
     // A pod that has no cgroup in the tree yet uses nothing.
     if (current !== undefined && reading === undefined) continue;

@@ -1,9 +1,8 @@
 import { humanLimit } from '#config/numbers/bytes.ts';
-import { protectsRequests } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
 import { claimedBytes, floored, NO_POLICY, noLow, ONLY_LOW, podClaimant } from './protection.ts';
-import { releaseRules } from './releases.ts';
 import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
@@ -22,32 +21,60 @@ export interface TierProtection {
  * The protection of kubepods and the Burstable tier, summed from their pods' requests (kubelet: qos_container_manager_linux.go).
  */
 export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierProtection {
-  if (!protectsRequests(inputs.policy)) {
+  if (!protectsRequests(inputs.policy.scheme)) {
     return { rootMin: NO_POLICY, rootLow: NO_POLICY, burstableLow: NO_POLICY };
   }
-  const rules = releaseRules(inputs.policy);
   const pods = all.filter(({ overrides }) => overrides?.protection?.value !== 'none');
-  const burstable = floored('Burstable requests', requestsBytes(pods, 'Burstable', inputs), inputs);
-  const { layout, node, policy } = inputs;
-  // `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods.
-  const isSafe = policy.protection === 'safe';
-  if (policy.memoryReservationPolicy === 'Soft') {
-    // If it is safe, both sums are replaced by values that follow usage (parent-lows.ts).
-    const sums = { rootMin: ONLY_LOW, rootLow: allRequests(pods, inputs), burstableLow: burstable };
-    return isSafe ? { ...sums, burstableMin: ONLY_LOW } : sums;
-  }
-  const classes = rules.isTiered ? (['Guaranteed'] as const) : BOTH_CLASSES;
+  return { ...minSums(pods, inputs), ...lowSums(pods, inputs) };
+}
+
+/** `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods. */
+function minSums(
+  pods: readonly QosPod[],
+  inputs: QosInputs,
+): Pick<TierProtection, 'rootMin' | 'burstableMin'> {
+  const { min, isSafe } = inputs.policy.scheme;
+  if (min === 'none') return { rootMin: ONLY_LOW, ...(isSafe && { burstableMin: ONLY_LOW }) };
+  const classes = min === 'both' ? BOTH_CLASSES : [min];
   const rootMin = isSafe ? safeRootMin(pods, classes, inputs) : allRequests(pods, inputs);
-  if (!rules.isTiered) {
-    const burstableMin = keptBurstableSum(pods, burstable, node.current?.get(layout.burstable)?.min, inputs);
-    return { rootMin, rootLow: noLow(inputs), burstableMin, burstableLow: noLow(inputs) };
-  }
-  const lowOf = (cgroup: string): ExplainedLimit =>
-    keptBurstableSum(pods, burstable, node.current?.get(cgroup)?.low, inputs);
-  const rootLow = rules.hasRootLow
-    ? lowOf(layout.kubepods)
-    : { limit: 0n, reason: `${rules.name} gives kubepods no memory.low` };
-  return { rootMin, rootLow, burstableLow: lowOf(layout.burstable) };
+  if (min !== 'both') return { rootMin };
+  return { rootMin, burstableMin: burstableSum(pods, inputs.layout.burstable, 'min', inputs) };
+}
+
+/** If the scheme `followsLow`, the planner replaces both sums (parent-lows.ts). */
+function lowSums(
+  pods: readonly QosPod[],
+  inputs: QosInputs,
+): Pick<TierProtection, 'rootLow' | 'burstableLow'> {
+  const { low, hasRootLow, name } = inputs.policy.scheme;
+  const { kubepods, burstable } = inputs.layout;
+  if (low === 'none') return { rootLow: noLow(inputs), burstableLow: noLow(inputs) };
+  if (low === 'both')
+    return { rootLow: allRequests(pods, inputs), burstableLow: burstableRequests(pods, inputs) };
+  return {
+    rootLow: hasRootLow
+      ? burstableSum(pods, kubepods, 'low', inputs)
+      : { limit: 0n, reason: `${name} gives kubepods no memory.low` },
+    burstableLow: burstableSum(pods, burstable, 'low', inputs),
+  };
+}
+
+function burstableSum(
+  pods: readonly QosPod[],
+  cgroup: string,
+  kind: 'min' | 'low',
+  inputs: QosInputs,
+): ExplainedLimit {
+  return keptBurstableSum(
+    pods,
+    burstableRequests(pods, inputs),
+    inputs.node.current?.get(cgroup)?.[kind],
+    inputs,
+  );
+}
+
+function burstableRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {
+  return floored('Burstable requests', requestsBytes(pods, 'Burstable', inputs), inputs);
 }
 
 function allRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit {

@@ -38,15 +38,3 @@ function dependsOnRequest({ file, level, isOuter }: DesiredValue, pod: QosPod, i
       return false;
   }
 }
-
-/** Separates the values that may be written from those that are left as they are. */
-export function splitByKnownRequest(values: readonly DesiredValue[]): {
-  readonly known: readonly DesiredValue[];
-  readonly left: readonly DesiredValue[];
-} {
-  const left = values.filter(({ needsRequest }) => needsRequest === true);
-  return {
-    known: left.length === 0 ? values : values.filter(({ needsRequest }) => needsRequest !== true),
-    left,
-  };
-}

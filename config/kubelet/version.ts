@@ -22,3 +22,6 @@ export function parseMinor(text: string): number | undefined {
 export function rulesMinor(version: KubeletVersion | undefined): number {
   return Math.min(NEWEST_MINOR, Math.max(OLDEST_MINOR, version?.minor ?? DEFAULT_MINOR));
 }
+
+/** The first kubelet with memoryReservationPolicy. Earlier ones protect every request by memory.min. */
+export const FIRST_TIERED_MINOR = 36;

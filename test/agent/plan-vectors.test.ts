@@ -5,6 +5,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
+import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 import {
   kubeletSettings,
   MACHINE,
@@ -51,7 +52,7 @@ function inputsOf(vector: MemoryQosVector) {
   const whole = capacity === undefined ? undefined : quantityToInteger(quantity(capacity));
   return planInputs([podOfVector(vector)], {
     kubelet: kubeletSettings(whole === undefined ? {} : NO_RESERVATIONS),
-    policy: { ...POLICY, memoryThrottlingFactor: factor, memoryReservationPolicy: policy },
+    policy: policyWith({ memoryThrottlingFactor: factor, memoryReservationPolicy: policy }),
     machine: { ...MACHINE, pageSizeBytes, ...(whole === undefined ? {} : { memoryCapacityBytes: whole }) },
   });
 }

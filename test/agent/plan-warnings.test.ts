@@ -3,6 +3,7 @@ import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { planWarnings } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 import { cgroupTree, type FakeTree } from '../fakes/files/tree.ts';
 import { kubeletSettings, MACHINE, POLICY, planInputs, planOn, podOf } from '../fakes/memory-qos/planning.ts';
 
@@ -120,7 +121,7 @@ describe('planWarnings', () => {
   );
 
   it('warns that protection: safe needs a running agent only if its values are written without one', () => {
-    const policy = { ...POLICY, protection: 'safe' } as const;
+    const policy = policyWith({ protection: 'safe' });
     expect(warned({ policy })).toEqual([]);
     expect(warned({ policy, withoutAgent: true, hasAgent: true })).toEqual([]);
     expect(warned({ policy, withoutAgent: true })).toEqual([
@@ -132,9 +133,9 @@ describe('planWarnings', () => {
         pod: null,
       },
     ]);
-    expect(warned({ policy: { ...policy, memoryReservationPolicy: 'None' }, withoutAgent: true })).toEqual(
-      [],
-    );
+    expect(
+      warned({ policy: policyWith({ ...policy, memoryReservationPolicy: 'None' }), withoutAgent: true }),
+    ).toEqual([]);
   });
 
   it('warns about a tree without kubepods', () => {
@@ -170,7 +171,7 @@ describe('planWarnings', () => {
     const pod = podOf({ metadata: { name: 'x', uid: 'x' }, spec: { containers: [{ name: 'c' }] } });
     const { warnings } = planOn(tree, [pod], {
       kubelet: kubeletSettings({ memoryQosGateStatedFalse: false, memoryThrottlingFactor: 0.9 }),
-      policy: { ...POLICY, protection: 'safe' },
+      policy: policyWith({ protection: 'safe' }),
       machine: { pageSizeBytes: 4096, kernelRelease: '5.4' },
       withoutAgent: true,
       warnings: [first],
@@ -227,7 +228,9 @@ describe('the warning about unused protection that leaks to other pods', () => {
 
   it('is not given under protection: safe, whose margin is intended', () => {
     const tree = cgroupTree({ ...cgroups, 'kubepods.slice': { current: 13000n, min: 4096n } });
-    const { warnings, effective } = planOn(tree, [guaranteed], { policy: { ...POLICY, protection: 'safe' } });
+    const { warnings, effective } = planOn(tree, [guaranteed], {
+      policy: policyWith({ protection: 'safe' }),
+    });
     expect(effective?.find(({ cgroup }) => cgroup.endsWith('besteffort.slice'))?.min).toBeGreaterThan(0n);
     expect(warnings.map(({ code }) => code)).not.toContain('protection-leak');
   });

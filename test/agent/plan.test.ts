@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 import { cgroupTree } from '../fakes/files/tree.ts';
 import {
   kubeletSettings,
@@ -186,7 +187,7 @@ describe('memoryQosPlan', () => {
       kubeReserved: new Map([['memory', quantity('512Mi')]]),
       kubeReservedCgroup: '/kube.slice',
     });
-    const policy = { ...POLICY, memoryReservationPolicy: 'None' } as const;
+    const policy = policyWith({ memoryReservationPolicy: 'None' });
     const plan = planOn(cgroupTree({ 'kubepods.slice': {}, 'kube.slice': {} }), [], { kubelet, policy });
     expect(plan.entries[0]).toEqual({
       level: 'node',
@@ -215,7 +216,7 @@ describe('memoryQosPlan', () => {
     };
     const plan = planOn(cgroupTree(cgroups), [podOf(manifest)], {
       layout: cgroupLayout('cgroupfs', '/'),
-      policy: { ...POLICY, protection: 'safe' },
+      policy: policyWith({ protection: 'safe' }),
     });
     const root = plan.entries.find(({ cgroup, file }) => cgroup === 'kubepods' && file === 'memory.min');
     expect(root).toMatchObject({ current: '28672', desired: '28672', action: 'keep' });
@@ -225,7 +226,7 @@ describe('memoryQosPlan', () => {
   });
 });
 
-describe('a memory.low of kubepods that follows usage', () => {
+describe('a memory.low of kubepods that follows usage, where the kubelet is set to write it too', () => {
   const MI = 1n << 20n;
   const actionOf = (low: bigint, containerLow: bigint, changes: Parameters<typeof planOn>[2]) => {
     const tree = cgroupTree({
@@ -234,7 +235,10 @@ describe('a memory.low of kubepods that follows usage', () => {
       [POD]: { current: 50n * MI, inactiveFile: 0n },
       [CONTAINER]: { low: containerLow },
     });
-    const { entries } = planOn(tree, [WEB], { policy: { ...POLICY, protection: 'safe' }, ...changes });
+    const { entries } = planOn(tree, [WEB], {
+      policy: policyWith({ protection: 'safe', kubeletsRootLow: 'other' }),
+      ...changes,
+    });
     return entries.find(({ cgroup, file }) => cgroup === 'kubepods.slice' && file === 'memory.low')?.action;
   };
 

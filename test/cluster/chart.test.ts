@@ -6,7 +6,8 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
-import { memoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { RenderedObject } from '../package/support/kubectl.ts';
 import { binary } from './binaries.ts';
 import { CHART, helm, lacksHelm } from './helm.ts';
@@ -279,7 +280,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       warnsOfCache: notes.includes('even for page cache'),
     }).toEqual({
       isDry: settings.mode === 'dry-run',
-      protects: memoryQos.enabled && protectsRequests(policy),
+      protects: memoryQos.enabled && protectsRequests(policy.scheme),
       throttles: memoryQos.enabled && policy.memoryThrottlingFactor !== null,
       evicts,
       offersOverride: evicts,

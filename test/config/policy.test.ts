@@ -10,6 +10,7 @@ import {
   roomTaintMs,
   statedThresholds,
 } from '#config/policy.ts';
+import { resolveScheme } from '#config/scheme.ts';
 
 function kubelet(text: string): KubeletSettings {
   const head = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
@@ -35,7 +36,7 @@ const ofKubelet = kubelet(
 
 describe('the policy of Memory QoS', () => {
   it("is the kubelet's where nothing else is said", () => {
-    expect(memoryQosPolicy(ofKubelet, nodeqos(''))).toEqual({
+    expect(memoryQosPolicy(ofKubelet, nodeqos(''))).toMatchObject({
       memoryThrottlingFactor: 0.7,
       memoryReservationPolicy: 'TieredReservation',
       protection: 'kubelet',
@@ -48,7 +49,7 @@ describe('the policy of Memory QoS', () => {
     const own = nodeqos(
       'memoryQos: {throttlingFactor: 0.8, reservationPolicy: None, protection: safe, headroom: 20%}',
     );
-    expect(memoryQosPolicy(ofKubelet, own)).toEqual({
+    expect(memoryQosPolicy(ofKubelet, own)).toMatchObject({
       memoryThrottlingFactor: 0.8,
       memoryReservationPolicy: 'None',
       protection: 'safe',
@@ -60,7 +61,7 @@ describe('the policy of Memory QoS', () => {
         reservationPolicy: 'TieredReservation',
         protection: 'kubelet',
       }),
-    ).toEqual({
+    ).toMatchObject({
       memoryThrottlingFactor: 0.9,
       memoryReservationPolicy: 'TieredReservation',
       protection: 'kubelet',
@@ -99,4 +100,54 @@ it.each([
   ['profile: protect\napi: {taints: false}', 0],
 ])('with %j and a transition period of 7 s, an eviction taints the Node for %i ms', (text, expectedMs) => {
   expect(roomTaintMs(ofKubelet, nodeqos(text))).toBe(expectedMs);
+});
+
+describe('the scheme of Memory QoS', () => {
+  const schemeOf = (memoryQos, ofKubelet = '', top = '') =>
+    memoryQosPolicy(kubelet(ofKubelet), nodeqos(`memoryQos: {${memoryQos}}\n${top}`)).scheme;
+
+  it.each([
+    ['None', 'kubelet', 'none', 'none'],
+    ['None', 'safe', 'none', 'none'],
+    ['Soft', 'kubelet', 'none', 'both'],
+    ['Soft', 'safe', 'none', 'both'],
+    ['TieredReservation', 'kubelet', 'Guaranteed', 'Burstable'],
+    ['TieredReservation', 'safe', 'Guaranteed', 'both'],
+    ['Hard', 'kubelet', 'both', 'none'],
+    ['Hard', 'safe', 'both', 'both'],
+  ])(
+    'under %s with protection %s gives memory.min to %s and memory.low to %s',
+    (policy, protection, min, low) => {
+      expect(resolveScheme({ memoryReservationPolicy: policy, protection })).toMatchObject({ min, low });
+    },
+  );
+
+  it('of the recommended setup looks after parents, services, free memory and throttles', () => {
+    expect(schemeOf('reservationPolicy: Soft, protection: safe')).toMatchObject({
+      followsMin: false,
+      followsLow: true,
+      capsLow: true,
+      protectsServices: true,
+      keepFree: 'default',
+      throttleEnd: 'stop',
+    });
+  });
+
+  it.each([
+    ['rewrites the memory.low of kubepods', 'memoryReservationPolicy: TieredReservation', 'Burstable'],
+    ['only throttles', 'memoryThrottlingFactor: 0.9', 'both'],
+    ['has its gate off', 'featureGates: {MemoryQoS: false}', 'both'],
+  ])(
+    'under TieredReservation with safe, beside a kubelet that %s (%s), gives memory.low to %s',
+    (_, ofKubelet, low) => {
+      expect(schemeOf('reservationPolicy: TieredReservation, protection: safe', ofKubelet).low).toBe(low);
+    },
+  );
+
+  it.each([
+    ['', 'reset'],
+    ['profile: protect', 'any-exit'],
+  ])('with protection: kubelet and %j ends a throttle at: %s', (top, throttleEnd) => {
+    expect(schemeOf('protection: kubelet', '', top).throttleEnd).toBe(throttleEnd);
+  });
 });

@@ -8,6 +8,7 @@ import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { memoryQosPolicy } from '#config/policy.ts';
 import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
+import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 import { container, podOf } from '../fakes/cluster/pods.ts';
 import { memoryPod, namesOf, rankOf } from '../fakes/eviction/ranking.ts';
 import { kubeletSettings, NO_RESERVATIONS, planInputs } from '../fakes/memory-qos/planning.ts';
@@ -27,12 +28,7 @@ function wanted(pods: readonly ReturnType<typeof podOf>[], policy: 'None' | 'Tie
   const { entries } = memoryQosPlan(
     planInputs(pods, {
       kubelet: kubeletSettings(NO_RESERVATIONS),
-      policy: {
-        memoryThrottlingFactor: 0.9,
-        memoryReservationPolicy: policy,
-        protection: 'kubelet',
-        headroom: 0,
-      },
+      policy: policyWith({ memoryReservationPolicy: policy, headroom: 0 }),
     }),
   );
   return new Map(entries.map(({ level, pod, file, desired }) => [`${level} ${pod ?? ''} ${file}`, desired]));

@@ -1,5 +1,5 @@
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
-import { likelyWriter, writesMemoryQos } from '#agent/decide/memory-qos/likely-writer.ts';
+import { likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
 import { kubeletRewritesSums, writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { isEvictionUnwanted } from '#agent/decide/node/eviction-mode.ts';
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
@@ -14,7 +14,8 @@ import type { NodeReader } from '#agent/ports.ts';
 import type { ActiveConfiguration } from '#agent/run/agent.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import type { MemoryQosReconciler, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
-import { followsUsage, liftsThrottles, statedThresholds } from '#config/policy.ts';
+import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
+import { statedThresholds } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
 import { dryEvictor, evictorNamed } from './eviction/evictors.ts';
 import { desiredLimits } from './memory-qos/desired-limits.ts';
@@ -56,6 +57,7 @@ export function mitigationRules(
   { params }: AgentEnvironment,
 ): MitigationRules {
   const { reclaim, stuckContainers, eviction } = settings;
+  const { throttleEnd } = node.policy.scheme;
   // A single tick cannot wait for a result.
   const canReclaim = node.stats.kind === 'cgroup' && !params.once;
   const isBesideKubelet =
@@ -64,8 +66,8 @@ export function mitigationRules(
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers,
     mode: settings.mode,
-    // A single tick in the default profile leaves what it wrote, like `apply`.
-    liftsThrottles: liftsThrottles(settings, params.once ? 'kubelet' : params.policy.protection),
+    liftsThrottles:
+      settings.mode === 'enforce' && (params.once ? throttleEnd === 'any-exit' : throttleEnd !== 'reset'),
     isMemoryQosOff: !settings.memoryQos.enabled,
     kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],
   };
@@ -109,7 +111,7 @@ export function readerFor(
   const { node, settings } = inputs;
   // The kubelet's memory.min of kubepods pins the pods' page cache, however far the agent lowers their own.
   const isBounded =
-    followsUsage(node.policy) &&
+    (node.policy.scheme.followsMin || node.policy.scheme.followsLow) &&
     !kubeletRewritesSums(node, inputs.resolvedMode.node) &&
     settings.mode === 'enforce' &&
     settings.memoryQos.enabled;

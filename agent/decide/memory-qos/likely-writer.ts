@@ -1,30 +1,8 @@
-import { isGateOn } from '#config/kubelet/gates.ts';
+import { hasOwnReservation, mayBeOlder, memoryQosFields } from '#config/kubelet/memory-qos.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
-import { DEFAULT_MINOR, rulesMinor } from '#config/kubelet/version.ts';
+import { FIRST_TIERED_MINOR } from '#config/kubelet/version.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { FIRST_TIERED_MINOR, hasOwnReservation } from '#config/policy.ts';
-
-type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
-
-/** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as 1.37. */
-function isMemoryQosOn(kubelet: GateSettings): boolean {
-  if (kubelet.memoryQosGateStatedFalse) return false;
-  return kubelet.memoryQosGateStatedTrue ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
-}
-
-/**
- * Whether the kubelet writes Memory QoS values of its own. From 1.37 that takes a throttling factor or a reservation policy:
- * without them it only clears the files, at its start and when it creates or resizes a container. An explicitly enabled gate may
- * mean an older release, which always writes.
- */
-export function writesMemoryQos(kubelet: KubeletSettings): boolean {
-  return isMemoryQosOn(kubelet) && (mayBeOlder(kubelet) || memoryQosFields(kubelet).length > 0);
-}
-
-function mayBeOlder({ version, memoryQosGateStatedTrue }: GateSettings): boolean {
-  return version === undefined ? memoryQosGateStatedTrue === true : version.minor < DEFAULT_MINOR;
-}
 
 /** How to stop a kubelet that throttles. From 1.37 its gate has to stay on, or it would reject a reservation policy. */
 export function unthrottleRemedy(kubelet: KubeletSettings): string {
@@ -81,16 +59,6 @@ export function handOverSteps(
 ): string {
   const clear = mayLeaveSliceProperties(kubelet, driver) ? `, run \`${CLEAR_SLICES}\` on the node,` : '';
   return `${handOverRemedy(kubelet, profile)}; then restart the kubelet${clear} and restart nodeqos`;
-}
-
-/** The fields of its configuration that make a kubelet of 1.37 write. */
-function memoryQosFields(kubelet: KubeletSettings): readonly (keyof KubeletSettings)[] {
-  const hasPolicy =
-    kubelet.memoryReservationPolicy !== 'None' || kubelet.unmodelled?.includes('protection') === true;
-  return [
-    ...(kubelet.memoryThrottlingFactor === null ? [] : ['memoryThrottlingFactor' as const]),
-    ...(hasPolicy ? ['memoryReservationPolicy' as const] : []),
-  ];
 }
 
 /** What else on the node could be writing limits. */

@@ -5,7 +5,8 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import { type MemoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { PlannedMachine } from './plan-inputs.ts';
 
 type Kernel = Pick<PlannedMachine, 'lru' | 'kernelRelease'>;
@@ -61,17 +62,18 @@ function ordinaryMemoryBytes(
 
 export function keepFreeOn({ machine, policy, isUnattended, acceptsSwappiness }: ProtectedNode): KeepFree {
   const { swapTotalBytes = 0n, nesting, kernelRelease } = machine;
+  const { keepFree } = policy.scheme;
   const capacityBytes = ordinaryMemoryBytes(machine);
   if (!reclaimsBelowMemoryLow(machine)) return { because: "the node's LRU honours memory.low by itself" };
-  if (!protectsRequests(policy)) return { because: 'no requests are protected' };
+  if (!protectsRequests(policy.scheme)) return { because: 'no requests are protected' };
   if (nesting?.limitBytes !== undefined) return { because: 'the node is a container with a memory limit' };
-  if (policy.keepFree === undefined)
+  if (keepFree === undefined)
     return { because: 'memoryQos.protection is not safe', remedy: 'set memoryQos.protection: safe' };
   const { percent, minBytes, maxBytes } = DEFAULT_KEEP_FREE;
   const bytes =
-    policy.keepFree === 'default'
+    keepFree === 'default'
       ? greatest(minBytes, least((capacityBytes * percent) / 100n, maxBytes))
-      : amountIn(policy.keepFree, capacityBytes);
+      : amountIn(keepFree, capacityBytes);
   if (bytes === 0n) return { because: 'memoryQos.keepFree is 0', remedy: 'delete that setting' };
   const canSpareSwap = acceptsSwappiness ?? hasSwappinessArgument(kernelRelease);
   const isAssumed = acceptsSwappiness === undefined;
@@ -83,10 +85,8 @@ export function keepFreeOn({ machine, policy, isUnattended, acceptsSwappiness }:
 
 /** Why pods that rely on memory.low can lose their page cache on this node; undefined if they cannot, or if none does. */
 export function lruLeak(node: ProtectedNode): Obstacle | undefined {
-  const { memoryReservationPolicy, protection } = node.policy;
-  const reliesOnLow =
-    memoryReservationPolicy === 'Soft' ||
-    (memoryReservationPolicy === 'TieredReservation' && protection === 'safe');
+  const { low, followsLow } = node.policy.scheme;
+  const reliesOnLow = low === 'both' || followsLow;
   if (!reliesOnLow || !reclaimsBelowMemoryLow(node.machine)) return undefined;
   const keepFree = keepFreeOn(node);
   return keepFree.because === undefined ? undefined : keepFree;

@@ -6,12 +6,12 @@ import {
   statusAllocatableBytes,
 } from '#cgroup/memory-qos/allocatable.ts';
 import { protectionClaims, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
-import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
 import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
 import { type Plan, planEntries, planOptionalEntries, summarize } from '#cgroup/plan/diff.ts';
 import { isPostponed, raisesOnly } from '#cgroup/plan/postponed-lowerings.ts';
 import { isOptionalFile, isProtectionFile, type Limit } from '#cgroup/tree/memory-files.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { withRestoredValues } from '#cgroup/write/restored-values.ts';
@@ -22,15 +22,15 @@ import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
 import { ancestorWarnings } from './ancestor-warnings.ts';
-import { afterFirstStep } from './first-step.ts';
-import { ineffectiveValueWarnings } from './ineffective-values.ts';
-import { withCgroupLimits } from './limits-in-force.ts';
+import { firstReading } from './first-reading.ts';
 import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
 import { planWarnings, sumKeys } from './plan-warnings.ts';
+import { NO_PLAN, nextPlan, planPod } from './planner.ts';
 import { qosPods } from './qos-pods.ts';
 import { stoppedContainerTest } from './skipped-containers.ts';
 import { areSumsIncomplete } from './unknown-requests.ts';
+import { usageWarnings } from './usage-plan.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
 interface PlannedNode {
@@ -90,7 +90,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
     .filter((entry) => entry.action !== 'missing' || !isStopped(entry));
   const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const entries = areSumsIncomplete(desired)
-    ? raisesOnly(ofListed, 'a request is not known', sumKeys(policy, layout))
+    ? raisesOnly(ofListed, 'a request is not known', sumKeys(policy.scheme, layout))
     : ofListed;
   const postponed = new Set(entries.filter(isPostponed).map(fileKey));
   const written = postponed.size === 0 ? desired : desired.filter((value) => !postponed.has(fileKey(value)));
@@ -157,20 +157,32 @@ export function desiredValues(inputs: PlanInputs): {
   const { layout, machine, policy, snapshot, tree } = inputs;
   const listed = qosPods(inputs.pods, layout, snapshot, { overrides: policy.overrides, tree });
   const formulas = qosInputs(inputs);
-  const inForce = tree && listed.pods.map((pod) => withCgroupLimits(pod, { inputs: formulas, tree }));
-  const context = tree && { inputs: formulas, tree, isRecursive: machine.memoryRecursiveProt };
-  const warnings = [
-    ...listed.warnings,
-    ...(inForce ?? []).flatMap((one) => one.warnings),
-    ...(context ? listed.pods.flatMap((pod) => ineffectiveValueWarnings(pod, context)) : []),
-  ];
-  const pods = inForce?.map(({ pod }) => pod) ?? listed.pods;
-  const desired = desiredMemoryQos(pods, formulas);
-  // Under nsdelegate, the kernel forbids writes to the container that nodeqos runs in. Its pod's values protect it.
-  const own = machine.ownNamespaceRoot;
-  const writable = desired.filter(({ cgroup }) => own === undefined || cgroup !== own);
-  const step = afterFirstStep(writable, pods, inputs, formulas);
-  return { desired: step.values, warnings: [...warnings, ...step.warnings] };
+  const context = { inputs: formulas, tree, isRecursive: machine.memoryRecursiveProt };
+  const plans = listed.pods.map((pod) => planPod(pod, context));
+  const reading = firstReading(
+    plans.map(({ pod }) => pod),
+    inputs,
+    formulas,
+  );
+  // A running agent may have removed the services' protection in a shortage, and restores it only once more memory is free.
+  const areServicesLifted = reading.services?.usage.every(({ low }) => parseCounter(low) === 0n) === true;
+  const before = { ...NO_PLAN, usage: { ...NO_PLAN.usage, areServicesLifted } };
+  const { values, usage } = nextPlan(before, plans, reading, formulas);
+  return {
+    desired: values.map(plannedOnce),
+    warnings: [
+      ...listed.warnings,
+      ...plans.flatMap(({ ofLimits }) => ofLimits),
+      ...plans.flatMap(({ ineffective }) => ineffective),
+      ...usageWarnings(usage),
+    ],
+  };
+}
+
+/** The plan's document marks only the services' values as following usage. */
+function plannedOnce(value: DesiredValue): DesiredValue {
+  const { followsUsage, ...once } = value;
+  return followsUsage === true && value.isService !== true ? once : value;
 }
 
 /** What the formulas need besides the pods. */

@@ -66,6 +66,7 @@ function nearlyFull(
 
 function remedyFor(pod: Pod, policy: MemoryQosPolicy): string {
   const override = overrideOf(pod, 'protection', policy.overrides);
-  if ((override?.value ?? policy.protection) === 'safe') return 'raise memoryQos.headroom';
+  if (override === undefined ? policy.scheme.isSafe : override.value === 'safe')
+    return 'raise memoryQos.headroom';
   return override === undefined ? SAFE_REMEDY : `change ${override.source} to safe, ${WITH_SOFT}`;
 }

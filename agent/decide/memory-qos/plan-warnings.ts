@@ -2,15 +2,15 @@ import { humanBytes } from '#agent/text/human.ts';
 import { baseName } from '#agent/text/paths.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
-import { followsUsage, protectsRequests, type Reservation } from '#config/policy.ts';
+import { protectsRequests, type Scheme } from '#config/scheme.ts';
 import { exposedWarnings } from '../node/exposed-node.ts';
-import { handOverRemedy, mayLeaveSliceProperties, writesMemoryQos } from './likely-writer.ts';
+import { handOverRemedy, mayLeaveSliceProperties } from './likely-writer.ts';
 import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
@@ -38,7 +38,7 @@ export function planWarnings(
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
     ...tierLimitWarnings(inputs.layout, inputs.tree),
-    ...(protectsRequests(inputs.policy) ? exposedWarnings(inputs.machine.nesting) : []),
+    ...(protectsRequests(inputs.policy.scheme) ? exposedWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
     ...unknownRequestWarnings(desired),
     ...leakWarning(inputs, effective),
@@ -78,17 +78,20 @@ function assumedReleaseWarning({ kubelet }: PlanInputs): readonly Warning[] {
 
 /** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */
 function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
-  const { name, isTiered, hasRootLow } = releaseRules(policy);
-  if (policy.memoryReservationPolicy === 'None' || hasRootLow) return [];
-  const effect = isTiered
-    ? 'gives kubepods no memory.low, so that of Burstable pods does not hold against node-wide reclaim'
-    : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
+  const { memoryReservationPolicy, kubeletMinor = DEFAULT_MINOR } = policy;
+  const { min, hasRootLow } = policy.scheme;
+  const isAsPromised = min === 'none' || (min === 'Guaranteed' && hasRootLow);
+  if (kubeletMinor >= DEFAULT_MINOR || memoryReservationPolicy === 'None' || isAsPromised) return [];
+  const effect =
+    min === 'Guaranteed'
+      ? 'gives kubepods no memory.low, so that of Burstable pods does not hold against node-wide reclaim'
+      : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
   const steps = [
     ...(kubelet.version?.source === 'option' ? ['omit --kubelet-version'] : []),
     ...(writesMemoryQos(kubelet) ? [handOverRemedy(kubelet)] : []),
   ];
   const remedy = `for the newest rules, ${steps.join(', ')}`;
-  return [warning('older-kubelet-rules', `${name} ${effect}; ${remedy}`)];
+  return [warning('older-kubelet-rules', `kubelet 1.${kubeletMinor} ${effect}; ${remedy}`)];
 }
 
 const LEFT_TO_KUBELET = {
@@ -107,7 +110,8 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
 function safeWarning(inputs: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
-  return followsUsage(inputs.policy) && isUnattended(inputs) ? [warning('protection-safe', message)] : [];
+  const { followsLow, followsMin } = inputs.policy.scheme;
+  return (followsLow || followsMin) && isUnattended(inputs) ? [warning('protection-safe', message)] : [];
 }
 
 function isUnattended({ hasAgent, withoutAgent }: PlanInputs): boolean {
@@ -174,15 +178,16 @@ function leakWarning(
   { layout, snapshot, policy }: PlanInputs,
   effective: readonly EffectiveProtection[] | undefined,
 ): readonly Warning[] {
-  if (policy.protection === 'safe') return [];
+  const { scheme } = policy;
+  if (scheme.isSafe) return [];
   const others = new Set(
     snapshot?.kubepods?.children
       .filter(({ cgroup, min }) => parsePodCgroup(cgroup) === undefined && (min ?? 0n) === 0n)
       .map(({ cgroup }) => cgroup),
   );
   // For the tiers, what counts is their memory.min once the plan is written.
-  if (protectsRequests(policy)) others.add(layout.besteffort).add(layout.burstable);
-  if (!releaseRules(policy).isTiered) others.delete(layout.burstable);
+  if (protectsRequests(scheme)) others.add(layout.besteffort).add(layout.burstable);
+  if (scheme.min === 'both') others.delete(layout.burstable);
   const leaks = (effective ?? []).filter(({ cgroup, min }) => min > 0n && others.has(cgroup));
   if (leaks.length === 0) {
     return [];
@@ -206,26 +211,26 @@ export interface UnlistedSums {
  */
 export function unlistedSums(
   unlisted: string | undefined,
-  policy: Reservation,
+  scheme: Scheme,
   layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
 ): UnlistedSums {
-  if (unlisted === undefined || !protectsRequests(policy)) return { unlisted };
-  const files = summedFiles(policy);
+  if (unlisted === undefined || !protectsRequests(scheme)) return { unlisted };
+  const files = summedFiles(scheme);
   return {
     unlisted: `${unlisted}; meanwhile no ${files.join(' or ')} of ${layout.kubepods} and its tiers is lowered`,
-    notLowered: sumKeys(policy, layout),
+    notLowered: sumKeys(scheme, layout),
   };
 }
 
 /** The files, by `targetKey`, that hold a sum of the pods' requests. */
 export function sumKeys(
-  policy: Reservation,
+  scheme: Scheme,
   layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
 ): ReadonlySet<string> {
-  return new Set([...tierSumKeys(layout)].filter((key) => summedFiles(policy).includes(baseName(key))));
+  return new Set([...tierSumKeys(layout)].filter((key) => summedFiles(scheme).includes(baseName(key))));
 }
 
 /** The files of kubepods and the Burstable tier that hold a sum of requests. Under Soft, memory.min does not. */
-function summedFiles(policy: Reservation): readonly string[] {
-  return policy.memoryReservationPolicy === 'Soft' ? ['memory.low'] : ['memory.min', 'memory.low'];
+function summedFiles({ min, low }: Scheme): readonly string[] {
+  return min === 'none' && low !== 'none' ? ['memory.low'] : ['memory.min', 'memory.low'];
 }

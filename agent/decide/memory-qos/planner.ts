@@ -1,196 +1,107 @@
-// Plans the values that follow usage, one step at a time. Those that follow from requests and limits alone, such as memory.high,
-// come from cgroup/memory-qos/desired.ts, and `withUsageBasedValues` lays these over them.
+// The one way from a scheme (config/scheme.ts), the pods and a reading of their usage to the values of a node.
 //
-// The agent takes a step whenever it has a new reading. `plan` takes the first (first-step.ts).
+// `plan` and `apply` take one step (node-plan.ts). The agent takes one for each new reading, and keeps the plans of unchanged pods.
 
-import { type Claim, nextCap, REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
-import {
-  type FollowedNode,
-  followNode,
-  type NodeReading,
-  nextChangeMs,
-  type WrittenProtection,
-} from '#cgroup/memory-qos/followed-node.ts';
-import { type FollowedValues, followedValues } from '#cgroup/memory-qos/followed-values.ts';
+import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import { type Parents, parentLows } from '#cgroup/memory-qos/parent-lows.ts';
-import { releaseRules } from '#cgroup/memory-qos/releases.ts';
-import {
-  isProtectionFutile,
-  planServices,
-  type ServicePlan,
-  type ServiceUsage,
-  withoutProtection,
-} from '#cgroup/memory-qos/services.ts';
-import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
-import type { Limit, MemoryFile } from '#cgroup/tree/memory-files.ts';
+import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { Warning } from '#cgroup/warning.ts';
-import { floorClaim, type OwnValues } from '#cgroup/write/service-floors.ts';
-import type { MemoryLeft } from './spare.ts';
+import { ineffectiveValueWarnings } from './ineffective-values.ts';
+import { withCgroupLimits } from './limits-in-force.ts';
+import {
+  hasChanged,
+  NO_USAGE_PLAN,
+  nextUsagePlan,
+  serviceValues,
+  type UsagePlan,
+  type UsageReading,
+  usageBasedValues,
+} from './usage-plan.ts';
 
-/**
- * The values of one planning step. The next step starts from these rather than from the files, which dry-run does not write and
- * systemd resets.
- */
-export interface UsagePlan {
-  /** The memory.low of kubepods and of the Burstable tier. */
-  readonly parents?: Parents<ExplainedLimit>;
-  /** Under Soft: the upper bound of both `parents` values while the pods' requests do not fit on the node. */
-  readonly cap?: Parents<bigint>;
-  /** The memory.low of the system's services. */
-  readonly services: ServicePlan;
-  /** The node is almost out of memory, so the services get no protection. */
-  readonly areServicesLifted: boolean;
-  /** Under TieredReservation or Hard: the memory.min of the pods, and the sums above them. */
-  readonly mins?: {
-    readonly node: FollowedNode;
-    readonly values: FollowedValues;
-    /** When a value changes even if usage stays the same. */
-    readonly changesAtMs: number;
-  };
+/** The values of one pod and its containers that follow from requests and limits, memory.high among them. */
+export interface PodPlan {
+  /** The pod with the limits that are in force. */
+  readonly pod: QosPod;
+  readonly values: readonly DesiredValue[];
+  /** Warnings about limits that are not in force. */
+  readonly ofLimits: readonly Warning[];
+  /** Warnings about values that cannot reach the processes. */
+  readonly ineffective: readonly Warning[];
 }
 
-export const NO_USAGE_PLAN: UsagePlan = { services: { values: [], warnings: [] }, areServicesLifted: false };
-
-/**
- * The usage that was read for one planning step. If a part is absent, its usage has not changed (rest.ts) or it is not planned at
- * all, so its values stay.
- */
-export interface UsageReading {
-  readonly left: MemoryLeft;
-  /** The last reading of how much memory the pods' memory.low protects. Without it there is no cap. */
-  readonly claims?: Parents<Claim>;
-  readonly parents?: ParentsReading;
-  readonly services?: { readonly usage: readonly ServiceUsage[]; readonly own?: OwnValues };
-  readonly mins?: { readonly node: NodeReading; readonly written: WrittenProtection };
+export interface PodContext {
+  readonly inputs: QosInputs;
+  /** Undefined for an offline plan. */
+  readonly tree: FileTree | undefined;
+  /** The mount has memory_recursiveprot. */
+  readonly isRecursive: boolean | undefined;
 }
 
-export interface ParentsReading {
-  /** Each pod with its memory.current; undefined if that is unknown. */
-  readonly usageBytes: ReadonlyMap<QosPod, bigint | undefined>;
-  /** The values now in the files. Only the first step starts from them. */
-  readonly written?: Parents<Limit | undefined>;
-}
-
-export function nextUsagePlan(before: UsagePlan, reading: UsageReading, inputs: QosInputs): UsagePlan {
-  const { claims, left } = reading;
+/** An unchanged pod keeps the values of its plan `before`. */
+export function planPod(
+  listed: QosPod,
+  { inputs, tree, isRecursive }: PodContext,
+  before?: PodPlan,
+): PodPlan {
+  const { pod, warnings } = tree ? withCgroupLimits(listed, { inputs, tree }) : { pod: listed, warnings: [] };
   return {
-    parents: nextParents(before, reading, inputs),
-    cap:
-      claims && left.cacheBudget && nextCap(before.cap, claims, left.cacheBudget, inputs.node.pageSizeBytes),
-    services: nextServices(before, reading, inputs),
-    areServicesLifted: liftsServices(before, left),
-    mins: nextMins(before, reading, inputs),
+    pod,
+    values: pod === before?.pod ? before.values : podValues(pod, inputs),
+    ofLimits: warnings,
+    ineffective: tree ? ineffectiveValueWarnings(pod, { inputs, tree, isRecursive }) : [],
   };
 }
 
-function nextParents(before: UsagePlan, { parents }: UsageReading, inputs: QosInputs): UsagePlan['parents'] {
-  if (parents === undefined) return before.parents;
-  const { usageBytes, written } = parents;
-  const current = {
-    rootLow: before.parents?.rootLow.limit ?? written?.rootLow,
-    burstableLow: before.parents?.burstableLow.limit ?? written?.burstableLow,
-  };
-  return parentLows([...usageBytes.keys()], (pod) => usageBytes.get(pod), current, inputs);
+export interface NodePlan {
+  /** Every value of the node: those of kubepods and the tiers, of the pods, and of the system's services. */
+  readonly values: readonly DesiredValue[];
+  readonly usage: UsagePlan;
+  readonly pods: readonly PodPlan[];
+  /** The values that follow from requests alone. */
+  readonly requested: readonly DesiredValue[];
+  /** The usage-based values that replace some of those. */
+  readonly replacements: ReadonlyMap<DesiredValue, DesiredValue>;
 }
 
-function nextServices(before: UsagePlan, { services }: UsageReading, { node }: QosInputs): ServicePlan {
-  if (services === undefined) return before.services;
-  return planServices(services.usage, {
-    node,
-    previous: before.services.byCgroup,
-    floorClaimOf: floorClaim(services.own),
-  });
-}
+export const NO_PLAN: NodePlan = {
+  values: [],
+  usage: NO_USAGE_PLAN,
+  pods: [],
+  requested: [],
+  replacements: new Map(),
+};
 
-function liftsServices({ areServicesLifted }: UsagePlan, { availableWithSwapBytes }: MemoryLeft): boolean {
-  return isProtectionFutile(availableWithSwapBytes, areServicesLifted);
-}
-
-/**
- * Whether the services have to be read. They need no updates while their protection is removed, but an agent that starts in a
- * shortage has to find them first.
- */
-export function needsServices(before: UsagePlan, left: MemoryLeft): boolean {
-  return !liftsServices(before, left) || before.services.byCgroup === undefined;
-}
-
-function nextMins(before: UsagePlan, { mins }: UsageReading, inputs: QosInputs): UsagePlan['mins'] {
-  if (mins === undefined) return before.mins;
-  const node = followNode(before.mins?.node, mins.node, mins.written);
-  return { node, values: followedValues(node, inputs), changesAtMs: nextChangeMs(node) };
-}
-
-/** The values that follow from the requests, with those that follow usage replaced. */
-export function withUsageBasedValues(
-  requested: readonly DesiredValue[],
-  plan: UsagePlan,
+/** A value that does not change stays the same object, and so does `values`: the agent reads the file of each new one again. */
+export function nextPlan(
+  before: NodePlan,
+  pods: readonly PodPlan[],
+  reading: UsageReading,
   inputs: QosInputs,
-): readonly DesiredValue[] {
-  const byFile: Partial<Record<MemoryFile, FollowedValues>> = {
-    'memory.low': parentValues(plan, inputs),
-    'memory.min': plan.mins?.values,
-  };
-  return requested.map((value) => {
-    const replacement = byFile[value.file]?.get(value.cgroup ?? '');
-    return replacement === undefined ? value : { ...value, ...replacement };
+): NodePlan {
+  const usage = nextUsagePlan(before.usage, reading, inputs);
+  if (pods === before.pods && !hasChanged(before.usage, usage)) return { ...before, usage };
+  const requested = pods === before.pods ? before.requested : requestedValues(pods, inputs);
+  const byFile = usageBasedValues(usage, inputs);
+  const replacements = new Map<DesiredValue, DesiredValue>();
+  const followed = requested.map((value) => {
+    const change = byFile[value.file]?.get(value.cgroup ?? '');
+    if (change === undefined) return value;
+    const known = before.replacements.get(value);
+    const isSame = known?.desired === change.desired && known.loan === change.loan;
+    const replacement = isSame ? known : { ...value, ...change };
+    replacements.set(value, replacement);
+    return replacement;
   });
+  return { values: [...followed, ...serviceValues(usage)], usage, pods, requested, replacements };
 }
 
-/** The values of the system's services, which have no requests to start from. */
-export function serviceValues({ services, areServicesLifted }: UsagePlan): readonly DesiredValue[] {
-  return areServicesLifted ? withoutProtection(services.values) : services.values;
-}
-
-function parentValues({ parents, cap }: UsagePlan, { layout, policy }: QosInputs): FollowedValues {
-  if (parents === undefined) return new Map();
-  const low = (parent: keyof typeof parents) => {
-    const { limit, reason } = capped(parents[parent], cap?.[parent]);
-    return { desired: limit, reason, followsUsage: true } as const;
-  };
-  const values = new Map([[layout.burstable, low('burstableLow')]]);
-  return releaseRules(policy).hasRootLow ? values.set(layout.kubepods, low('rootLow')) : values;
-}
-
-function capped(value: ExplainedLimit, capBytes: bigint | undefined): ExplainedLimit {
-  if (capBytes === undefined || (value.limit !== 'max' && value.limit <= capBytes)) return value;
-  const reason = "the node cannot honour the pods' requests, so some of their page cache is left to reclaim";
-  return { limit: capBytes, reason };
-}
-
-export function usageWarnings({ cap, services }: UsagePlan): readonly Warning[] {
-  return [...(cap === undefined ? [] : [REQUESTS_DO_NOT_FIT]), ...services.warnings];
-}
-
-/** Whether the agent can write a value. Without the capacity it would be `max`, which means unlimited and not unknown. */
-export function isWritable({ cgroup, needsCapacity }: DesiredValue, { node }: QosInputs): boolean {
-  return cgroup !== node.unwritable && needsCapacity !== true;
-}
-
-/** Whether a step has changed any value. A new reason alone is no change. */
-export function hasChanged(before: UsagePlan, after: UsagePlan): boolean {
-  return (
-    before.parents?.rootLow.limit !== after.parents?.rootLow.limit ||
-    before.parents?.burstableLow.limit !== after.parents?.burstableLow.limit ||
-    before.cap?.rootLow !== after.cap?.rootLow ||
-    before.cap?.burstableLow !== after.cap?.burstableLow ||
-    before.areServicesLifted !== after.areServicesLifted ||
-    !areSameServices(before.services, after.services) ||
-    !areSameMins(before.mins?.values, after.mins?.values)
+function requestedValues(plans: readonly PodPlan[], inputs: QosInputs): readonly DesiredValue[] {
+  const ofNode = nodeValues(
+    plans.map(({ pod }) => pod),
+    inputs,
   );
-}
-
-/** Compares by identity, since a service's value object is reused until the value changes. */
-function areSameServices({ values: some }: ServicePlan, { values: others }: ServicePlan): boolean {
-  return some.length === others.length && some.every((value, index) => value === others[index]);
-}
-
-function areSameMins(some: FollowedValues | undefined, others: FollowedValues | undefined): boolean {
-  if (some === others) return true;
-  if (some === undefined || some.size !== others?.size) return false;
-  for (const [cgroup, one] of some) {
-    const other = others.get(cgroup);
-    if (one.desired !== other?.desired || one.loan !== other.loan) return false;
-  }
-  return true;
+  // Under nsdelegate, the kernel forbids writes to the container that nodeqos runs in. Its pod's values protect it.
+  return [...ofNode, ...plans.flatMap(({ values }) => values)].filter(
+    ({ cgroup }) => cgroup !== inputs.node.unwritable,
+  );
 }

@@ -19,5 +19,5 @@ export function missingServicesWarnings(node: ServiceNode, tree: FileTree | unde
 
 /** Services need protection only if kubepods exists, since otherwise no protected pod can squeeze them. */
 function wantsServices({ policy, layout }: ServiceNode, tree: FileTree | undefined): tree is FileTree {
-  return policy.protectsServices === true && tree?.inodeOf(layout.kubepods) !== undefined;
+  return policy.scheme.protectsServices && tree?.inodeOf(layout.kubepods) !== undefined;
 }

@@ -5,7 +5,7 @@ import { mostLentBytes } from '#cgroup/memory-qos/loans.ts';
 import { type CacheUse, idleBytes, type Need } from '#cgroup/memory-qos/need.ts';
 import type { PageCache } from '#cgroup/tree/reclaimable.ts';
 import { greatest, MIB, magnitude } from '#config/numbers/bytes.ts';
-import type { UsagePlan } from './planner.ts';
+import type { UsagePlan } from './usage-plan.ts';
 
 /** While usage does not change, pods with a memory.min and their memory.stat are read only this often. */
 const REST_MS = 30_000;

@@ -2,16 +2,16 @@
 // Burstable tier every minute, so they are left to it. It writes a pod's files only when it creates or resizes the pod.
 import { podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import { releaseRules } from '#cgroup/memory-qos/releases.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit } from '#cgroup/tree/memory-files.ts';
 import type { PodSizes } from '#cgroup/write/resizes.ts';
+import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { type MemoryQosPolicy, memoryQosPolicy, protectsRequests } from '#config/policy.ts';
-import { handOverSteps, writesMemoryQos } from './likely-writer.ts';
+import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
+import { handOverSteps } from './likely-writer.ts';
 
 export interface WritingKubelet {
   /** The kubelet's own policy, without any setting of nodeqos. */
@@ -36,7 +36,7 @@ export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): Wr
   const policy = memoryQosPolicy(kubelet, { ...nodeqos, profile: 'kubelet', memoryQos });
   const sums = rewrittenSums(policy, layout);
   const risk =
-    policy.memoryReservationPolicy === 'Soft'
+    policy.scheme.min === 'none' && policy.scheme.low !== 'none'
       ? 'unused requests then protect the page cache of other pods'
       : 'its memory.min can pin page cache and get healthy pods OOM-killed';
   const steps = handOverSteps(kubelet, layout.driver, nodeqos.profile);
@@ -70,12 +70,12 @@ export function kubeletSizes(
 
 function rewrittenSums(policy: MemoryQosPolicy, layout: CgroupLayout): readonly string[] {
   if (policy.leftToKubelet?.includes('protection') === true) return [...tierSumKeys(layout)];
-  if (!protectsRequests(policy)) return [];
-  const { isTiered, hasRootLow } = releaseRules(policy);
+  const { min, low, hasRootLow } = policy.scheme;
   return [
-    ...(policy.memoryReservationPolicy === 'Soft' ? [] : [`${layout.kubepods}/memory.min`]),
-    ...(isTiered && hasRootLow ? [`${layout.kubepods}/memory.low`] : []),
-    `${layout.burstable}/${isTiered ? 'memory.low' : 'memory.min'}`,
+    ...(min === 'none' ? [] : [`${layout.kubepods}/memory.min`]),
+    ...(hasRootLow ? [`${layout.kubepods}/memory.low`] : []),
+    ...(min === 'both' ? [`${layout.burstable}/memory.min`] : []),
+    ...(low === 'none' ? [] : [`${layout.burstable}/memory.low`]),
   ];
 }
 

@@ -4,7 +4,8 @@ import { visible } from '#agent/text/visible.ts';
 import { whyUnusableHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import { EVICT_VALUES, type OverrideName } from '#config/nodeqos/overrides.ts';
-import { type MemoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { type MemoryQosPolicy } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
@@ -48,7 +49,7 @@ function whyIneffective(pod: Pod, name: OverrideName, policy: MemoryQosPolicy): 
   if (policy.overrides === undefined) return undefined;
   if (overrideOf(pod, name, policy.overrides)?.bounds === undefined)
     return 'overrides.rules of this node takes precedence';
-  if (name === 'protection' && !protectsRequests(policy)) return 'memoryReservationPolicy is None';
+  if (name === 'protection' && !protectsRequests(policy.scheme)) return 'memoryReservationPolicy is None';
   if (name !== 'memory-high' && name !== 'throttling-factor') return undefined;
   if (qosClassInForce(pod) === 'Guaranteed') return 'a Guaranteed pod is not throttled';
   return name === 'memory-high' ? whyNoContainerFits(pod, policy) : undefined;

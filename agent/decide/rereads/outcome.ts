@@ -4,7 +4,8 @@ import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { type MemoryQosPolicy, protectsRequests } from '#config/policy.ts';
+import { type MemoryQosPolicy } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
 import { coveringRequestBytes, LEAST_REREAD_BYTES, latelyRereadBytes } from './cause.ts';
@@ -23,7 +24,7 @@ export function isProtected(
 ): boolean {
   return (
     policy !== undefined &&
-    protectsRequests(policy) &&
+    protectsRequests(policy.scheme) &&
     coveringRequestBytes(pod, container) > 0n &&
     overrideOf(pod, 'protection', policy.overrides)?.value !== 'none'
   );

@@ -1,11 +1,10 @@
-import type { ParentsReading, UsagePlan, UsageReading } from '#agent/decide/memory-qos/planner.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type { ParentsReading, UsagePlan, UsageReading } from '#agent/decide/memory-qos/usage-plan.ts';
 import { type Claim, mayNeedCap, readClaims } from '#cgroup/memory-qos/cap.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { Parents } from '#cgroup/memory-qos/parent-lows.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { isSafeSoft } from '#config/policy.ts';
 import { LastUsage } from './last-usage.ts';
 import type { UsageReader } from './usage-reader.ts';
 
@@ -47,9 +46,9 @@ export class LowReader implements UsageReader {
     return { usageBytes, written: { rootLow: lowOf(kubepods), burstableLow: lowOf(burstable) } };
   }
 
-  /** Only Soft has a cap, and the pods' memory.stat is read only on a node that is close to needing it. */
+  /** The pods' memory.stat is read only on a node that is close to needing the cap. */
   #claimsFor({ cacheBudget }: MemoryLeft, havePodsMoved: boolean): UsageReading['claims'] {
-    if (!isSafeSoft(this.#inputs.policy)) return undefined;
+    if (!this.#inputs.policy.scheme.capsLow) return undefined;
     const kubepods = this.#kubepods?.use;
     const isNeeded = kubepods !== undefined && cacheBudget !== undefined && mayNeedCap(kubepods, cacheBudget);
     if (havePodsMoved || !isNeeded) this.#claims = undefined;

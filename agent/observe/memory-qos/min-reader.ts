@@ -1,6 +1,6 @@
-import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/planner.ts';
 import { areMinsDue, isAtRest, isStatCurrent, type ReadStat } from '#agent/decide/memory-qos/rest.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/usage-plan.ts';
 import type {
   FollowedNode,
   PodReading,
@@ -12,10 +12,10 @@ import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { type CacheUse, parseCacheUse, readCacheUse } from '#cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
-import { greatest, least } from '#config/numbers/bytes.ts';
+import { least } from '#config/numbers/bytes.ts';
 import type { UsageReader } from './usage-reader.ts';
 
-/** Reads the usage that memory.min follows under TieredReservation or Hard, as seldom as the node allows. */
+/** Reads the usage that memory.min follows, as seldom as the node allows. */
 export class MinReader implements UsageReader {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
@@ -88,11 +88,7 @@ export class MinReader implements UsageReader {
   }
 
   #written(): WrittenProtection {
-    const filesOf = (cgroup: string): readonly bigint[] =>
-      ['memory.min', 'memory.low'].map((file) => parseCounter(textOf(this.#tree, `${cgroup}/${file}`)) ?? 0n);
-    return {
-      ofKubepods: () => filesOf(this.#inputs.layout.kubepods).reduce((all, bytes) => all + bytes),
-      ofPod: (cgroup) => greatest(0n, ...filesOf(cgroup)),
-    };
+    const minOf = (cgroup: string): bigint => parseCounter(textOf(this.#tree, `${cgroup}/memory.min`)) ?? 0n;
+    return { ofKubepods: () => minOf(this.#inputs.layout.kubepods), ofPod: minOf };
   }
 }

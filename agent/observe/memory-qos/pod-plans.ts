@@ -1,15 +1,14 @@
-// A cache: finds each new pod's cgroups, has `podValues` compute its values, memory.high among them, and keeps both from pass to
+// A cache: finds each new pod's cgroups, has the planner compute its values, memory.high among them, and keeps both from pass to
 // pass. An unchanged pod keeps its value objects, and of its limit files only memory.max is read for them, where it is throttled.
 
-import { ineffectiveValueWarnings } from '#agent/decide/memory-qos/ineffective-values.ts';
-import { plannedSizes, withCgroupLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
+import { plannedSizes } from '#agent/decide/memory-qos/limits-in-force.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import { type PodPlan, planPod } from '#agent/decide/memory-qos/planner.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
 import { skippedContainerWarnings } from '#agent/decide/memory-qos/skipped-containers.ts';
 import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import { isStopped, type Pod } from '#agent/model/pod.ts';
-import { podValues } from '#cgroup/memory-qos/desired.ts';
-import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
+import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
@@ -21,15 +20,10 @@ const LIMIT_TTL_MS = 25_000;
 
 type Node = Pick<PlanInputs, 'layout' | 'policy' | 'machine'>;
 
-interface PlannedPod {
-  readonly qos: QosPod;
+interface PlannedPod extends PodPlan {
   /** Whether the plan depends on what the pod's cgroups show: a memory.max in place of a limit, huge pages, or leftovers. */
   readonly isAdjusted: boolean;
   readonly readAtMs: number;
-  readonly values: readonly DesiredValue[];
-  readonly warnings: readonly Warning[];
-  /** Warnings about values that cannot reach the processes. */
-  readonly ineffective: readonly Warning[];
 }
 
 /** A pod with its cgroups, and the plan that is kept for it. */
@@ -44,8 +38,7 @@ interface ResolvedPod {
 
 /** What is planned for the pods of one pass. */
 export interface PlannedPods extends Pick<PodSizes, 'sizeOf'> {
-  readonly pods: readonly QosPod[];
-  readonly values: readonly DesiredValue[];
+  readonly plans: readonly PodPlan[];
   /** The cgroups of the tiers, and of the pods that are not resolved from the list alone. */
   readonly snapshot: CgroupSnapshot;
   /** Warnings about limits that are not in force. */
@@ -72,11 +65,10 @@ export class PodPlans {
     for (const entry of entries) this.#refresh(entry, snapshot, atMs);
     const planned = entries.flatMap((entry) => entry.planned);
     return {
-      pods: planned.map(({ qos }) => qos),
-      values: entries.flatMap(writableValues),
+      plans: entries.flatMap(withoutStoppedContainers),
       snapshot,
       sizeOf: sizesIn(entries),
-      ofLimits: planned.flatMap(({ warnings }) => warnings),
+      ofLimits: planned.flatMap(({ ofLimits }) => ofLimits),
       ineffective: [
         ...entries.flatMap(({ warnings }) => warnings),
         ...planned.flatMap(({ ineffective }) => ineffective),
@@ -118,24 +110,21 @@ export class PodPlans {
       tree: this.#tree,
       isRecursive: this.#node.machine.memoryRecursiveProt,
     };
-    const { pod: qos, warnings } = withCgroupLimits(listed, context);
-    return {
-      qos,
-      isAdjusted: qos !== listed,
-      readAtMs,
-      values: qos === before?.qos ? before.values : podValues(qos, this.#inputs),
-      // In every resize the cgroup is ahead of the status for a moment.
-      warnings: listed.isResizing === true ? [] : warnings,
-      ineffective: ineffectiveValueWarnings(qos, context),
-    };
+    const plan = planPod(listed, context, before);
+    // In every resize the cgroup is ahead of the status for a moment.
+    const ofLimits = listed.isResizing === true ? [] : plan.ofLimits;
+    return { ...plan, ofLimits, isAdjusted: plan.pod !== listed, readAtMs };
   }
 }
 
 /** A container that is not running has no cgroup, so its values would only count as missing. */
-function writableValues({ pod, planned }: ResolvedPod): readonly DesiredValue[] {
-  const values = planned.flatMap((one) => one.values);
+function withoutStoppedContainers({ pod, planned }: ResolvedPod): readonly PodPlan[] {
   const stopped = pod.containers.filter(isStopped).map(({ name }) => name);
-  return stopped.length === 0 ? values : values.filter(({ container }) => !stopped.includes(container ?? ''));
+  if (stopped.length === 0) return planned;
+  return planned.map((one) => ({
+    ...one,
+    values: one.values.filter(({ container }) => !stopped.includes(container ?? '')),
+  }));
 }
 
 function unresolvedCgroups(
@@ -152,7 +141,7 @@ function sizesIn(entries: readonly ResolvedPod[]): PodSizes['sizeOf'] {
   let sizes: ReadonlyMap<string, PlannedSize> | undefined;
   return (cgroup) => {
     sizes ??= new Map(
-      entries.flatMap(({ pod, planned }) => planned.flatMap(({ qos }) => plannedSizes(pod, qos))),
+      entries.flatMap(({ pod, planned }) => planned.flatMap((one) => plannedSizes(pod, one.pod))),
     );
     return sizes.get(cgroup);
   };

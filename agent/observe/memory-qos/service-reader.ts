@@ -1,6 +1,6 @@
-import { needsServices, type UsagePlan, type UsageReading } from '#agent/decide/memory-qos/planner.ts';
 import { protectedServices, type ServiceNode } from '#agent/decide/memory-qos/protected-services.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import { needsServices, type UsagePlan, type UsageReading } from '#agent/decide/memory-qos/usage-plan.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { LastUsage } from './last-usage.ts';

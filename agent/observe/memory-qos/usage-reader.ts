@@ -1,5 +1,5 @@
-import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/planner.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type { UsagePlan, UsageReading } from '#agent/decide/memory-qos/usage-plan.ts';
 import type { QosPod } from '#cgroup/memory-qos/model.ts';
 
 /** Reads one part of what the planner needs for its next step, and no more than has changed. */

@@ -19,7 +19,7 @@ import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
-import { isSafeSoft, type MemoryQosPolicy } from '#config/policy.ts';
+import { type MemoryQosPolicy } from '#config/policy.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 import type { Machine } from './machine.ts';
 import type { NodeRoot } from './root.ts';
@@ -61,8 +61,9 @@ export function scanMemory(
   swapOf?: MemoryScan,
 ): MemoryScan {
   // Under Soft with `protection: safe`, the pods' cache stays available. Only the rule of `protect` counts its active part as used.
-  const except = podsGiveWay || (policy !== undefined && isSafeSoft(policy)) ? layout.kubepods : undefined;
-  const lowOnlyIn = policy?.protectsServices === true ? (layout.ancestors[0] ?? layout.kubepods) : '';
+  const isSoft = policy?.scheme.capsLow === true && policy.scheme.min === 'none';
+  const except = podsGiveWay || isSoft ? layout.kubepods : undefined;
+  const lowOnlyIn = policy?.scheme.protectsServices === true ? (layout.ancestors[0] ?? layout.kubepods) : '';
   const scan = new ReclaimableScan(root.cgroups, machine.memoryRecursiveProt === true, lowOnlyIn);
   const of = (signal: Signal, target: string): ScannedSignal => {
     const cache = scan.protectedCache(target, except);

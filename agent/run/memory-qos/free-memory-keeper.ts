@@ -21,7 +21,7 @@ const HUNG_AFTER_MS = 10_000;
 const CONSEQUENCE = 'protected pods can lose page cache while the node is full';
 
 /** What the settings, the machine and the written protection call for right now. */
-export interface KeeperRules extends Omit<KeepFreeRules, 'keepFreeBytes'> {
+interface KeeperRules extends Omit<KeepFreeRules, 'keepFreeBytes'> {
   readonly mode: AgentMode;
   readonly keepFree: KeepFree;
   /** Whether the last plan for a list of pods has been written. */

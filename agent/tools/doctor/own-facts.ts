@@ -11,7 +11,8 @@ import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
-import { ignoresUsableSwap, memoryQosPolicy, podsMaySwap, protectsRequests } from '#config/policy.ts';
+import { ignoresUsableSwap, memoryQosPolicy, podsMaySwap } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { Signal } from '#config/signal.ts';
 import { findRunningAgent } from '../shared/running-agent.ts';
 import { hasUnattendedValues } from '../shared/unattended.ts';
@@ -48,7 +49,7 @@ export async function ownFacts(
     statsProbe: probeStatsSource(context),
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
-    policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy) },
+    policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy.scheme) },
     lruLeak: lruLeak({ machine, policy, isUnattended: hasUnattendedValues(context, running) }),
     areServicesProtected: areServicesProtected(context),
     podsMaySwap: podsMaySwap(kubelet, nodeqos.memoryQos),

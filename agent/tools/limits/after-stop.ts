@@ -19,7 +19,7 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount } from '#cgroup/disk/mount.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
-import { liftsThrottles } from '#config/policy.ts';
+import { throttleEnd } from '#config/scheme.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { resetEntry } from './reset.rules.ts';
 
@@ -33,8 +33,10 @@ export async function liftLeftThrottles(
 ): Promise<ApplyReport> {
   const { settings, isGuess = false } = loadSettingsLeniently(files, root);
   const paths = writablePaths(root, settings.stateDir);
+  const { mode, profile, memoryQos } = settings;
+  const liftsThrottles = mode === 'enforce' && throttleEnd(profile, memoryQos.protection) !== 'reset';
   // With a file that cannot be parsed the agent does not come back, whatever it was meant to say.
-  const isDue = (isGuess || liftsThrottles(settings)) && !isAnotherAgentRunning(paths);
+  const isDue = (isGuess || liftsThrottles) && !isAnotherAgentRunning(paths);
   const writes = isDue ? await dueWrites(root, paths) : [];
   if (dryRun) return { result: dryRunResult(writes.map(entryOf), {}, []), status: EXIT.ok };
   if (writes.length === 0) return { result: applyResult([], {}, []), status: EXIT.ok };

@@ -19,7 +19,7 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.t
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
-import { isSafeSoft, memoryQosPolicy, statedThresholds } from '#config/policy.ts';
+import { memoryQosPolicy, statedThresholds } from '#config/policy.ts';
 import { agentPlanWarnings } from '../shared/agent-options.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
@@ -67,7 +67,7 @@ export async function forPlanning<T extends LoadedNode>(node: T, params: NodePar
 /** Checked only under `protection: safe`, since no other plan depends on a running agent. */
 export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
-  if (directory === undefined || policy.protection !== 'safe') return false;
+  if (directory === undefined || !policy.scheme.isSafe) return false;
   const lock = readLockStatus(directory);
   if (lock.kind !== 'taken') return false;
   const { findRunningAgent } = await import('../shared/running-agent.ts');
@@ -90,7 +90,7 @@ export function policyOfApply(
 function alreadyAppliedPlan(node: LoadedNode, params: NodeParams): MemoryQosPlan | undefined {
   const policy = policyOfApply(node, params);
   const throttlesAlike = policy.memoryThrottlingFactor === node.policy.memoryThrottlingFactor;
-  if (throttlesAlike && !isSafeSoft(policy)) return undefined;
+  if (throttlesAlike && !policy.scheme.capsLow) return undefined;
   const warnings = [...profileWarnings({ ...node, policy }, {}), ...node.warnings];
   const { plan } = planOfNode({ ...node, policy, warnings, withoutAgent: true });
   return plan.summary.write === 0 ? plan : undefined;
@@ -135,7 +135,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
       : readCgroupSnapshot(root.cgroups, {
           layout,
           reserved: reservedCgroups(kubelet, layout).map(({ cgroup }) => cgroup),
-          workingSets: policy.protection === 'safe',
+          workingSets: policy.scheme.isSafe,
         });
   const coverage = coverageOf(node);
   const { journal, keepsReliefs, warnings = [] } = journalForPlan(node);
@@ -175,7 +175,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
 /** The node's remaining memory, measured as the agent does. Only the services' protection and the protection cap depend on it. */
 function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
   const { root, policy } = node;
-  if (root === undefined || !(policy.protectsServices === true || isSafeSoft(policy))) return undefined;
+  if (root === undefined || !(policy.scheme.protectsServices || policy.scheme.capsLow)) return undefined;
   return memoryLeft(loadReadings(node).readings, []);
 }
 

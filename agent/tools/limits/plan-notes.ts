@@ -2,7 +2,7 @@ import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { visible } from '#agent/text/visible.ts';
 import { type RecommendedKey, recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
-import { protectsRequests } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 
@@ -46,7 +46,7 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
   const { kubelet, nodeqos } = node;
   const { profile } = nodeqos;
   const off = [
-    ...(protectsRequests(policy) || policy.leftToKubelet?.includes('protection') === true
+    ...(protectsRequests(node.policy.scheme) || policy.leftToKubelet?.includes('protection') === true
       ? []
       : [PROTECTION]),
     ...(policy.memoryThrottlingFactor === null && profile !== 'protect' ? [THROTTLING] : []),

@@ -9,7 +9,7 @@ import { visible } from '#agent/text/visible.ts';
 import { compareBytewise } from '#cgroup/byte-order.ts';
 import { containerLabel, type PlanEntry } from '#cgroup/plan/diff.ts';
 import { isOptionalFile, WRITABLE_FILES } from '#cgroup/tree/memory-files.ts';
-import { protectsRequests } from '#config/policy.ts';
+import { protectsRequests, resolveScheme } from '#config/scheme.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
 /** About a screenful. */
@@ -102,7 +102,7 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
     `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
     `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
     ...releaseLines(policy),
-    ...(node.lru === undefined || !protectsRequests(policy)
+    ...(node.lru === undefined || !protectsRequests(resolveScheme(policy))
       ? []
       : [`${node.lru} LRU: ${lruConsequence(node)}`]),
     '',

@@ -1,17 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { memoryHighBytes } from '#cgroup/memory-qos/throttling.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
-import { POLICY } from '#test/fakes/memory-qos/planning.ts';
+import { policyWith, requestedValues } from '#test/fakes/memory-qos/planning.ts';
 
 const MI = 1048576n;
 
 function inputs(changes: { readonly [K in keyof QosInputs]?: Partial<QosInputs[K]> } = {}): QosInputs {
   return {
     node: { allocatableBytes: 16106127360n, pageSizeBytes: 4096, reserved: [], ...changes.node },
-    policy: { ...POLICY, ...changes.policy },
+    policy: policyWith({ ...changes.policy }),
     layout: cgroupLayout('systemd', '/'),
   };
 }
@@ -41,13 +40,13 @@ function withLimit(qosClass: QosPod['qosClass'], requestMi: bigint, limitMi: big
 
 /** `cgroup file = value: reason` of each value. */
 function lines(pods: readonly QosPod[], given: QosInputs): readonly string[] {
-  return desiredMemoryQos(pods, given).map(
+  return requestedValues(pods, given).map(
     ({ cgroup, file, desired, reason }) => `${cgroup ?? '-'} ${file} ${desired}: ${reason}`,
   );
 }
 
 function values(pods: readonly QosPod[], given: QosInputs, cgroup: string): readonly Limit[] {
-  return desiredMemoryQos(pods, given)
+  return requestedValues(pods, given)
     .filter((value) => value.cgroup === cgroup)
     .map(({ desired }) => desired);
 }
@@ -249,7 +248,7 @@ describe('pods and containers, each value with its reason', () => {
   });
 
   it('each value names its pod and container', () => {
-    const owners = desiredMemoryQos([pod('Burstable', 1n)], inputs()).map((value) => ({
+    const owners = requestedValues([pod('Burstable', 1n)], inputs()).map((value) => ({
       level: value.level,
       namespace: value.namespace,
       pod: value.pod,

@@ -3,7 +3,7 @@ import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import { kubeletSettings, MACHINE, POLICY, planInputs, podOf } from '#test/fakes/memory-qos/planning.ts';
+import { kubeletSettings, MACHINE, planInputs, podOf, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const GIB = 2n ** 30n;
 const of = (request: string, limit: string): PlainRecord => ({
@@ -21,7 +21,7 @@ function swapMib(spec: PlainRecord, policy: Partial<MemoryQosPolicy>): object {
   const pod = podOf({ metadata: { name: 'p', uid: 'u' }, spec: { containers: CONTAINERS, ...spec } });
   const machine = { ...MACHINE, memoryCapacityBytes: 16n * GIB, swapTotalBytes: 4n * GIB };
   const { desired } = desiredValues(
-    planInputs([pod], { machine, policy: { ...POLICY, swap: 'LimitedSwap', ...policy } }),
+    planInputs([pod], { machine, policy: policyWith({ swap: 'LimitedSwap', ...policy }) }),
   );
   const swap = desired.filter(({ file }) => file === 'memory.swap.max');
   return Object.fromEntries(

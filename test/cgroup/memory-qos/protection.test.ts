@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
 import type { QosPod } from '#cgroup/memory-qos/model.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
-import { POLICY } from '#test/fakes/memory-qos/planning.ts';
+import { policyWith, requestedValues } from '#test/fakes/memory-qos/planning.ts';
 
 const PAGE = 4096n;
 
@@ -24,7 +23,7 @@ function guaranteed(changes: Partial<QosPod> = {}): QosPod {
 }
 
 function minOf(pods: readonly QosPod[], cgroup: string, currentRootMin?: Limit): string {
-  const value = desiredMemoryQos(pods, {
+  const value = requestedValues(pods, {
     node: {
       allocatableBytes: undefined,
       pageSizeBytes: 4096,
@@ -38,7 +37,7 @@ function minOf(pods: readonly QosPod[], cgroup: string, currentRootMin?: Limit):
             ]),
           }),
     },
-    policy: { ...POLICY, protection: 'safe', headroom: 0.05 },
+    policy: policyWith({ protection: 'safe', headroom: 0.05 }),
     layout: cgroupLayout('cgroupfs', '/'),
   }).find((desired) => desired.cgroup === cgroup && desired.file === 'memory.min');
   return `${value?.desired}: ${value?.reason}`;
@@ -96,14 +95,14 @@ describe('protection safe', () => {
   });
 
   it('the reservation policy None clears the protection of kubepods', () => {
-    const value = desiredMemoryQos([guaranteed()], {
+    const value = requestedValues([guaranteed()], {
       node: {
         allocatableBytes: 1n,
         pageSizeBytes: 4096,
         reserved: [],
         current: new Map([['kubepods', { min: 409600n }]]),
       },
-      policy: { ...POLICY, protection: 'safe', memoryReservationPolicy: 'None' },
+      policy: policyWith({ protection: 'safe', memoryReservationPolicy: 'None' }),
       layout: cgroupLayout('cgroupfs', '/'),
     })[0];
     expect(value?.desired).toBe(0n);

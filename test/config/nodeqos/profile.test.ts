@@ -4,7 +4,8 @@ import { profileReport } from '#agent/tools/check/profile-report.rules.ts';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import { profileOption } from '#config/nodeqos/profile.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
-import { memoryQosPolicy, protectsRequests, type WhatIf } from '#config/policy.ts';
+import { memoryQosPolicy, type WhatIf } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 
 const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
 const RELEASED = readFileSync('test/fixtures/config/nodeqos-before-profiles.yaml', 'utf8');
@@ -217,7 +218,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
 
   it('neither throttles nor protects', () => {
     const policy = memoryQosPolicy(kubelet(), read(text).settings);
-    expect([policy.memoryThrottlingFactor, protectsRequests(policy)]).toEqual([null, false]);
+    expect([policy.memoryThrottlingFactor, protectsRequests(policy.scheme)]).toEqual([null, false]);
   });
 
   it('has the Memory QoS of the profile once the lines that are named are deleted', () => {

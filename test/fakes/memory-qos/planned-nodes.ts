@@ -4,7 +4,7 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { type CgroupReading, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { addCgroup, cgroupTree, type FakeTree } from '../files/tree.ts';
-import { planOn, podOf } from './planning.ts';
+import { planOn, podOf, policyWith } from './planning.ts';
 
 const layout = cgroupLayout('systemd', '/');
 const REQUEST = { layout, reserved: [], workingSets: false };
@@ -28,12 +28,12 @@ export const podList = fc
   })
   .map((pods) => pods.map((pod, index) => podFrom(pod, index)));
 
-export const policies: fc.Arbitrary<MemoryQosPolicy> = fc.record({
-  memoryThrottlingFactor: fc.constantFrom(null, 0.4, 0.7, 0.9, 1),
-  memoryReservationPolicy: fc.constantFrom('None' as const, 'TieredReservation' as const),
-  protection: fc.constant('kubelet' as const),
-  headroom: fc.constant(0.05),
-});
+export const policies: fc.Arbitrary<MemoryQosPolicy> = fc
+  .record({
+    memoryThrottlingFactor: fc.constantFrom(null, 0.4, 0.7, 0.9, 1),
+    memoryReservationPolicy: fc.constantFrom('None' as const, 'TieredReservation' as const),
+  })
+  .map(policyWith);
 
 interface PodShape {
   readonly containers: readonly {

@@ -3,12 +3,14 @@ import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
+import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
+import { resolveScheme } from '#config/scheme.ts';
 import type { Threshold } from '#config/signal.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
 
@@ -66,12 +68,29 @@ export const NO_RESERVATIONS: Partial<KubeletSettings> = {
   systemReserved: new Map(),
 };
 
-export const POLICY: MemoryQosPolicy = {
-  memoryThrottlingFactor: 0.9,
-  memoryReservationPolicy: 'TieredReservation',
-  protection: 'kubelet',
-  headroom: 0.05,
-};
+/** The kubelet's TieredReservation with these changes, and the scheme that follows from them. No services are protected unless stated. */
+export function policyWith({
+  protectServices = false,
+  keepFree,
+  kubeletsRootLow,
+  ...changes
+} = {}): MemoryQosPolicy {
+  const settings = {
+    memoryThrottlingFactor: 0.9,
+    memoryReservationPolicy: 'TieredReservation',
+    protection: 'kubelet',
+    headroom: 0.05,
+    ...changes,
+  };
+  return { ...settings, scheme: resolveScheme(settings, { protectServices, keepFree, kubeletsRootLow }) };
+}
+
+export const POLICY: MemoryQosPolicy = policyWith();
+
+/** The values that follow from requests and limits alone. */
+export function requestedValues(pods, inputs) {
+  return [...nodeValues(pods, inputs), ...pods.flatMap((pod) => podValues(pod, inputs))];
+}
 
 /** A node of 16Gi whose kernel and mount are like most. */
 export const MACHINE: PlanInputs['machine'] = {
@@ -107,7 +126,7 @@ export function planOn(
   const snapshot = readCgroupSnapshot(tree, {
     layout: inputs.layout,
     reserved: reservedCgroups(inputs.kubelet, inputs.layout).map(({ cgroup }) => cgroup),
-    workingSets: inputs.policy.protection === 'safe',
+    workingSets: inputs.policy.scheme.isSafe,
   });
   return memoryQosPlan({ ...inputs, snapshot });
 }

@@ -7,19 +7,11 @@ import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { sumKeys, unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
-import {
-  hasChanged,
-  isWritable,
-  NO_USAGE_PLAN,
-  nextUsagePlan,
-  serviceValues,
-  type UsageReading,
-  usageWarnings,
-  withUsageBasedValues,
-} from '#agent/decide/memory-qos/planner.ts';
+import { NO_PLAN, nextPlan, type PodPlan } from '#agent/decide/memory-qos/planner.ts';
 import { isOverdrawn } from '#agent/decide/memory-qos/rest.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { areSumsIncomplete, unknownRequestWarnings } from '#agent/decide/memory-qos/unknown-requests.ts';
+import { type UsageReading, usageWarnings } from '#agent/decide/memory-qos/usage-plan.ts';
 import {
   kubeletSizes,
   type WritingKubelet,
@@ -33,13 +25,9 @@ import { ServiceReader } from '#agent/observe/memory-qos/service-reader.ts';
 import type { UsageReader } from '#agent/observe/memory-qos/usage-reader.ts';
 import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
 import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
-import { nodeValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
-import { releaseRules } from '#cgroup/memory-qos/releases.ts';
-import { splitByKnownRequest } from '#cgroup/memory-qos/unknown-requests.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { followsUsage, isSafeSoft } from '#config/policy.ts';
 
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
@@ -73,10 +61,8 @@ class DesiredLimits {
   readonly #pods: PodPlans;
   /** The readers of the usage that values follow; empty if none does. */
   readonly #readers: readonly UsageReader[];
-  #plan = NO_USAGE_PLAN;
+  #plan = NO_PLAN;
   #told: readonly Shortfall[] = [];
-  /** The value that replaces a requested one. It stays the same object while it can, since the file of a new one is read again. */
-  readonly #replacements = new WeakMap<DesiredValue, DesiredValue>();
 
   constructor(configured: Configured, tree: FileTree) {
     this.#configured = configured;
@@ -89,68 +75,55 @@ class DesiredLimits {
   of(pods: readonly Pod[], kubelet: WritingKubelet | undefined, left: MemoryLeft, atMs: number): Desired {
     const { layout, policy } = this.#configured;
     const planned = this.#pods.of(pods, atMs);
-    const { snapshot } = planned;
-    const { known, left: unknown } = splitByKnownRequest(planned.values);
-    const requested = [...nodeValues(planned.pods, inputsOf(this.#configured, snapshot)), ...known].filter(
-      (value) => isWritable(value, this.#inputs),
-    );
-    for (const reader of this.#readers) reader.list(planned.pods);
-    this.#step(left, atMs);
-    const values = this.#followed(requested);
-    const toWrite = (ofPods: readonly DesiredValue[]): readonly DesiredValue[] => [
-      ...withoutKubeletSums(ofPods, kubelet),
-      ...serviceValues(this.#plan),
-    ];
+    const { snapshot, plans } = planned;
+    const inputs = inputsOf(this.#configured, snapshot);
+    const qosPods = plans.map(({ pod }) => pod);
+    for (const reader of this.#readers) reader.list(qosPods);
+    this.#step(plans, inputs, left, atMs);
+    const toWrite = (): readonly DesiredValue[] =>
+      withoutKubeletSums(this.#plan.values.filter(isWritable), kubelet);
+    const unknown = this.#plan.values.filter(({ needsRequest }) => needsRequest === true);
     const unlisted = unlistedPods({ pods, snapshot, layout, tree: this.#tree });
     return {
-      values: toWrite(values),
+      values: toWrite(),
       sizeOf: planned.sizeOf,
       left: unknown,
-      ...(areSumsIncomplete(unknown) && { notLowered: sumKeys(policy, layout) }),
-      ...unlistedSums(unlisted?.message, policy, layout),
-      ...(kubelet && kubeletSizes(planned.pods, kubelet, this.#inputs)),
-      warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(values, planned)],
+      ...(areSumsIncomplete(unknown) && { notLowered: sumKeys(policy.scheme, layout) }),
+      ...unlistedSums(unlisted?.message, policy.scheme, layout),
+      ...(kubelet && kubeletSizes(qosPods, kubelet, this.#inputs)),
+      warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(planned)],
       followUsage: (nowMs, leftNow = {}) =>
-        this.#step(leftNow, nowMs) ? toWrite(this.#followed(requested)) : undefined,
-      isOverdrawn: (spareBytes) => isOverdrawn(this.#plan.mins?.node, spareBytes),
+        this.#step(plans, inputs, leftNow, nowMs) ? toWrite() : undefined,
+      isOverdrawn: (spareBytes) => isOverdrawn(this.#plan.usage.mins?.node, spareBytes),
     };
   }
 
   /** Takes the planner's next step, and returns whether that has changed a value. */
-  #step(left: MemoryLeft, atMs: number): boolean {
-    if (this.#readers.length === 0) return false;
+  #step(pods: readonly PodPlan[], inputs: QosInputs, left: MemoryLeft, atMs: number): boolean {
     const before = this.#plan;
     const reading: UsageReading = { left };
-    for (const reader of this.#readers) Object.assign(reading, reader.read(before, left, atMs));
-    this.#plan = nextUsagePlan(before, reading, this.#inputs);
-    return hasChanged(before, this.#plan);
+    for (const reader of this.#readers) Object.assign(reading, reader.read(before.usage, left, atMs));
+    this.#plan = nextPlan(before, pods, reading, inputs);
+    return this.#plan.values !== before.values;
   }
 
-  #followed(requested: readonly DesiredValue[]): readonly DesiredValue[] {
-    const values = withUsageBasedValues(requested, this.#plan, this.#inputs);
-    if (this.#plan.mins === undefined) return values;
-    return requested.map((original, index) => {
-      const value = values[index] ?? original;
-      if (value === original) return value;
-      const known = this.#replacements.get(original);
-      if (known?.desired === value.desired && known.loan === value.loan) return known;
-      this.#replacements.set(original, value);
-      return value;
-    });
-  }
-
-  #warnings(values: readonly DesiredValue[], planned: PlannedPods): readonly string[] {
-    const { ofLimits, ineffective } = planned;
-    const claims = protectionClaims(values, this.#configured.layout.kubepods);
+  #warnings({ ofLimits, ineffective }: PlannedPods): readonly string[] {
+    const { values } = this.#plan;
+    const claims = protectionClaims(values.filter(isWritable), this.#configured.layout.kubepods);
     this.#told = shortfallsToReport(this.#told, shortfalls(claims, this.#tree));
     return [
-      ...unknownRequestWarnings(planned.values).map(({ message }) => message),
+      ...unknownRequestWarnings(values).map(({ message }) => message),
       ...ancestorWarnings(this.#told).map(({ message }) => message),
       ...limitSummaries(ofLimits),
-      ...usageWarnings(this.#plan).map(({ message }) => message),
+      ...usageWarnings(this.#plan.usage).map(({ message }) => message),
       ...ineffectiveValueSummaries(ineffective),
     ];
   }
+}
+
+/** A value that lacks its request means nothing. One that lacks the capacity would be `max`, which means unlimited and not unknown. */
+function isWritable({ needsRequest, needsCapacity }: DesiredValue): boolean {
+  return needsRequest !== true && needsCapacity !== true;
 }
 
 function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs {
@@ -159,10 +132,10 @@ function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs 
 
 function usageReaders(configured: Configured, inputs: QosInputs, tree: FileTree): readonly UsageReader[] {
   const { policy, machine } = configured;
-  const isFollowed = followsUsage(policy);
+  const { followsLow, followsMin, protectsServices } = policy.scheme;
   return [
-    ...(isFollowed && releaseRules(policy).isTiered ? [new LowReader(inputs, tree)] : []),
-    ...(isFollowed && !isSafeSoft(policy) ? [new MinReader(inputs, tree)] : []),
-    ...(policy.protectsServices ? [new ServiceReader(configured, tree, machine.pageSizeBytes)] : []),
+    ...(followsLow ? [new LowReader(inputs, tree)] : []),
+    ...(followsMin ? [new MinReader(inputs, tree)] : []),
+    ...(protectsServices ? [new ServiceReader(configured, tree, machine.pageSizeBytes)] : []),
   ];
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { keepFreeOn, lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
-import { MACHINE, POLICY } from '#test/fakes/memory-qos/planning.ts';
+import { MACHINE, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const [MIB, GIB] = [1n << 20n, 1n << 30n];
 const WOULD_SWAP = 'the node has swap, and its kernel cannot reclaim page cache on request without swapping';
@@ -8,13 +8,12 @@ const WOULD_SWAP = 'the node has swap, and its kernel cannot reclaim page cache 
 function nodeWith({ machine = {}, policy = {}, ...rest }) {
   return {
     machine: { ...MACHINE, lru: 'multi-generational', kernelRelease: '6.12.9', ...machine },
-    policy: {
-      ...POLICY,
+    policy: policyWith({
       memoryReservationPolicy: 'Soft',
       protection: 'safe',
       keepFree: 'default',
       ...policy,
-    },
+    }),
     ...rest,
   } as const;
 }

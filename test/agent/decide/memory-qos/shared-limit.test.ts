@@ -3,10 +3,10 @@ import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.t
 import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
-import { POLICY, planInputs } from '#test/fakes/memory-qos/planning.ts';
+import { planInputs, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 2 ** 20;
-const SAFE = { ...POLICY, protection: 'safe', headroom: 0.1 } as const;
+const SAFE = policyWith({ protection: 'safe', headroom: 0.1 });
 const SIZE = { cpu: '1', memory: '200Mi' };
 const RUNNING = { name: 'app', containerID: 'containerd://a1', state: { running: {} } };
 const IN_MEMORY = { volumes: [{ name: 'ram', emptyDir: { medium: 'Memory' } }] };
@@ -26,7 +26,7 @@ function mins({ spec = {}, status = {}, policy = {}, shmem = 0.3, cache = 0 }) {
     status: { containerStatuses: [RUNNING], ...status },
   });
   const tree = treeOf([pod]);
-  const inputs = planInputs([pod], { policy: { ...SAFE, ...policy }, tree });
+  const inputs = planInputs([pod], { policy: policyWith({ ...SAFE, ...policy }), tree });
   const minsIn = (values) => values.filter((one) => one.pod !== null && one.file === 'memory.min');
   for (const { level, cgroup } of minsIn(desiredValues(inputs).desired)) {
     const [heldMib, cacheMib] = level === 'pod' ? [30 + shmem, cache] : [30, 0];
@@ -72,7 +72,10 @@ describe("a container's memory.min under protection: safe", () => {
     });
     const pod = { ...listed, hasUnknownRequests: true } as const;
     const written = (policy: object) =>
-      desiredLimits(planInputs([], { policy: { ...SAFE, ...policy } }), treeOf([listed]))([pod], 0)
+      desiredLimits(planInputs([], { policy: policyWith({ ...SAFE, ...policy }) }), treeOf([listed]))(
+        [pod],
+        0,
+      )
         .values.filter((one) => one.pod !== null && one.cgroup !== null && one.file === 'memory.min')
         .map((one) => [one.container, one.desired]);
     expect([written({}), written({ protection: 'kubelet' })]).toEqual([[['app', 0n]], []]);

@@ -4,13 +4,13 @@ import { annotationWarnings } from '#agent/decide/overrides/warnings.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
 import { podDocument } from '#agent/report/trace/pod-document.ts';
-import { desiredMemoryQos } from '#cgroup/memory-qos/desired.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { OVERRIDES_SCHEMA, overrideSettings, PERMISSIONS } from '#config/nodeqos/overrides.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { type RankingRules, rankPods, rules as rulesOf } from '#test/fakes/eviction/ranking.ts';
+import { policyWith, requestedValues } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 1n << 20n;
 const APP = container('app', { memory: '100Mi' }, { memory: '500Mi' });
@@ -32,13 +32,7 @@ function policy(annotations: object = {}, rules: readonly object[] = []): Memory
   const overrides = overrideSettings(
     OVERRIDES_SCHEMA.parse({ annotations: { allow: PERMISSIONS, ...annotations }, rules }),
   );
-  return {
-    memoryThrottlingFactor: 0.75,
-    memoryReservationPolicy: 'TieredReservation',
-    protection: 'kubelet',
-    headroom: 0.1,
-    ...(overrides && { overrides }),
-  };
+  return policyWith({ memoryThrottlingFactor: 0.75, headroom: 0.1, overrides });
 }
 
 /** The values of a file in MiB, from kubepods down to the containers. */
@@ -51,7 +45,7 @@ function planned(file: string, one: Pod, inForce = policy()): readonly (number |
     pageSizeBytes: 4096,
     reserved: [],
   };
-  return desiredMemoryQos(qosPods([one], layout, undefined, { overrides: inForce.overrides }).pods, {
+  return requestedValues(qosPods([one], layout, undefined, { overrides: inForce.overrides }).pods, {
     node,
     layout,
     policy: inForce,

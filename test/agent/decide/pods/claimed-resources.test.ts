@@ -17,7 +17,7 @@ import { containerThrottling } from '#cgroup/memory-qos/throttling.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import { POLICY, podOf } from '#test/fakes/memory-qos/planning.ts';
+import { podOf, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const memory = (mib: number): PlainRecord => ({ memory: `${mib}Mi` });
 const mib = (bytes: bigint | null): number | null => (bytes === null ? null : Number(bytes >> 20n));
@@ -94,7 +94,7 @@ describe('memory through DRA', () => {
       const bytes = 1n << 32n;
       const inputs = {
         layout: cgroupLayout('systemd', '/'),
-        policy: { ...POLICY, swap: 'LimitedSwap' as const },
+        policy: policyWith({ swap: 'LimitedSwap' as const }),
         node: {
           allocatableBytes: bytes,
           capacityBytes: bytes,

@@ -5,10 +5,11 @@ import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
+import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const MI = 2 ** 20;
 const POD = 'podshop';
-const SOFT = { memoryReservationPolicy: 'Soft' } as MemoryQosPolicy;
+const SOFT = policyWith({ memoryReservationPolicy: 'Soft' });
 
 /** Amounts are in Mi. */
 const AT_REST = { used: 0, huge: 0, reclaimed: 0, reread: 0, high: 0, max: 0 };
@@ -175,7 +176,7 @@ describe('protection', () => {
   });
 
   it.each([
-    ['the reservation policy None', { memoryReservationPolicy: 'None' }],
+    ['the reservation policy None', policyWith({ memoryReservationPolicy: 'None' })],
     [
       'an override',
       { ...SOFT, overrides: { rules: [{ namespaces: [], labels: {}, set: { protection: 'none' } }] } },

@@ -5,7 +5,7 @@ import { EventReporter } from '#agent/run/event-reporter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { FakeTree } from '#test/fakes/files/tree.ts';
-import { MACHINE, POLICY } from '#test/fakes/memory-qos/planning.ts';
+import { MACHINE, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 2 ** 20;
 const bytes = (mib) => BigInt(mib * MIB);
@@ -62,7 +62,7 @@ class Node {
         protection: 'safe',
         keepFree: { quantity: bytes(this.keepFreeMib) },
       };
-      const keepFree = keepFreeOn({ machine, policy: { ...POLICY, ...safe }, acceptsSwappiness });
+      const keepFree = keepFreeOn({ machine, policy: policyWith({ ...safe }), acceptsSwappiness });
       return { mode, keepFree, isPlanWritten, mustYield, kubepods: 'kubepods', exposedServices: new Set() };
     },
     reader: new CacheReader(this, () => ({

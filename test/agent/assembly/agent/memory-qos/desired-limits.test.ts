@@ -6,7 +6,7 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { podList, policies, treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
-import { planInputs } from '#test/fakes/memory-qos/planning.ts';
+import { planInputs, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const { layout } = planInputs([]);
 
@@ -119,7 +119,12 @@ function servicesLowMi([first, ...later]: bigint[]) {
     .write('system.slice/memory.current', `${300 << 20}\n`)
     .write('system.slice/memory.stat', `file_mapped ${100 << 20}\ninactive_file ${100 << 20}\n`);
   const inputs = planInputs([]);
-  const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protectsServices: true } as const;
+  const policy = policyWith({
+    ...inputs.policy,
+    memoryReservationPolicy: 'Soft',
+    protection: 'safe',
+    protectServices: true,
+  });
   const desired = desiredLimits({ ...inputs, policy }, tree)([], 0, { availableWithSwapBytes: first << 20n });
   let { values } = desired;
   return [first, ...later].map((mi, second) => {
@@ -144,7 +149,7 @@ it("leaves some of the pods' page cache unprotected for kswapd while nothing els
       .write(`${cgroup}/memory.current`, `${1024 << 20}\n`)
       .write(`${cgroup}/memory.stat`, `active_file ${400 << 20}\ninactive_file ${200 << 20}\n`);
   const inputs = planInputs([]);
-  const policy = { ...inputs.policy, memoryReservationPolicy: 'Soft', protection: 'safe' } as const;
+  const policy = policyWith({ ...inputs.policy, memoryReservationPolicy: 'Soft', protection: 'safe' });
   const desired = desiredLimits({ ...inputs, policy }, tree)(pods, 0);
   let { values } = desired;
   const rootLowMi = (budgetMi: bigint) => {

@@ -6,12 +6,12 @@ import { OVERRIDES_SCHEMA, overrideSettings } from '#config/nodeqos/overrides.ts
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
-import { POLICY, planInputs, planOn } from '#test/fakes/memory-qos/planning.ts';
+import { planInputs, planOn, policyWith } from '#test/fakes/memory-qos/planning.ts';
 
 const MIB = 2 ** 20;
 const { layout } = planInputs([]);
-const SAFE: MemoryQosPolicy = { ...POLICY, protection: 'safe', headroom: 0.1 };
-const PROTECT: MemoryQosPolicy = { ...SAFE, memoryReservationPolicy: 'Soft' };
+const SAFE: MemoryQosPolicy = policyWith({ protection: 'safe', headroom: 0.1 });
+const PROTECT: MemoryQosPolicy = policyWith({ ...SAFE, memoryReservationPolicy: 'Soft' });
 
 function pod(name: string, requestMib = 1000, limitMib = requestMib): Pod {
   const size = (mib: number) => ({ cpu: '1', memory: `${mib}Mi` });
@@ -203,27 +203,33 @@ describe('the protection of kubepods', () => {
       node.use('b', { inactive: 200 }).use('b-flood', { inactive: 910 }).run(1);
       return [layout.kubepods, layout.burstable].map((cgroup) => node.mib(cgroup, 'memory.low'));
     };
-    expect([SAFE, PROTECT, { ...SAFE, kubeletMinor: 36 }].map(lowsUnder)).toEqual([
-      [510, 510],
-      [510, 510],
-      [0, 510],
-    ]);
-    expect(lowsUnder({ ...SAFE, memoryReservationPolicy: 'Hard' })).toEqual([0, 0]);
+    const others = [{ kubeletMinor: 36 }, { memoryReservationPolicy: 'Hard' }, { kubeletsRootLow: 'other' }];
+    const policies = [SAFE, PROTECT, ...others.map((changes) => policyWith({ ...SAFE, ...changes }))];
+    expect(policies.map(lowsUnder)).toEqual(Array(5).fill([510, 510]));
   });
 
-  it("does not take a Guaranteed pod's usage within its memory.min for an excess", () => {
-    const node = new Node([pod('db'), pod('b', 1000, 2000)]).use('db', { anon: 890 }).use('b', { anon: 100 });
-    expect(node.run(1).mib(layout.kubepods, 'memory.low')).toBe(116);
+  it.each([
+    ['covers a Guaranteed pod under TieredReservation, as under Soft', SAFE, 1028],
+    ['covers a Guaranteed pod under Soft', PROTECT, 1028],
+    [
+      'leaves out a Guaranteed pod beside a kubelet that rewrites it',
+      policyWith({ ...SAFE, kubeletsRootLow: 'other' }),
+      116,
+    ],
+  ])('has a memory.low that %s', (_, policy, mib) => {
+    const node = new Node([pod('db'), pod('b', 1000, 2000)], policy);
+    node.use('db', { anon: 890 }).use('b', { anon: 100 });
+    expect(node.run(1).mib(layout.kubepods, 'memory.low')).toBe(mib);
   });
 
   it("under the rules of 1.34 covers a Burstable tier whose memory.min follows its pods' usage", () => {
-    const node = new Node([pod('db'), pod('b', 1000, 2000), pod('big', 100, 2000)], {
-      ...SAFE,
-      kubeletMinor: 34,
-    });
+    const node = new Node(
+      [pod('db'), pod('b', 1000, 2000), pod('big', 100, 2000)],
+      policyWith({ ...SAFE, kubeletMinor: 34 }),
+    );
     node.use('db', { anon: 136 }).use('b', { anon: 236 }).use('big', { anon: 500 }).run(1);
     expect([node.root, node.mib(layout.burstable), node.mib(layout.kubepods, 'memory.low')]).toEqual([
-      615, 410, 0,
+      615, 410, 739,
     ]);
     expect(node.planned()).toEqual([]);
   });
@@ -291,7 +297,7 @@ describe('page cache', () => {
     const overrides = overrideSettings(
       OVERRIDES_SCHEMA.parse({ rules: [{ set: { protection: 'kubelet' } }] }),
     );
-    const node = loaded({ ...SAFE, ...(overrides && { overrides }) }).run(600);
+    const node = loaded(policyWith({ ...SAFE, ...(overrides && { overrides }) })).run(600);
     expectBetween(node.root, 650, 750);
     expect(node.min('db')).toBe(1000);
   });
@@ -362,7 +368,7 @@ describe('the reservation policy Soft with protection: safe', () => {
   });
 
   it("raises the services' memory.low ahead of their growth, but only while they grow", () => {
-    const node = new Node([pod('db')], { ...PROTECT, protectsServices: true });
+    const node = new Node([pod('db')], policyWith({ ...PROTECT, protectServices: true }));
     node.tree.write('system.slice/memory.low', '0\n').write('system.slice/memory.stat', 'inactive_file 0\n');
     const lows = [100, 180, 180].map((mib) => {
       node.tree.write('system.slice/memory.current', `${mib * MIB}\n`);
@@ -468,7 +474,7 @@ describe('plan beside the agent', () => {
     const node = new Node([pod('db'), pod('b', 500, 2000)]).use('db', { anon: 50, inactive: 600 }).run(60);
     const [podMin, rootLow] = [`${node.cgroupOf('db')}/memory.min`, `${layout.kubepods}/memory.low`];
     const resized = node.planned([pod('db', 2000), pod('b', 600, 2000)]);
-    expect(resized).toEqual(expect.arrayContaining([podMin, rootLow]));
+    expect(resized).toEqual(expect.arrayContaining([podMin, `${node.cgroupOf('db')}/memory.low`]));
     const outgrown = node.use('db', { anon: 300 }).use('b', { anon: 300 }).planned();
     expect(outgrown.toSorted()).toEqual([
       `${layout.burstable}/memory.low`,

@@ -1,0 +1,123 @@
+// What Memory QoS does on a node, as one value. The reservation policy, the protection, the profile and the kubelet's release are
+// resolved here, and the code of Memory QoS asks about none of them.
+//
+//                        memory.min              memory.low   memory.low with `safe`
+//   None                 -                       -            -
+//   Soft                 -                       both         both
+//   TieredReservation    Guaranteed              Burstable    both
+//   Hard                 both                    -            both
+//
+// "Both" means Guaranteed and Burstable pods. A kubelet before 1.36 knows only the layout of Hard.
+
+import type { MemoryReservationPolicy } from './kubelet/settings.ts';
+import { DEFAULT_MINOR, FIRST_TIERED_MINOR } from './kubelet/version.ts';
+import type { Profile } from './nodeqos/profile-names.ts';
+import type { Amount } from './signal.ts';
+
+/** The QoS classes whose pods and containers get their request in a file. */
+export type Classes = 'none' | 'Guaranteed' | 'Burstable' | 'both';
+
+export interface Scheme {
+  readonly min: Classes;
+  readonly low: Classes;
+  /** Whether kubepods gets a memory.low. Without one, the pods' memory.low has no effect in node-wide reclaim. */
+  readonly hasRootLow: boolean;
+  /** A memory.min stays `headroom` below its limit, so that it cannot cause an OOM kill, and huge pages are added to requests. */
+  readonly isSafe: boolean;
+  /** The agent lowers the memory.min of pods and their parents to what is in use, and to what the node can spare. */
+  readonly followsMin: boolean;
+  /** The memory.low of kubepods and the Burstable tier follows what the pods use of their requests. */
+  readonly followsLow: boolean;
+  /** That memory.low covers every request. It is capped if they do not fit, and `apply` plans it as the agent does. */
+  readonly capsLow: boolean;
+  /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
+  readonly protectsServices: boolean;
+  /** How much memory the agent keeps free where the LRU calls for it; absent if it never does. */
+  readonly keepFree?: Amount | 'default';
+  readonly throttleEnd: ThrottleEnd;
+  /** The name of the policy or release behind `min` and `low`, for the reasons that users read. */
+  readonly name: string;
+}
+
+/**
+ * What ends a memory.high that nodeqos wrote. Protection always stays until `nodeqos reset`.
+ *
+ * - `reset`: only that command.
+ * - `stop`: also an agent that stops or goes to dry-run, since nobody would relieve a stalled container.
+ * - `any-exit`: also the end of `run --once`.
+ */
+export type ThrottleEnd = 'reset' | 'stop' | 'any-exit';
+
+/** The settings in force, as policy.ts has chosen them among the command line, nodeqos.yaml and the kubelet's configuration. */
+export interface SchemeSettings {
+  readonly memoryReservationPolicy: MemoryReservationPolicy;
+  readonly protection: 'kubelet' | 'safe';
+  /** The kubelet release whose rules apply, 34 for 1.34; absent for the default one. */
+  readonly kubeletMinor?: number;
+  /** That release protects requests without a memoryReservationPolicy, and nothing has turned it off. */
+  readonly protectsByDefault?: true;
+}
+
+/** What the scheme depends on besides the policy. */
+export interface Surroundings {
+  readonly profile?: Profile;
+  readonly protectServices?: boolean;
+  readonly keepFree?: Amount;
+  /** The kubelet rewrites the memory.low of kubepods every minute, by this policy. */
+  readonly kubeletsRootLow?: 'Soft' | 'other';
+}
+
+export function resolveScheme(settings: SchemeSettings, surroundings: Surroundings = {}): Scheme {
+  const { profile = 'kubelet', protectServices = true, keepFree = 'default', kubeletsRootLow } = surroundings;
+  const base = kubeletLayout(settings);
+  const isWanted = settings.protection === 'safe' && protectsRequests(base);
+  // A kubelet with Soft writes its own sums every minute, and they cannot kill.
+  const isSafe =
+    settings.protection === 'safe' &&
+    !(settings.memoryReservationPolicy === 'Soft' && kubeletsRootLow === 'Soft');
+  // Under a kubelet's memory.low of kubepods, new claims would dilute those of the Burstable pods.
+  const getsAllLows = isSafe && isWanted && (kubeletsRootLow === undefined || base.low === 'both');
+  const layout = getsAllLows ? { ...base, low: 'both' as const, hasRootLow: true } : base;
+  return {
+    ...layout,
+    isSafe,
+    followsMin: isSafe && layout.min !== 'none',
+    followsLow: isSafe && layout.low !== 'none',
+    capsLow: getsAllLows,
+    protectsServices: isWanted && protectServices,
+    ...(isWanted && { keepFree }),
+    throttleEnd: throttleEnd(profile, settings.protection),
+  };
+}
+
+/** The files that a kubelet would use. */
+function kubeletLayout(settings: SchemeSettings): Pick<Scheme, 'min' | 'low' | 'hasRootLow' | 'name'> {
+  const { memoryReservationPolicy: name, kubeletMinor = DEFAULT_MINOR, protectsByDefault } = settings;
+  const release = `kubelet 1.${kubeletMinor}`;
+  if (name === 'None' && protectsByDefault !== true)
+    return { min: 'none', low: 'none', hasRootLow: false, name };
+  if (name === 'Soft') return { min: 'none', low: 'both', hasRootLow: true, name };
+  if (name === 'Hard') return { min: 'both', low: 'none', hasRootLow: false, name };
+  if (kubeletMinor < FIRST_TIERED_MINOR)
+    return { min: 'both', low: 'none', hasRootLow: false, name: release };
+  return {
+    min: 'Guaranteed',
+    low: 'Burstable',
+    hasRootLow: kubeletMinor > FIRST_TIERED_MINOR,
+    name: release,
+  };
+}
+
+export function throttleEnd(profile: Profile, protection: SchemeSettings['protection']): ThrottleEnd {
+  if (profile === 'protect') return 'any-exit';
+  return protection === 'safe' ? 'stop' : 'reset';
+}
+
+export function protectsRequests({ min, low }: Pick<Scheme, 'min' | 'low'>): boolean {
+  return min !== 'none' || low !== 'none';
+}
+
+/** Whether pods of this class are among `classes`. */
+export function covers(classes: Classes, qosClass: string): boolean {
+  return classes === 'both' || classes === qosClass;
+}
