@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { answerOf } from '../support/http-answer.ts';
 import { RereadingNode } from '../support/rereading-node.ts';
 
 const ROOMY = { used: '300Mi', request: '1Gi', limit: '2Gi' };
@@ -93,5 +94,24 @@ it("explain names each cause with its remedy, and its override ends the pod's th
   await node.agent.kill();
   expect((await node.files.run('explain', 'wiki')).stdout.replaceAll(/\s+/g, ' ')).toContain(
     'only a running agent can tell',
+  );
+});
+
+it("status and the metrics say why nothing is kept free on a full node whose page cache is out of the agent's reach", async () => {
+  const prepare = (node: RereadingNode): void => {
+    withGenerationalLru(node);
+    node.files.edit('proc/meminfo', (text) =>
+      text.replace(/(?<=^MemFree: +)\d+/m, '1024').replace(/(?<=^Inactive\(file\): +)\d+/m, `${13 << 20}`),
+    );
+  };
+  const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, prepare });
+  const metrics = async (): Promise<string> => (await answerOf({ socketPath: node.socket }, '/metrics')).text;
+  await node.agent.until(
+    async () => (await metrics()).includes('{reason="unreachable-cache"} 1'),
+    'the reason',
+  );
+  expect(await metrics()).toMatch(/^nodeqos_keep_free_goal_bytes 0$.*^nodeqos_keep_free_actual_bytes 0$/ms);
+  expect(await node.ask('status')).toMatch(
+    /Kept free: nothing, since most page cache lies where the agent cannot reclaim it.*; 0 bytes are free now .* warning: most page cache is out of the reach/,
   );
 });
