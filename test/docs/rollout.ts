@@ -36,10 +36,11 @@ export function fileWrittenBy(script: string): string {
   return captures(script, /<<'EOF'\n(.*?)^EOF$/gms).join('');
 }
 
-/** The guide's queries. The first lists the workloads that enforcing would help, and the second judges the first nodes that enforce. */
+/** The guide's query lists the workloads that enforcing would help. The one that it links to judges the first nodes that enforce. */
 export function rolloutQueries(): Readonly<Record<'withinRequests' | 'byMode', string>> {
-  const [withinRequests, byMode, ...others] = captures(GUIDE, /```promql\n(.*?)```/gs);
-  if (withinRequests === undefined || byMode === undefined || others.length > 0)
-    throw new Error('docs/guide/install.md does not have two queries');
-  return { withinRequests, byMode };
+  const queryIn = (page: string): string => captures(page, /```promql\n(.*?)```/gs).join('');
+  return {
+    withinRequests: queryIn(GUIDE),
+    byMode: queryIn(readFileSync('docs/reference/metrics.md', 'utf8')),
+  };
 }
