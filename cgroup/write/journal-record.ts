@@ -35,8 +35,6 @@ export const RECORD = z.object({
   owner: lenient(OWNER),
   /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
   restoreTo: lenient(z.string()),
-  /** `written` is a memory.min that 0.3.0 lent, and that the next start clears. */
-  isLent: lenient(z.literal(true)),
   /** The memory.low of system services. Its `before` is the last value that someone else left there. */
   isService: lenient(z.literal(true)),
   /** The cgroup's memory.max at the last write, by which a resize shows. */

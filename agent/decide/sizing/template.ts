@@ -22,7 +22,7 @@ export function templateOf({
 }
 
 /** Every template has a regular container, so a pod's only one cannot have been injected. */
-export function impliedTemplate(regular: readonly string[]): string | undefined {
+function impliedTemplate(regular: readonly string[]): string | undefined {
   return regular.length === 1 ? `${UNKNOWN}/${regular.join()}` : undefined;
 }
 

@@ -3,7 +3,7 @@ import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import type { JournalRecord } from '#cgroup/write/journal-record.ts';
-import { recallsIn } from '#cgroup/write/loans.ts';
+import { recallsIn } from '#cgroup/write/recalls.ts';
 import type { PodSizes } from '#cgroup/write/resizes.ts';
 import { requestedWrite } from './write-events.ts';
 

@@ -22,15 +22,13 @@ export function trialQueries(cluster: Scope, namespace: string | undefined): Rec
   const evicted = selector(SERIES.trial, scope);
   const each = `max by (${WORKLOAD_LABELS.join(', ')}, ${TARGET}, signal, reason, room_for)`;
   const dry = selector('nodeqos_agent_info', { ...cluster, evictions: 'dry' });
-  // Count only agents that export trial series: one of 0.2.0 also ran in dry-run, but did not report what it would have evicted.
-  const exporting = selector(SERIES.omitted, cluster);
   const blind = selector('nodeqos_trouble', { ...cluster, part: 'blindness' });
   return {
     // Each new value is the time of an eviction. `last` adds those that came after the last step.
     times: `${each} (${evicted} unless ${evicted} == ${evicted} offset 1m)[${WEEK}:1m]`,
     last: `${each} (max_over_time(${evicted}[${WEEK}]))`,
-    nodes: `max by (${TARGET}) (max_over_time(${dry}[${WEEK}]) and ignoring (mode, evictions) max_over_time(${exporting}[${WEEK}]))`,
-    steps: `count_over_time(max(${dry} and ignoring (mode, evictions) ${exporting})[${WEEK}:${STEP_MINUTES}m])`,
+    nodes: `max by (${TARGET}) (max_over_time(${dry}[${WEEK}]))`,
+    steps: `count_over_time(max(${dry})[${WEEK}:${STEP_MINUTES}m])`,
     uptime: `clamp_min(max(time() - ${selector('process_start_time_seconds', cluster)} and ignoring (mode, evictions) ${dry}), 0)`,
     plain: `max by (${TARGET}) (${selector('nodeqos_profile_info', cluster, 'profile!="protect"')})`,
     workloads: `max by (${WORKLOAD_LABELS.join(', ')}) (${selector(SERIES.replicas, scope)})`,

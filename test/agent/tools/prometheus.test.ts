@@ -35,7 +35,12 @@ const overTheWeek =
 
 const FAULTS: [string, Answer, number, string][] = [
   ['scrapes no agent', (r) => r.end(vector([])), 69, 'monitoring.podMonitor=true'],
-  ['has only agents of 0.2.0', (r, q) => r.end(vector(q.includes('agent_info') ? [{}] : [])), 69, 'upgrade'],
+  [
+    'drops the series of workloads',
+    (r, q) => r.end(vector(q.includes('agent_info') ? [{}] : [])),
+    69,
+    'let it keep the series',
+  ],
   [
     'holds two clusters',
     (r) => r.end(vector([{ cluster: 'a' }, { cluster: 'b' }])),

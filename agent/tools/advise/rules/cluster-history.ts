@@ -1,6 +1,5 @@
 // The history of all replicas, from the series that the agents export.
 
-import { impliedTemplate } from '#agent/decide/sizing/template.ts';
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
 import type { PEAKS, Sighting, SizeName } from '#agent/model/workload-series.ts';
@@ -12,7 +11,6 @@ import { acrossNodes } from './advice.ts';
 import { coverageFinder, type Scrape } from './coverage.ts';
 import type { CoverageAnswers } from './coverage-queries.ts';
 import type { HistoryAnswers } from './history-queries.ts';
-import { isInjected } from './paste.ts';
 
 export interface ClusterHistory {
   /** Covers CronJobs, and the workloads that currently have a pod. */
@@ -38,10 +36,6 @@ export function clusterHistory(
   const grown = new Set(
     evicted.filter(({ labels }) => labels['reason'] === 'growth').map((row) => workloadKey(containerOf(row))),
   );
-  const regular = groupedBy(
-    answers.starts.filter(({ labels }) => labels['init'] === undefined).map(containerOf),
-    (one) => workloadKey({ ...one, container: '' }),
-  );
   const containers = [...ofContainers.starts, ...ofContainers.replicas].map(containerOf).filter(passes);
   const histories: ContainerHistory[] = [];
   const incomplete: WorkloadContainer[] = [];
@@ -59,7 +53,6 @@ export function clusterHistory(
     histories.push({
       ...history,
       ...coverageOf(history),
-      template: history.template ?? templateFrom(regular.get(workload) ?? []),
       wasTrialCause: grown.has(workload) || undefined,
     });
     for (const { labels } of own.held) nodes.add(labels['node']);
@@ -68,13 +61,6 @@ export function clusterHistory(
 }
 
 type OwnAnswers = Omit<HistoryAnswers, 'evicted'>;
-
-/** Agents of 0.3.0 export no pod template, so it is inferred from the regular containers that they report. */
-function templateFrom(regular: readonly WorkloadContainer[]): string | undefined {
-  return regular.some(isInjected)
-    ? undefined
-    : impliedTemplate([...new Set(regular.map(({ container }) => container))]);
-}
 
 function bytesOf(row: Row | undefined): bigint | undefined {
   return row !== undefined && row.value >= 0 && Number.isFinite(row.value)

@@ -96,7 +96,7 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
   const exporting = new Set(answers.current.map(nodeOf));
   if (exporting.size === 0)
     throw unavailable(
-      `${server.name} has no ${WORKLOAD_SERIES.omitted}; upgrade agents of 0.2.0, and let it keep the series nodeqos_workload*`,
+      `${server.name} has no ${WORKLOAD_SERIES.omitted}; let it keep the series nodeqos_workload*`,
     );
   const nowSeconds = all[0]?.atSeconds ?? 0;
   const nodeCount = nodeNames(answers.nodes, nodeOf).length;
@@ -109,7 +109,10 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
     'clusters-mixed':
       mixed !== undefined && `this may mix several clusters, since there are ${choiceText(mixed)}`,
     'agents-down': about(answers.down.filter(isSilent), 'do not answer Prometheus'),
-    'agents-too-old': about(all.filter(isSilent), 'export no workloads; upgrade them'),
+    'agents-too-old': about(
+      all.filter(isSilent),
+      'have no workloads in Prometheus; let it keep their series nodeqos_workload*',
+    ),
     'workloads-omitted': about(full, 'have more containers than they export'),
     'nodes-unseen':
       lacking > 0 &&

@@ -1,24 +1,10 @@
-// Taking back a memory.min that nodeqos 0.3.0 has lent, or that the node cannot spare.
+// Taking back a memory.min that the node cannot spare.
 import type { PlanEntry } from '../plan/diff.ts';
-import { type FileTree, textOf } from '../tree/file-tree.ts';
+import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { compareLimits, limitText, parseLimit } from '../tree/memory-files.ts';
+import { compareLimits, parseLimit } from '../tree/memory-files.ts';
 import type { Journal } from './journal.ts';
-import type { JournalRecord } from './journal-record.ts';
 import type { LocatedEntry } from './reconcile.ts';
-
-/** The records of loans that are in force, or that systemd would write again; parents first. */
-export function openLoans(
-  journal: Journal,
-  tree: Pick<FileTree, 'readFile' | 'inodeOf'>,
-): readonly JournalRecord[] {
-  const isOpen = (record: JournalRecord): boolean =>
-    record.isLent === true &&
-    tree.inodeOf(record.cgroup) === record.inode &&
-    ((record.writer === 'systemd' && record.written !== '0') ||
-      limitText(textOf(tree, targetKey(record))) !== '0');
-  return parentsFirst([...journal.records.values()].filter(isOpen));
-}
 
 /**
  * The lowerings that cannot wait for the journal, and need not: it has the first value of their files. Parents come first, since
