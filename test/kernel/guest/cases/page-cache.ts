@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
@@ -131,11 +132,23 @@ async function keepsCacheOnPackedNode(node: TestNode, notes: Notes): Promise<voi
   writeCgroup(node.kubepods, 'memory.max', '300M');
   await readFileAgain(database.container, 64);
   configure(node, TIERED);
-  await (await node.startAgent()).settled();
+  const agent = await node.startAgent();
+  await agent.settled();
   await sleep(1000);
   await floodCache(neighbour.container, { ...FLOOD, fileMib: 300 });
-  notes(`the database kept ${cacheMib(database)}Mi of 64Mi`);
-  assert.ok(cacheMib(database) > 56);
+  const keptMib = cacheMib(database);
+
+  // With the kubelet's sums, the idle pod's request protects the flood.
+  await agent.kill();
+  const requestsBytes = String((80 + 210 + 8) * MIB);
+  for (const cgroup of [node.kubepods, dirname(database.cgroup)])
+    writeCgroup(cgroup, 'memory.low', requestsBytes);
+  await floodCache(neighbour.container, { ...FLOOD, fileMib: 300 });
+  const leftMib = cacheMib(database);
+
+  notes(`of 64Mi, the database kept ${keptMib}Mi, and ${leftMib}Mi under the kubelet's sums`);
+  assert.ok(keptMib > 56);
+  assert.ok(leftMib < 48);
 }
 
 const FULL_NODE =
