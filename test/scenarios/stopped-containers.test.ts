@@ -32,17 +32,18 @@ it.each<[string, PlainRecord]>([
     expect(existsSync(node.path(CGROUP))).toBe(false);
     for (const command of [
       ['plan'],
+      ['run', '--once', '--listen', 'none'],
       ['apply'],
       ['explain', 'queue'],
-      ['run', '--once', '--listen', 'none'],
     ]) {
-      const { stdout, stderr } = await node.run(...command, ...FACTOR);
+      const { stdout, stderr, warnings } = await node.run(...command, ...FACTOR);
+      expect(warnings).toEqual([]);
       expect(`${stdout}${stderr}`).not.toMatch(/warning|ruled out|\(missing\)/);
     }
   }
 });
 
-it('a running container without a cgroup is reported', async () => {
+it('plan warns container-not-found for a running container without a cgroup', async () => {
   const node = await nodeWith(RUNNING, ['proxy']);
   rmSync(node.path(CGROUP), { recursive: true });
   expect(codesOf(await node.ask('plan', ...FACTOR))).toEqual(['container-not-found']);

@@ -257,7 +257,10 @@ describe('a host without a kubelet', () => {
     const { node, start } = await withRuntime('other', 'listen: none', setting);
     const { log } = await start();
     const answers = [await run('doctor', '--root', node.root), await run('rank', '--root', node.root)];
-    const said = [log, ...answers.flatMap(({ stdout, stderr }) => [stdout, stderr])].join('\n');
+    const said = [
+      log,
+      ...answers.flatMap(({ stdout, stderr, warnings }) => [stdout, stderr, ...warnings]),
+    ].join('\n');
     expect(said).toContain('does not report memory requests');
     expect(said).not.toMatch(/(?<!no\s+)api\.kubeconfig/);
   });

@@ -1,4 +1,4 @@
-import { lruLeak } from '#agent/decide/memory-qos/lru-leak.ts';
+import { learnedFrom, lruLeak } from '#agent/decide/memory-qos/lru-leak.ts';
 import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
@@ -50,7 +50,12 @@ export async function ownFacts(
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
     policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy.scheme) },
-    lruLeak: lruLeak({ machine, policy, isUnattended: hasUnattendedValues(context, running) }),
+    lruLeak: lruLeak({
+      machine,
+      policy,
+      isUnattended: hasUnattendedValues(context, running),
+      ...learnedFrom(outcome?.keepFree),
+    }),
     areServicesProtected: areServicesProtected(context),
     podsMaySwap: podsMaySwap(kubelet, nodeqos.memoryQos),
     ignoresUsableSwap: ignoresUsableSwap(kubelet, nodeqos),

@@ -70,9 +70,9 @@ describe('--from-cluster', () => {
       *nodeName=n1) echo '{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: web}, spec: {nodeName: n1, containers: [{name: app}]}}';;
       *) exit 1;;
     esac`);
-    const { status, stdout, stderr } = await run(...argv, '--from-cluster', 'n1');
+    const { status, stdout, stderr, warnings } = await run(...argv, '--from-cluster', 'n1');
     expect([status, stdout]).toEqual([0, expect.stringMatching(answer)]);
-    expect(stderr).not.toContain('proxy');
+    expect([stderr, ...warnings].join()).not.toContain('proxy');
   });
 
   it("explains an OOM kill without the kubelet's statistics, and fails without them for other pods", async () => {

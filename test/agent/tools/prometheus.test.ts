@@ -170,9 +170,9 @@ it.each<[string, Answer]>([
   });
   const headers = headerFile(`# For the gateway\r\nAuthorization: ${BASIC}\r\n\r\nX-Scope-OrgID:team-7\r\n`);
   for (const command of ['advise', 'trial']) {
-    const { stderr } = await run(command, '--prometheus', url, ...headers);
+    const { stderr, warnings } = await run(command, '--prometheus', url, ...headers);
     expect(stderr).toContain('***');
-    expect(stderr).not.toMatch(new RegExp(`hunter2|team-7|${BASIC.slice(6, 16)}`));
+    expect([stderr, ...warnings].join()).not.toMatch(new RegExp(`hunter2|team-7|${BASIC.slice(6, 16)}`));
   }
   expect([...sent]).toEqual([`/api/v1/query,${BASIC},team-7`]);
 });

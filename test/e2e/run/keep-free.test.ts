@@ -106,6 +106,23 @@ describe('on the multi-generational LRU', () => {
   );
 
   it(
+    'on a node with swap, an agent asks with swappiness=0 if an older kernel accepts that, and doctor then names no leak',
+    onCalmNode(async (on) => {
+      prepare(on);
+      on.node.write({
+        'proc/sys/kernel/osrelease': '5.14.0-900.el9\n',
+        'sys/fs/cgroup/kubepods.slice/memory.reclaim': '',
+      });
+      on.node.edit('proc/meminfo', (text) => text.replace(/^SwapTotal:.*/m, 'SwapTotal: 1048576 kB'));
+      expect((await lruCheck(on)).found).toContain('the node has swap');
+      const agent = await on.started(['--enforce']);
+      await agent.until(async () => (await reclaimedBytes(on)) > 0, 'a request');
+      expect(on.node.read(RECLAIM)).toMatch(/^\d+ swappiness=0\n/);
+      expect(await lruCheck(on)).toMatchObject({ state: 'ok' });
+    }),
+  );
+
+  it(
     'a write that fails is a trouble with a remedy',
     onCalmNode(async (on) => {
       prepare(on);

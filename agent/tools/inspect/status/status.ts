@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
+import { learnedFrom, lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
 import { reservationWarnings } from '#agent/decide/memory-qos/parent-limits.ts';
 import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
@@ -57,7 +57,11 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const { podsFailure } = node;
   if (podsFailure !== undefined && known.status.agent?.pid === undefined) throw podsFailure;
   const ofSource = podsFailure === undefined ? [] : [warning('pods-unavailable', podsFailure.message)];
-  const ofLru = lruWarnings({ ...node, isUnattended: hasUnattendedValues(node, known.status.agent) });
+  const ofLru = lruWarnings({
+    ...node,
+    isUnattended: hasUnattendedValues(node, known.status.agent),
+    ...learnedFrom(known.state?.keepFree),
+  });
   const answer = known.address === undefined ? undefined : await fetchOverview(known.address, context.signal);
   const overview = typeof answer === 'string' ? undefined : answer;
   const agent = {
