@@ -67,6 +67,7 @@ const RELEASES = [
   '0.11.0',
   '0.12.0',
   '0.13.0',
+  '0.14.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -161,6 +162,7 @@ describe.each([
   ['0.11.0', 9838],
   ['0.12.0', 9815],
   ['0.13.0', 9983],
+  ['0.14.0', 9912],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);
