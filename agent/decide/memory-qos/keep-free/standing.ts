@@ -5,7 +5,7 @@ import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 
 export interface StandingProtection {
-  /** No protection is waiting for its first write. */
+  /** No protection of the pods is waiting for its first write. */
   readonly isPlanWritten: boolean;
   /** The top-level cgroups whose services' protection is lifted, or not written yet. */
   readonly exposedServices: ReadonlySet<string>;
@@ -13,7 +13,7 @@ export interface StandingProtection {
 
 export const NO_PROTECTION: StandingProtection = { isPlanWritten: false, exposedServices: new Set() };
 
-/** A value that `isStuck` cannot be written for now, and must not keep all other pods waiting. */
+/** A value that `isStuck` cannot be written for now. It does not keep the other pods waiting, as long as most values are written. */
 export function standingProtection(
   desired: readonly DesiredValue[],
   differing: readonly PlanEntry[],
@@ -26,5 +26,12 @@ export function standingProtection(
   const exposed = [...lifted, ...unwritten].flatMap(({ isService, cgroup }) =>
     isService === true && cgroup?.includes('/') === false ? [cgroup] : [],
   );
-  return { isPlanWritten: unwritten.every(isStuck), exposedServices: new Set(exposed) };
+  const missing = unwritten.filter(({ isService }) => isService !== true);
+  const planned = (): readonly DesiredValue[] =>
+    desired.filter(
+      (value) => isProtectionFile(value.file) && value.desired !== 0n && value.isService !== true,
+    );
+  const isPlanWritten =
+    missing.length === 0 || (missing.every(isStuck) && 2 * missing.length < planned().length);
+  return { isPlanWritten, exposedServices: new Set(exposed) };
 }

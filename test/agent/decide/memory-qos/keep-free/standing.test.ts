@@ -19,8 +19,14 @@ describe('the protection that stands', () => {
     expect(standingProtection([], [entry], never).isPlanWritten).toBe(isPlanWritten);
   });
 
-  it('does not wait for a value that cannot be written', () => {
-    expect(standingProtection([], [low('kubepods/db', '0', '4096')], () => true).isPlanWritten).toBe(true);
+  it.each([
+    [1, true],
+    [3, false],
+  ])('counts as written or not if %i of three values cannot be written: %s', (count, isPlanWritten) => {
+    const pods = ['a', 'b', 'c'].map((name) => `kubepods/${name}`);
+    const desired = pods.map((cgroup) => low(cgroup, null, 4096n));
+    const stuck = pods.slice(0, count).map((cgroup) => low(cgroup, '0', '4096'));
+    expect(standingProtection(desired, stuck, () => true).isPlanWritten).toBe(isPlanWritten);
   });
 
   it('leaves out the top-level cgroups of services whose memory.low is lifted or not written yet', () => {
