@@ -11,6 +11,7 @@ import { formatLimit, MEMORY_FILES, type MemoryFile, parseLimit } from '#cgroup/
 import { type Journal } from '#cgroup/write/journal.ts';
 import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { restorations } from '#cgroup/write/reset.ts';
+import { sumOf } from '#config/numbers/bytes.ts';
 import type { LimitObserver } from '../fakes/simulation/sim-limits.ts';
 import { parentOf, type SimNode } from '../fakes/simulation/sim-node.ts';
 
@@ -63,6 +64,10 @@ export class LimitGuarantees implements LimitObserver {
   #countedAtMs = 0;
   readonly #unrecorded = new Map<string, number>();
   #figures: MemoryQosStats | undefined;
+  /** The files that hold a memory.high of nodeqos, by `targetKey` and inode. */
+  readonly #throttles = new Set<string>();
+  /** Whether this process has had its protection in the files. */
+  #hasProtectionStood = false;
   mode: () => 'dry-run' | 'enforce' = () => 'dry-run';
   budget: () => number = () => 0;
 
@@ -80,6 +85,7 @@ export class LimitGuarantees implements LimitObserver {
     this.#unrecorded.clear();
     this.#ending.clear();
     this.#figures = undefined;
+    this.#hasProtectionStood = false;
     for (const [key, dirt] of this.#dirt) this.#dirt.set(key, { ...dirt, settled: undefined });
     this.#everythingCanBePutBack(journal);
   }
@@ -126,6 +132,41 @@ export class LimitGuarantees implements LimitObserver {
     this.#ending.add(key);
     this.#disturbed.delete(key);
     if (place.file !== 'memory.high') this.#parentsCover(place, before);
+    else if (text === 'max\n') this.#throttles.delete(own);
+    else this.#throttles.add(own);
+  }
+
+  /** A throttle was lifted, outside the reconciler. */
+  lifted(place: PinnedLimitTarget): void {
+    this.#throttles.delete(ownKey(place));
+    this.#settled.delete(ownKey(place));
+    this.#dirt.delete(ownKey(place));
+  }
+
+  isThrottled(place: Omit<PinnedLimitTarget, 'file'>): boolean {
+    return this.#throttles.has(ownKey({ ...place, file: 'memory.high' }));
+  }
+
+  /** kubepods is asked to reclaim. */
+  reclaims(): void {
+    if (this.mode() !== 'enforce') this.#break('memory is reclaimed in dry-run');
+    this.#noteProtection();
+    if (!this.#hasProtectionStood) this.#break('memory is reclaimed before the pods are protected');
+  }
+
+  /** A file that fails, or that another writer fights for, must not keep the other pods waiting. */
+  #noteProtection(): void {
+    if (this.#hasProtectionStood) return;
+    const isMissing = (cgroup: string, file: MemoryFile): boolean => {
+      const key = targetKey({ cgroup, file });
+      const isWanted = (this.#desired.get(key) ?? '0') !== '0';
+      return isWanted && this.#bytes(cgroup, file) === 0n && !this.#disturbed.has(key);
+    };
+    const cgroups = [...this.#parts.node.limitGroups.keys()];
+    this.#hasProtectionStood =
+      this.#parts.nowMs() < this.#excusedUntilMs ||
+      (this.#desired.size > 0 &&
+        !cgroups.some((one) => isMissing(one, 'memory.low') || isMissing(one, 'memory.min')));
   }
 
   over(place: PinnedLimitTarget): void {
@@ -149,6 +190,7 @@ export class LimitGuarantees implements LimitObserver {
     this.#dirt.set(ownKey(place), { text, settled, isTold: false });
     this.#updates.set(ownKey(place), [...(this.#updates.get(ownKey(place)) ?? []), text]);
     this.#disturbed.add(key);
+    this.#throttles.delete(ownKey(place));
   }
 
   event(event: AgentEvent): void {
@@ -180,6 +222,7 @@ export class LimitGuarantees implements LimitObserver {
     }
     if (figures === undefined || figures === this.#figures || this.mode() !== 'enforce') return;
     this.#figures = figures;
+    this.#noteProtection();
     for (const [key, desired] of this.#desired) this.#comesRight(key, desired);
   }
 
@@ -260,12 +303,16 @@ export class LimitGuarantees implements LimitObserver {
     this.#break(`${targetKey(place)} is repaired and nobody told that it had been changed`);
   }
 
-  /** A parent that covered its children before a write still does. */
+  /** A parent that covered its children before a write still does, unless its value follows their usage. */
   #parentsCover(place: PinnedLimitTarget, before: string): void {
     for (const parent of [parentOf(place.cgroup), place.cgroup]) {
       const group = this.#parts.node.limitsOf(parent);
       if (group === undefined) continue;
       const children = this.#parts.node.childrenOf(parent);
+      const isSum = [this.#desired, this.#planned].every((plan) => {
+        const planned = (cgroup: string) => bytesOf(plan.get(targetKey({ cgroup, file: place.file })) ?? '0');
+        return planned(parent) >= sumOf(children, planned);
+      });
       const isTrusted = [parent, ...children].every((cgroup) => {
         const key = targetKey({ cgroup, file: place.file });
         const isWanted = this.#desired.has(key) && this.#planned.has(key);
@@ -274,7 +321,7 @@ export class LimitGuarantees implements LimitObserver {
       const now = this.#excess(parent, children, place.file);
       const raisedBy = this.#bytes(place.cgroup, place.file) - bytesOf(before);
       const was = parent === place.cgroup ? now + raisedBy : now - raisedBy;
-      if (isTrusted && was <= 0n && now > 0n) {
+      if (isSum && isTrusted && was <= 0n && now > 0n) {
         this.#break(`${parent} does not cover what is in it any more, since ${targetKey(place)} was written`);
       }
     }

@@ -48,7 +48,12 @@ const MET = [
   'eviction gone',
   'eviction refused',
   'eviction still-there',
+  'lifting after a kill',
+  'lifting after a reload to dry-run',
+  'lifting after an orderly stop',
+  'lifts',
   'pauses',
+  'reclaims',
   'reload',
   'touches',
   'write failed',
@@ -57,7 +62,7 @@ const MET = [
   'write written',
 ] as const;
 
-it('keeps every guarantee over seeds that meet every kind of trouble', {
+it('the simulated agent keeps every guarantee over seeds that meet every kind of trouble', {
   timeout: 3_600_000,
 }, async () => {
   const met = new Set<string>();

@@ -4,10 +4,10 @@ import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import type { MemoryQosPolicy } from '#config/policy.ts';
+import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
 import { hard, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
-import { kubeletSettings, POLICY } from '../fakes/memory-qos/planning.ts';
+import { kubeletSettings } from '../fakes/memory-qos/planning.ts';
 import { KERNEL_BYTES, type SimKernel } from '../fakes/simulation/sim-kernel.ts';
 import type { SimRandom } from '../fakes/simulation/sim-random.ts';
 
@@ -26,6 +26,8 @@ export interface SimSettings {
     readonly isEnabled: boolean;
     readonly maxWritesPerTick: number;
     readonly policy: MemoryQosPolicy;
+    /** The nodeqos.yaml that the policy comes from. */
+    readonly stated: NodeQosSettings;
   };
 }
 
@@ -83,16 +85,40 @@ export function randomSettings(
 ): SimSettings {
   const evictions = random.chance(0.85) ? 'on' : (random.pick(['dry', 'dry', 'off'] as const) ?? 'dry');
   const isDry = isAlwaysDry || (evictions !== 'on' && random.chance(0.7));
+  const mode = isDry ? 'dry-run' : 'enforce';
   return {
     ...(kernel === undefined ? fromTable(random) : fromFile(random, kernel)),
-    mode: isDry ? 'dry-run' : 'enforce',
+    mode,
     evictions: isDry && evictions === 'on' ? 'dry' : evictions,
     memoryQos: {
-      isEnabled: random.chance(kernel === undefined ? 0.9 : 0.3),
+      isEnabled: random.chance(kernel === undefined ? 0.9 : 0.5),
       maxWritesPerTick: random.pick([4, 16, 64]) ?? 64,
-      policy: { ...POLICY, memoryThrottlingFactor: random.pick([0.9, 0.5, null]) ?? null },
+      ...memoryQosSetup(random.pick(SETUPS), mode),
     },
   };
+}
+
+const RECOMMENDED = { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' };
+/** Half of the configurations have the recommended setup. */
+const SETUPS = [
+  ...[0.9, 0.5, undefined].map((throttlingFactor) => ({
+    reservationPolicy: 'TieredReservation',
+    throttlingFactor,
+  })),
+  RECOMMENDED,
+  RECOMMENDED,
+  RECOMMENDED,
+];
+
+function memoryQosSetup(
+  memoryQos: object | undefined,
+  mode: AgentMode,
+): Pick<SimSettings['memoryQos'], 'policy' | 'stated'> {
+  const text = JSON.stringify({ mode, memoryQos });
+  const { settings } = readNodeQosConfiguration(undefined, [{ file: 'nodeqos.yaml', text }]);
+  if (settings === undefined) throw new Error(`the configuration is invalid: ${text}`);
+  const kubelet = kubeletSettings({ memoryThrottlingFactor: null, memoryReservationPolicy: 'None' });
+  return { policy: memoryQosPolicy(kubelet, settings), stated: settings };
 }
 
 function fromTable(random: SimRandom): EvictionSettings {

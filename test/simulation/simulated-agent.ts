@@ -1,10 +1,8 @@
-import { setMaxListeners } from 'node:events';
 import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { createCgroupEvictor } from '#agent/act/eviction/evict-cgroup.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
 import { parseRecent, printRecent } from '#agent/act/eviction/pending-record.ts';
 import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
-import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
 import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
@@ -12,95 +10,67 @@ import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
 import { observeMachine } from '#agent/observe/node/machine.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
-import type { EventSink, Evictor, Freezer, NodeReader, ServiceManager, TaintReading } from '#agent/ports.ts';
+import type { EventSink, Evictor, Freezer, NodeReader, TaintReading } from '#agent/ports.ts';
 import { type ActiveConfiguration, type Agent } from '#agent/run/agent.ts';
-import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
-import { runLoop } from '#agent/run/loop.ts';
-import { MemoryQosReconciler, type MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import type { EvictionStep } from '#agent/run/eviction/step.ts';
 import { type LoadResult, Reload } from '#agent/run/reload.ts';
-import { Wakeup } from '#agent/run/wakeup.ts';
-import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { activeConfiguration, testAgent } from '../fakes/eviction/agent-wiring.ts';
-import { planInputs } from '../fakes/memory-qos/planning.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
 import { SimControl } from '../fakes/simulation/sim-control.ts';
 import { simRoot } from '../fakes/simulation/sim-files.ts';
-import type { SimKernel } from '../fakes/simulation/sim-kernel.ts';
-import { type SimLimitState, SimLimits } from '../fakes/simulation/sim-limits.ts';
-import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
+import { MANAGER, SimLoop } from '../fakes/simulation/sim-loop.ts';
+import type { SimCgroup } from '../fakes/simulation/sim-node.ts';
 import { nothingSeen, SimReader, type SimVisibility } from '../fakes/simulation/sim-reader.ts';
-import { Killed, type Lifeline, SimClock, type SimTime } from '../fakes/simulation/sim-time.ts';
+import { Killed, SimClock } from '../fakes/simulation/sim-time.ts';
 import type { BenefitCheck } from './benefit-check.ts';
 import { EvictionGuarantees } from './eviction-guarantees.ts';
 import type { EvictionLedger } from './eviction-ledger.ts';
 import type { FreezeGuarantees } from './freeze-guarantees.ts';
-import type { LimitGuarantees } from './limit-guarantees.ts';
 import { OpenRequests } from './open-requests.ts';
 import { eventLine, type RunLog, tickLine } from './run-log.ts';
 import type { SimSettings } from './settings.ts';
+import { type MemoryQosParts, SimulatedMemoryQos } from './simulated-memory-qos.ts';
 
-export interface AgentParts {
-  readonly lifeline: Lifeline;
-  readonly time: SimTime;
-  readonly node: SimNode;
-  readonly kernel: SimKernel | undefined;
+export interface AgentParts extends MemoryQosParts {
   readonly api: SimApi;
   readonly benefit: BenefitCheck;
   readonly freezing: FreezeGuarantees;
   readonly sight: SimVisibility;
   readonly ledger: EvictionLedger;
-  readonly limitState: SimLimitState;
-  readonly limitGuarantees: LimitGuarantees;
   readonly story: RunLog;
   /** The result of reading the configuration; undefined if it is rejected. */
   configured(): SimSettings | undefined;
   readonly first: SimSettings;
   /** A sink that is not worth the agent fails. */
   logFails(): boolean;
-  readonly broken: (sentence: string) => void;
   ticked(): void;
-  readonly count: (what: string) => void;
 }
 
 /** So old a sample is none: three intervals. */
 const MAX_SAMPLE_AGE_MS = 3000;
-
-export const MANAGER: ServiceManager = {
-  whyUnavailable: undefined,
-  watchdogMs: 10_000,
-  ready: () => undefined,
-  reloading: () => undefined,
-  status: () => undefined,
-  stopping: () => undefined,
-  watchdog: () => undefined,
-};
 
 /** One process of the agent: all of it real but its ports. */
 export class SimulatedAgent {
   readonly guarantees: EvictionGuarantees;
   readonly #requests: OpenRequests;
   readonly #parts: AgentParts;
-  readonly #stopping = new AbortController();
+  readonly #loop: SimLoop;
   readonly #clock: SimClock;
-  readonly #wakeup: Wakeup;
   readonly #reader: SimReader;
   readonly #evictor: Evictor;
   readonly #evictions: EvictionStep;
   readonly #agent: Agent;
   readonly #reload: Reload;
   #settings: SimSettings;
-  readonly #limits: SimLimits;
-  readonly #memoryQos: MemoryQosReconciler;
+  readonly #memoryQos: SimulatedMemoryQos;
 
   constructor(parts: AgentParts) {
     this.#parts = parts;
     this.#requests = new OpenRequests({ pods: () => parts.api.pods(), broken: parts.broken });
     this.#settings = parts.first;
-    setMaxListeners(0, this.#stopping.signal);
     const { lifeline, time, node, kernel, sight, ledger, first } = parts;
     this.#clock = new SimClock(time, lifeline);
-    this.#wakeup = new Wakeup(this.#clock);
+    this.#loop = new SimLoop(this.#clock, [this.#audit(), this.#log()], first.mode);
     this.#reader = new SimReader({ node, kernel, sight, time, lifeline, broken: parts.broken });
     this.guarantees = new EvictionGuarantees(
       {
@@ -112,30 +82,19 @@ export class SimulatedAgent {
       ledger,
     );
     this.guarantees.seen = () => this.#reader.seen;
-    const reporter = new EventReporter([this.#audit(), this.#log()], this.#clock, first.mode);
+    const { reporter } = this.#loop;
     this.#evictor = this.#observed(this.#cgroupEvictor());
-    this.#evictions = new EvictionStep({
-      clock: this.#clock,
-      reporter,
+    this.#evictions = this.#loop.evictionStep({
       pending: { save: ({ pending, recent = [] }) => this.#save(pending, recent) },
       ...(kernel && { freezer: this.#freezer() }),
       stopFile: () => this.#reader.stopFile(),
-      trace: () => undefined,
-      wake: () => {
-        this.#wakeup.wakeNow();
-      },
-      signal: this.#stopping.signal,
     });
     const { limitState, limitGuarantees } = parts;
-    this.#limits = new SimLimits({ node, state: limitState, time, lifeline, observer: limitGuarantees });
+    this.#memoryQos = new SimulatedMemoryQos(parts, this.#loop, first);
     limitGuarantees.beginAnew(limitState.journal);
     limitGuarantees.mode = () => this.#agent.config.mode;
     limitGuarantees.budget = () => this.#settings.memoryQos.maxWritesPerTick;
-    const writable = { files: this.#limits, journal: this.#limits.journal };
-    this.#memoryQos = new MemoryQosReconciler(
-      { tree: this.#limits.tree, limits: () => writable, reporter },
-      this.#memoryQosRules(first),
-    );
+    const { keeper } = this.#memoryQos;
     const processStatus = () => ({
       pid: 1,
       version: '0',
@@ -143,7 +102,7 @@ export class SimulatedAgent {
       psiTrigger: false,
       ...this.#reload.status,
     });
-    const agentParts = { clock: this.#clock, reporter, evictions: this.#evictions, processStatus };
+    const agentParts = { clock: this.#clock, reporter, evictions: this.#evictions, keeper, processStatus };
     this.#agent = testAgent(agentParts, this.#config(first));
     this.#reload = new Reload(
       {
@@ -171,19 +130,12 @@ export class SimulatedAgent {
     const { ledger, time, kernel } = this.#parts;
     if (kernel !== undefined) await this.#thawLeftovers();
     this.#evictions.adopt({ pending: ledger.stored, recent: ledger.storedRecent });
-    await runLoop({
-      agent: this.#agent,
-      clock: this.#clock,
-      wakeup: this.#wakeup,
-      manager: MANAGER,
-      signal: this.#stopping.signal,
-      isHealthy: () => true,
-      betweenTicks: async () => {
-        this.#reader.seen = nothingSeen();
-        const isReloaded = await this.#reload.applyIfRequested();
-        this.#reader.seen.atMs = time.nowMs;
-        return isReloaded;
-      },
+    await this.#loop.run(this.#agent, async () => {
+      this.#reader.seen = nothingSeen();
+      const isReloaded = await this.#reload.applyIfRequested();
+      await this.#memoryQos.betweenTicks();
+      this.#reader.seen.atMs = time.nowMs;
+      return isReloaded;
     });
   }
 
@@ -191,20 +143,19 @@ export class SimulatedAgent {
   stop(): void {
     this.guarantees.isEnding = true;
     this.#parts.benefit.forget();
-    this.#stopping.abort();
-    this.#memoryQos.halt();
-    this.#agent.idle().catch((error: unknown) => {
+    this.#loop.stop();
+    Promise.all([this.#memoryQos.stop(), this.#agent.idle()]).catch((error: unknown) => {
       if (!(error instanceof Killed)) this.#parts.broken(`the end failed: ${String(error)}`);
     });
   }
 
   wake(): void {
-    this.#wakeup.wake();
+    this.#loop.wakeup.wake();
   }
 
   wantReload(): void {
     this.#reload.request();
-    this.#wakeup.wake();
+    this.#loop.wakeup.wake();
   }
 
   get config(): ActiveConfiguration {
@@ -216,7 +167,7 @@ export class SimulatedAgent {
     const settings = this.#parts.configured();
     if (settings === undefined) return { kind: 'refused', message: 'it is no configuration' };
     this.#settings = settings;
-    this.#memoryQos.use(this.#memoryQosRules(settings));
+    this.#memoryQos.use(settings);
     return { kind: 'loaded', loaded: { config: this.#config(settings), settings, later: [] } };
   }
 
@@ -259,7 +210,7 @@ export class SimulatedAgent {
           evictions === 'on' && { taints: { evictions, read: () => this.#taints() } }),
       },
       intervals,
-      memoryQos: memoryQos.isEnabled ? this.#memoryQos : undefined,
+      memoryQos: memoryQos.isEnabled ? this.#memoryQos.reconciler : undefined,
     });
   }
 
@@ -267,24 +218,6 @@ export class SimulatedAgent {
     return {
       taints: this.#parts.sight.isTainted ? [{ key: 'drain', value: '', effect: 'NoExecute' }] : [],
       ageMs: 0,
-    };
-  }
-
-  #memoryQosRules({ mode, memoryQos }: SimSettings): MemoryQosRules {
-    const { node, limitGuarantees } = this.#parts;
-    const { layout } = node;
-    return {
-      mode,
-      maxWritesPerTick: memoryQos.maxWritesPerTick,
-      likelyWriter: () => 'somebody',
-      desired: (pods) => {
-        const { tree } = this.#limits;
-        const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
-        const inputs = planInputs(pods, { policy: memoryQos.policy, layout, snapshot });
-        const { desired } = desiredValues(inputs);
-        limitGuarantees.wants(desired);
-        return { values: desired, unlisted: undefined };
-      },
     };
   }
 

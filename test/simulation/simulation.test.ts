@@ -13,8 +13,8 @@ function numberFrom(name: string): number | undefined {
   return text === undefined || text === '' ? undefined : Number(text);
 }
 
-describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
-  it(`keeps every guarantee over ${SEEDS.length} seeds`, { timeout: 600_000 }, async () => {
+describe.skipIf(ONE_SEED !== undefined)('the simulation of faults', () => {
+  it('finds no broken guarantee in its first seeds', { timeout: 600_000 }, async () => {
     for (const seed of SEEDS) {
       expect((await checkSeed({ seed, ticks: TICKS })).ticks).toBeGreaterThanOrEqual(TICKS);
     }
@@ -40,18 +40,24 @@ describe.skipIf(ONE_SEED !== undefined)('a node that is made up', () => {
     expect(one.digest).not.toBe(other.digest);
   });
 
-  it('touches nothing in dry-run', { timeout: 600_000 }, async () => {
+  it('sees no eviction, write or reclaim if every configuration is dry-run', {
+    timeout: 600_000,
+  }, async () => {
     for (const seed of SEEDS) {
       const { counts } = await checkSeed({ seed, ticks: TICKS, isDry: true });
       expect(counts['evicting'] ?? 0).toBe(0);
       expect(counts['touches'] ?? 0).toBe(0);
+      expect(counts['reclaims'] ?? 0).toBe(0);
+      expect(counts['lifts'] ?? 0).toBe(0);
       expect(counts['write written'] ?? 0).toBe(0);
     }
   });
 });
 
 if (ONE_SEED !== undefined) {
-  it(`keeps every guarantee with seed ${ONE_SEED}`, { timeout: 300_000 }, async () => {
+  it(`the simulation of faults finds no broken guarantee in seed ${ONE_SEED}`, {
+    timeout: 300_000,
+  }, async () => {
     await checkSeed({ seed: ONE_SEED, ticks: TICKS, isDry: numberFrom('NODEQOS_SIM_DRY') === 1 });
   });
 }

@@ -17,6 +17,7 @@ import { NodeEvents, type WeightedEvents, type WorldParts } from './node-events.
 import { RunLog } from './run-log.ts';
 import { randomSettings, type SimSettings } from './settings.ts';
 import { SimulatedAgent } from './simulated-agent.ts';
+import { type MemoryQosParts, resetAfterStop } from './simulated-memory-qos.ts';
 
 export interface SimOptions {
   /** An even seed gives the node a kernel. */
@@ -111,7 +112,7 @@ class Simulation {
     while (this.#ticks < this.#options.ticks && this.#broken === undefined) {
       this.#time.next();
       await untilAllWait();
-      if (this.#lifeline.isDead) this.#afterDeath();
+      if (this.#lifeline.isDead) await this.#afterDeath();
     }
     return {
       ticks: this.#ticks,
@@ -199,11 +200,12 @@ class Simulation {
     });
   }
 
-  #afterDeath(): void {
+  async #afterDeath(): Promise<void> {
     this.#count('deaths');
     if (this.#node.cgroups.some(({ isFrozen }) => isFrozen)) this.#count('death with a frozen pod');
     this.#benefit.forget();
     this.#story.say(`the agent died at ${this.#lifeline.diedAt ?? ''}`);
+    await resetAfterStop(this.#memoryQosParts(), this.#settings);
     this.#lifeline = this.#newLifeline();
     const waitMs = this.#random.pick([0, 300, 2000, 20_000, 90_000]) ?? 0;
     if (this.#random.chance(0.3)) this.#settings = this.#randomSettings();
@@ -227,29 +229,34 @@ class Simulation {
     }, this.#kernel === undefined);
   }
 
-  #newAgent(): SimulatedAgent {
-    const lifeline = this.#lifeline;
-    return new SimulatedAgent({
-      lifeline,
+  #memoryQosParts(): MemoryQosParts {
+    return {
+      lifeline: this.#lifeline,
       time: this.#time,
       node: this.#node,
       kernel: this.#kernel,
+      limitState: this.#limitState,
+      limitGuarantees: this.#limitGuarantees,
+      broken: this.#break.bind(this),
+      count: this.#count.bind(this),
+    };
+  }
+
+  #newAgent(): SimulatedAgent {
+    const lifeline = this.#lifeline;
+    return new SimulatedAgent({
+      ...this.#memoryQosParts(),
       benefit: this.#benefit,
       freezing: this.#freezing,
       sight: this.#sight,
       api: this.#api,
       ledger: this.#ledger,
-      limitState: this.#limitState,
-      limitGuarantees: this.#limitGuarantees,
       story: this.#story,
       first: this.#settings,
       configured: () => (this.#isRefused ? undefined : this.#settings),
       logFails: () => this.#random.chance(0.001),
       ticked: () => {
         this.#ticks += 1;
-      },
-      broken: (sentence) => {
-        this.#break(sentence);
       },
       count: (what) => {
         this.#count(what);

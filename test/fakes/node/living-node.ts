@@ -193,6 +193,32 @@ export class LivingNode extends NodeFolder {
     this.#render();
   }
 
+  /** Gives the node the multi-generational LRU, and lets page cache take its free memory, also after `free`. */
+  flood(): void {
+    this.#inputs = { ...this.#inputs, lru: 'multi-generational', kernelRelease: '6.12.9', isFull: true };
+    this.#render();
+  }
+
+  /** Adds to the free memory, as a reclaim does. */
+  free(bytes: number): void {
+    const freeKib = Math.ceil((this.meminfoBytes('MemFree') + bytes) / 1024);
+    this.write('proc/meminfo', this.read('proc/meminfo').replace(/(?<=^MemFree: +)\d+/m, String(freeKib)));
+  }
+
+  meminfoBytes(key: string): number {
+    return Number(new RegExp(`^${key}: +(\\d+)`, 'm').exec(this.read('proc/meminfo'))?.[1]) * 1024;
+  }
+
+  get kubepods(): string {
+    return this.#inputs.layout.kubepods;
+  }
+
+  cgroupOf(name: string): string {
+    const pod = this.#inputs.running.find((one) => one.name === name);
+    if (pod === undefined) throw new Error(`no pod ${name} is running`);
+    return this.#inputs.layout.podCgroup(qosClassInForce(pod), pod.cgroupUid ?? '');
+  }
+
   /** The number in a file of kubepods or of a cgroup below it, such as `burstable`. */
   limitOf(cgroup: 'kubepods' | 'burstable', file: string): number {
     return Number(this.read(`sys/fs/cgroup/${this.#inputs.layout[cgroup]}/${file}`));

@@ -86,7 +86,7 @@ export class SimLimits implements LimitFiles {
     return lifeline.later('writing a limit', () => {
       observer.begins(place, text);
       const said = this.#write(place, text);
-      const takesMs = place.file === 'memory.high' ? state.reclaimMs : 0;
+      const takesMs = place.file === 'memory.high' && text.trim() !== 'max' ? state.reclaimMs : 0;
       return new Promise<LimitWriteResult>((resolve) => {
         const end = (): void => {
           if (lifeline.isDead) return;

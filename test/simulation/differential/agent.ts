@@ -1,21 +1,16 @@
 // The agent's real loop with the default profile, on the node of a scene.
 
-import { setMaxListeners } from 'node:events';
 import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
 import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Clock, Evictor, Freezer } from '#agent/ports.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { type ActiveConfiguration } from '#agent/run/agent.ts';
-import { EventReporter } from '#agent/run/event-reporter.ts';
-import { runLoop } from '#agent/run/loop.ts';
-import { Wakeup } from '#agent/run/wakeup.ts';
 import type { NodeObject } from '#test/fakes/api-server/node-object.ts';
-import { evictionStep } from '#test/fakes/eviction/agent-wiring.ts';
 import { SimApi } from '#test/fakes/simulation/sim-api.ts';
+import { SimLoop } from '#test/fakes/simulation/sim-loop.ts';
 import { Lifeline, SimClock, untilAllWait } from '#test/fakes/simulation/sim-time.ts';
 import { activeConfiguration, testAgent } from '../../fakes/eviction/agent-wiring.ts';
-import { MANAGER } from '../simulated-agent.ts';
 import { MIN_GRACE_SECONDS, type NodePod, type SceneNode } from './node.ts';
 import { readerOf } from './reader.ts';
 import { settingsOf } from './settings.ts';
@@ -33,33 +28,17 @@ export interface Watcher {
 export async function playAgent(node: SceneNode, object: NodeObject, watcher: Watcher): Promise<void> {
   const lifeline = new Lifeline(() => undefined, false);
   const clock = new SimClock(node.time, lifeline);
-  const { signal } = new AbortController();
-  setMaxListeners(0, signal);
-  const wakeup = new Wakeup(clock);
   const event = (timed: TimedEvent): void => {
     node.say(`log: ${eventLine(timed).line}`);
     if (timed.event.kind === 'evicting') watcher.chooses(timed.event.order);
   };
-  const reporter = new EventReporter([{ name: 'log', event }], clock, 'enforce');
-  const evictions = evictionStep({
-    clock,
-    signal,
-    reporter,
-    wake: wakeup.wakeNow,
+  const loop = new SimLoop(clock, [{ name: 'log', event }]);
+  const { reporter } = loop;
+  const evictions = loop.evictionStep({
     freezer: freezerOf(node),
     keepRoomFree: node.scene.hasKubelet ? object.attach(clock, reporter).keepRoomFree : undefined,
   });
   const agent = testAgent({ clock, reporter, evictions }, configurationOf(node, watcher, clock));
-  const betweenTicks = () => Promise.resolve(false);
-  const loop = runLoop({
-    agent,
-    clock,
-    wakeup,
-    manager: MANAGER,
-    signal,
-    isHealthy: () => true,
-    betweenTicks,
-  });
   const live = async (): Promise<void> => {
     await untilAllWait();
     while (!node.isOver) {
@@ -67,7 +46,7 @@ export async function playAgent(node: SceneNode, object: NodeObject, watcher: Wa
       await untilAllWait();
     }
   };
-  await Promise.race([loop, live()]);
+  await Promise.race([loop.run(agent), live()]);
   lifeline.kill('the end of the scene');
 }
 

@@ -5,8 +5,17 @@ import { SimRandom } from '#test/fakes/simulation/sim-random.ts';
 /** What the service's api.kubeconfig is: the kubelet's own, one with a token, or not set. */
 export type Credentials = 'certificate' | 'token' | 'none';
 
+export interface Setup {
+  readonly name: string;
+  readonly credentials: Credentials;
+  /** nodeqos.yaml keeps the recommended setup, and the node is full of page cache under the multi-generational LRU. */
+  readonly isRecommended: boolean;
+}
+
+/** Every pod source knows the request of this pod. */
+export const GUARANTEED_POD = 'vault';
 const PODS: readonly LivingPod[] = [
-  { name: 'vault', requestMib: 512, limitMib: 512, anonMib: 200 },
+  { name: GUARANTEED_POD, requestMib: 512, limitMib: 512, anonMib: 200 },
   { name: 'shop', requestMib: 256, limitMib: 1024, anonMib: 300 },
   { name: 'cron', anonMib: 40 },
 ];
@@ -15,6 +24,8 @@ const OTHER_FILE = '/etc/kubernetes/kubelet/config.json';
 const DROP_INS = '/etc/kubernetes/conf.d';
 const K3S_AGENT = '/var/lib/rancher/k3s/agent';
 const K3S_DROP_INS = `${K3S_AGENT}/etc/kubelet.conf.d`;
+const RECOMMENDED = 'memoryQos: {reservationPolicy: Soft, throttlingFactor: 0.8, protection: safe}';
+const PROTECT = 'profile: protect';
 const ACT = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 700Mi}}}';
 
 /** A node with the random changes of its life. Each one is added to `story`. */
@@ -24,25 +35,37 @@ export class ChangingNode {
   readonly story: string[] = [];
   readonly #credentials: Credentials;
   readonly #isK3s: boolean;
+  readonly #isRecommended: boolean;
+  #settings: readonly string[] = [];
   /** Absent: it has never been there. */
   readonly #isUp: Partial<Record<'kubelet' | 'runtime' | 'api' | 'certificate', boolean>> = {};
 
-  private constructor(seed: number, name: string, credentials: Credentials) {
+  private constructor(seed: number, { name, credentials, isRecommended }: Setup) {
     this.node = new LivingNode(name, PODS);
     this.random = new SimRandom(seed);
     this.#credentials = credentials;
+    this.#isRecommended = isRecommended;
     this.#isK3s = this.random.chance(0.2);
     this.story.push(`${this.#isK3s ? 'k3s' : 'kubeadm'} node ${name}; credentials: ${credentials}`);
   }
 
-  static async create(seed: number, name: string, credentials: Credentials): Promise<ChangingNode> {
-    const scene = new ChangingNode(seed, name, credentials);
+  static async create(seed: number, setup: Setup): Promise<ChangingNode> {
+    const scene = new ChangingNode(seed, setup);
     // The API server takes its port, for the kubeconfigs.
     await scene.node.startApi();
     await scene.node.api.stop();
     scene.node.fillRuntime('kubelet');
     scene.#configure();
+    scene.#flood();
     return scene;
+  }
+
+  get isSafe(): boolean {
+    return this.#settings.some((line) => line.includes('protection: safe'));
+  }
+
+  get isProtect(): boolean {
+    return this.#settings.includes(PROTECT);
   }
 
   async change(): Promise<void> {
@@ -61,6 +84,11 @@ export class ChangingNode {
       this.#changeMachine.bind(this),
     ];
     await this.random.pick(changes)?.();
+    this.#flood();
+  }
+
+  #flood(): void {
+    if (this.#isRecommended) this.node.flood();
   }
 
   /** An agent keeps what it last knew of a peer that is away, so the two are compared while the peers answer. */
@@ -165,6 +193,16 @@ export class ChangingNode {
     this.story.push(typeof change === 'number' ? `the machine has ${change}Mi` : `the driver is ${change}`);
   }
 
+  #anySetup(): readonly string[] {
+    const memoryQos = this.random.pick([
+      'memoryQos: {reservationPolicy: TieredReservation}',
+      'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8}',
+      'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}',
+      RECOMMENDED,
+    ]);
+    return [memoryQos, ...this.random.pick([[], [], [ACT], [PROTECT]])];
+  }
+
   /** Every setting that needs a restart stays as it is. */
   #configure(): void {
     const { node, random } = this;
@@ -180,14 +218,10 @@ export class ChangingNode {
       'mode: enforce',
       `pods: {source: "${source}"}`,
       ...(kubeconfig === undefined ? [] : [`api: {kubeconfig: ${kubeconfig}, conditions: true}`]),
-      random.pick([
-        'memoryQos: {reservationPolicy: TieredReservation}',
-        'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8}',
-        'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}',
-      ]),
-      ...random.pick([[], [], [ACT], ['profile: protect']]),
+      ...(this.#isRecommended ? [RECOMMENDED] : this.#anySetup()),
     ];
     node.configure(...lines);
+    this.#settings = lines;
     this.story.push(`nodeqos.yaml is ${lines.join('; ')}`);
   }
 }

@@ -1,6 +1,5 @@
 // The agent as the chart runs it with the story's profile. Everything on its way to an eviction is real, except for the ports.
 
-import { setMaxListeners } from 'node:events';
 import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
@@ -11,19 +10,15 @@ import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
 import type { Clock, Freezer, NodeReader } from '#agent/ports.ts';
 import { type ActiveConfiguration } from '#agent/run/agent.ts';
-import { EventReporter } from '#agent/run/event-reporter.ts';
-import { EvictionStep } from '#agent/run/eviction/step.ts';
-import { runLoop } from '#agent/run/loop.ts';
-import { Wakeup } from '#agent/run/wakeup.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { kubeletSettings } from '#test/fakes/memory-qos/planning.ts';
 import { SimApi } from '#test/fakes/simulation/sim-api.ts';
 import { SimControl } from '#test/fakes/simulation/sim-control.ts';
+import { SimLoop } from '#test/fakes/simulation/sim-loop.ts';
 import { Lifeline, SimClock, untilAllWait } from '#test/fakes/simulation/sim-time.ts';
 import { activeConfiguration, testAgent } from '../../fakes/eviction/agent-wiring.ts';
-import { MANAGER } from '../simulated-agent.ts';
 import { FastForward } from './fast-forward.ts';
 import { twinRoot } from './files.ts';
 import type { Life } from './short-stories.ts';
@@ -62,10 +57,6 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
   watcher.starts();
   const lifeline = new Lifeline(() => undefined, false);
   const clock = new SimClock(twin.time, lifeline);
-  const { signal } = new AbortController();
-  setMaxListeners(0, signal);
-  const wakeup = new Wakeup(clock);
-  twin.kubelet.onChange = wakeup.wakeSoon;
   const log = {
     name: 'log',
     event: (timed: TimedEvent) => {
@@ -74,16 +65,12 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
       if (chosen !== undefined) watcher.chooses(chosen);
     },
   };
-  const reporter = new EventReporter([log], clock, 'enforce');
-  const evictions = new EvictionStep({
-    clock,
-    reporter,
-    pending: { save: () => Promise.resolve(undefined) },
+  const loop = new SimLoop(clock, [log]);
+  const { reporter } = loop;
+  twin.kubelet.onChange = loop.wakeup.wakeSoon;
+  const evictions = loop.evictionStep({
     freezer: freezerOf(twin, watcher, lifeline, clock),
     keepRoomFree: twin.object.attach(clock, reporter).keepRoomFree,
-    trace: () => undefined,
-    wake: wakeup.wakeNow,
-    signal,
   });
   const agent = testAgent({ clock, reporter, evictions }, configurationOf(twin, watcher, clock));
   const fastForward = twin.life.long && new FastForward(twin, twin.life.long);
@@ -92,15 +79,6 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
     if (!isEvicting()) await fastForward?.hold();
     return false;
   };
-  const loop = runLoop({
-    agent,
-    clock,
-    wakeup,
-    manager: MANAGER,
-    signal,
-    isHealthy: () => true,
-    betweenTicks,
-  });
   const live = async (): Promise<void> => {
     await untilAllWait();
     while (!twin.isOver && (twin.time.nowMs < untilMs || isEvicting())) {
@@ -108,7 +86,7 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
       await untilAllWait();
     }
   };
-  await Promise.race([loop, live()]);
+  await Promise.race([loop.run(agent, betweenTicks), live()]);
   lifeline.kill('its end');
 }
 

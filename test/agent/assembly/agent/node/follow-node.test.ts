@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { KUBELET_CONF, LivingNode, TOKEN_KUBECONFIG } from '#test/fakes/node/living-node.ts';
 import { DrivenAgent } from '#test/fakes/program/driven-agent.ts';
-import { playLife, SETUPS } from '#test/simulation/node-life/life.ts';
+import { playLife, SETUPS, stopOf } from '#test/simulation/node-life/life.ts';
 
 const FLAGS = ['--config=/var/lib/kubelet/config.yaml', `--kubeconfig=${KUBELET_CONF}`];
 const NAME = 'anvil-2.example';
@@ -31,15 +31,30 @@ function join(node: LivingNode): void {
   node.startKubelet(...FLAGS);
 }
 
-it.each(SETUPS.map((setup, index) => ({ ...setup, seed: SETUPS.length + index })))(
-  'equals a fresh agent after a random life of the Node $name, with the credentials $credentials',
+const LIVES = SETUPS.map((setup, index) => {
+  const seed = SETUPS.length + index;
+  return { ...setup, seed, stop: stopOf(seed) };
+});
+
+it.each(LIVES.filter(({ isRecommended }) => !isRecommended))(
+  'an agent equals a fresh one after a random life of the Node $name, with the credentials $credentials',
   async ({ seed }) => {
     const { story, differences } = await playLife(seed);
     expect(differences, story.join('\n')).toEqual([]);
   },
 );
 
-it('does not reload while nothing changes, nor for peers that are away or come back as they were', async () => {
+it.each(LIVES.filter(({ isRecommended }) => isRecommended).map(({ stop, seed }) => [stop, seed] as const))(
+  'an agent with the recommended setup reclaims only beside protection in a random life, and %s leaves no throttle',
+  async (_, seed) => {
+    const { story, differences, met } = await playLife(seed);
+    expect(differences, story.join('\n')).toEqual([]);
+    expect(met?.reclaims).toBeGreaterThan(0);
+    expect(met?.throttlesAtStop).toBeGreaterThan(0);
+  },
+);
+
+it('an agent does not reload while nothing changes, nor for peers that are away or come back as they were', async () => {
   const overrides = 'overrides: {rules: [{namespaces: [default], labels: {app: shop}, set: {evict: first}}]}';
   const { node, agent } = await agentOn(join, overrides);
   await agent.live(180, 30);
@@ -54,7 +69,7 @@ it('does not reload while nothing changes, nor for peers that are away or come b
   expect(agent.log).not.toContain('configuration re');
 });
 
-it('rejects an invalid file once, and takes the corrected one without a signal', async () => {
+it('an agent rejects an invalid file once, and takes the corrected one without a signal', async () => {
   const { node, agent } = await agentOn(join);
   node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dryrun');
   await agent.live(300, 30);
@@ -74,22 +89,25 @@ it.each([
       node.startK3s();
     },
   ],
-])('taints the Node and posts Events under the name in the late certificate of %s', async (_, start) => {
-  const act = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 300Mi}}}';
-  const { node, agent } = await agentOn(() => undefined, act);
-  await agent.live(20);
-  start(node);
-  await agent.live(120, 10);
-  node.fill({ anonOf: 'shop' }, 100);
-  await agent.live(10, 1);
-  expect(node.lost).toEqual(['shop']);
-  expect(JSON.stringify(node.api.store.get('nodes', NAME))).toContain('nodeqos.dev/memory-pressure');
-  expect(node.api.requests.findLast(({ path }) => path.endsWith('/events'))?.body).toMatchObject({
-    reportingInstance: NAME,
-  });
-});
+])(
+  'an agent taints the Node and posts Events under the name in the late certificate of %s',
+  async (_, start) => {
+    const act = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 300Mi}}}';
+    const { node, agent } = await agentOn(() => undefined, act);
+    await agent.live(20);
+    start(node);
+    await agent.live(120, 10);
+    node.fill({ anonOf: 'shop' }, 100);
+    await agent.live(10, 1);
+    expect(node.lost).toEqual(['shop']);
+    expect(JSON.stringify(node.api.store.get('nodes', NAME))).toContain('nodeqos.dev/memory-pressure');
+    expect(node.api.requests.findLast(({ path }) => path.endsWith('/events'))?.body).toMatchObject({
+      reportingInstance: NAME,
+    });
+  },
+);
 
-it('keeps the files in the mount namespace of a kubelet while that is stopped', async () => {
+it('an agent keeps the files in the mount namespace of a kubelet while that is stopped', async () => {
   const { node, agent } = await agentOn((own) => {
     own.issueCertificate();
     const pid = own.startKubelet(...FLAGS, '--config-dir=/etc/private.d');
@@ -104,7 +122,7 @@ it('keeps the files in the mount namespace of a kubelet while that is stopped', 
   expect(agent.daemon.inputs.node.kubelet.memoryThrottlingFactor).toBe(0.7);
 });
 
-it('follows its machine while a file is invalid', async () => {
+it('an agent follows its machine while a file is invalid', async () => {
   const { node, agent } = await agentOn(join);
   node.write('etc/nodeqos/nodeqos.yaml.d/50-mode.yaml', 'mode: dryrun');
   node.resize(12_288);
@@ -112,7 +130,7 @@ it('follows its machine while a file is invalid', async () => {
   expect(agent.log.match(/it has 12Gi of memory, and had 8Gi/g)).toHaveLength(1);
 });
 
-it('takes a rejected threshold once the machine has grown enough for it', async () => {
+it('an agent takes a rejected threshold once the machine has grown enough for it', async () => {
   const { node, agent } = await agentOn(join);
   node.write(
     'etc/nodeqos/nodeqos.yaml.d/50.yaml',
@@ -172,7 +190,7 @@ it.each<[string, (node: LivingNode) => unknown]>([
         node.delete(path);
     },
   ],
-])("keeps the kubelet's settings and takes a change to nodeqos.yaml while %s", async (_, damage) => {
+])("an agent keeps the kubelet's settings and takes a change to nodeqos.yaml while %s", async (_, damage) => {
   const writeFiles = (own: LivingNode, maxPods: number): void => {
     own.delete(KUBELET_FILE);
     own.delete(DROP_INS);
