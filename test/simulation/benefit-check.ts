@@ -86,19 +86,19 @@ export class BenefitCheck {
     this.#toldIn.clear();
   }
 
-  /** An evictor is called; `isResumed`: for an eviction that an earlier process began. */
-  begins(order: EvictionOrder, evictor: string, moment: Moment, isResumed: boolean): void {
+  /** An evictor is called; `resumed` is for an eviction that an earlier process began, `shortened` for one that is under way. */
+  begins(order: EvictionOrder, evictor: string, moment: Moment, kind: 'new' | 'resumed' | 'shortened'): void {
     const { node, time } = this.#parts;
     const name = nameOf(order.pod);
     const isOver = this.#isOver(order, moment);
     this.#causes.set(name, { order, ticksOver: isOver ? Infinity : 0 });
-    if (isResumed) return;
+    if (kind === 'resumed') return;
     this.#noteGrowth();
     const hasStoodStill = time.runsSinceMs > (moment.seen.atMs ?? 0);
     const fault =
       (isOver ? 'the node is not short of anything that this could free' : undefined) ??
       this.#endedByNobody(order, evictor, moment) ??
-      (hasStoodStill ? undefined : this.#faultOfMemory(order, moment));
+      (hasStoodStill || kind === 'shortened' ? undefined : this.#faultOfMemory(order, moment));
     if (fault !== undefined) this.#parts.broken(`an eviction must help: ${name} is evicted, and ${fault}`);
     if (!order.pod.terminating) this.#toldIn.set(name, node.of(order.pod));
   }

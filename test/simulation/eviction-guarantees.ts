@@ -45,6 +45,7 @@ export class EvictionGuarantees {
   readonly #begunNow = new Set<string>();
   /** Those whose grace this tick cut short: they may end in it, and are recorded by the next. */
   readonly #cutNow = new Set<string>();
+  readonly #shortenedNow = new Set<string>();
   readonly #ended = new Map<string, Ended>();
   readonly #running = new Map<string, EvictionTarget>();
   /** Those that only wait for the kubelet, since the freezer has killed their containers. */
@@ -54,6 +55,8 @@ export class EvictionGuarantees {
   #blindTicks = 0;
   /** A dry run has chosen a pod, and that answer stands until the next sample is judged. */
   #isChoiceStanding = false;
+  /** The time of each signal's latest sample, as of the last tick. */
+  readonly #sampledAtMs = new Map<string, number>();
   seen: () => Seen = nothingSeen;
   isEnding = false;
 
@@ -103,6 +106,11 @@ export class EvictionGuarantees {
     const call = { target, seen: this.seen(), rules, nowMs: this.#parts.nowMs() };
     if (rules.evictions !== 'on' || settings.mode !== 'enforce')
       this.#break(`${name} is told to go in mode ${settings.mode}`);
+    // Shortening a grace period evicts no further pod, so it may come before the pods that exceed their requests.
+    const running = this.#running.get(name);
+    const isShortened = running !== undefined && target.gracePeriodSeconds < running.gracePeriodSeconds;
+    const kind = isShortened ? 'shortened' : 'new';
+    if (isShortened) this.#shortenedNow.add(name);
     const recorded = this.#ledger.recorded.get(name);
     const adopted = this.#recordedHere.has(name) ? undefined : this.#adopted.get(name);
     if (adopted === undefined) this.#begin(call);
@@ -112,7 +120,7 @@ export class EvictionGuarantees {
         recorded.order,
         evictor,
         { seen: call.seen, settings },
-        adopted !== undefined,
+        adopted === undefined ? kind : 'resumed',
       );
     this.#begunNow.add(name);
     target.graceCut?.addEventListener('abort', () => this.#cutNow.add(name));
@@ -171,7 +179,8 @@ export class EvictionGuarantees {
     this.#look();
     if (decision.evictions.length > 1) this.#break('more than one pod is to go in one tick');
     for (const order of decision.evictions) {
-      const breach = withinRequestViolation(order, seen, rules.policy);
+      const isSpared = rules.policy.withinRequests === 'never' || !this.#shortenedNow.has(nameOf(order.pod));
+      const breach = isSpared ? withinRequestViolation(order, seen, rules.policy) : undefined;
       if (breach !== undefined) this.#break(breach);
       if (rules.evictions === 'on' && this.#begunInTick !== 1)
         this.#break(`${nameOf(order.pod)} was to go and nobody told it`);
@@ -189,6 +198,7 @@ export class EvictionGuarantees {
     this.#begunInTick = 0;
     this.#begunNow.clear();
     this.#cutNow.clear();
+    this.#shortenedNow.clear();
   }
 
   /** Once a tick, with what the agent has seen until now. */
@@ -209,6 +219,7 @@ export class EvictionGuarantees {
 
   #refusalsOnRecord({ decision }: TickRecord): void {
     const said = new Set<string>(decision.withheld.map(({ signal }) => signal));
+    const repeated = this.#repeatedSamples();
     for (const one of decision.withheld) {
       // Routine waiting is recorded once, even if the awaited pod changes. So is the pods' share of a disk, whose amount changes.
       const recorded = this.#noEviction.get(topicOf(one));
@@ -224,8 +235,22 @@ export class EvictionGuarantees {
     // If a recheck cancelled one eviction, the others follow with the next tick.
     if (decision.evictions.length > 0 || this.#isChoiceStanding || this.seen().signals.length > 1) return;
     for (const { id, signal } of decision.thresholdsMet) {
-      if (!said.has(signal)) this.#break(`${id} is past its grace, nobody goes, and nothing says why`);
+      // An agent that does not evict is silent about waiting for the next sample.
+      const isSilent = this.#parts.duties().rules.evictions !== 'on' && repeated.has(signal);
+      if (!said.has(signal) && !isSilent)
+        this.#break(`${id} is past its grace, nobody goes, and nothing says why`);
     }
+  }
+
+  /** The signals whose sample an earlier tick has seen. */
+  #repeatedSamples(): ReadonlySet<string> {
+    const repeated = new Set<string>();
+    for (const [signal, { atMs }] of this.seen().signals[0]?.look.readings ?? []) {
+      if (atMs === undefined) continue;
+      if (atMs <= (this.#sampledAtMs.get(signal) ?? -Infinity)) repeated.add(signal);
+      this.#sampledAtMs.set(signal, atMs);
+    }
+    return repeated;
   }
 
   #orderOnRecord(order: EvictionOrder): void {

@@ -56,6 +56,7 @@ export class SimLimits implements LimitFiles {
   readonly journal: {
     readonly journal: Journal;
     record(records: readonly JournalRecord[]): Promise<JournalFailure | undefined>;
+    endTemporary(): Promise<never>;
   };
   readonly #parts: LimitParts;
 
@@ -74,6 +75,7 @@ export class SimLimits implements LimitFiles {
         return state.journal;
       },
       record: (records) => this.#record(records),
+      endTemporary: () => Promise.reject(new Error('the simulation writes no temporary values')),
     };
   }
 
