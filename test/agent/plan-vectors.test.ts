@@ -10,7 +10,6 @@ import {
   kubeletSettings,
   MACHINE,
   NO_RESERVATIONS,
-  POLICY,
   planInputs,
   podOf,
   quantity,

@@ -5,7 +5,7 @@ import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { policyWith } from '#test/fakes/memory-qos/planning.ts';
 import { cgroupTree, type FakeTree } from '../fakes/files/tree.ts';
-import { kubeletSettings, MACHINE, POLICY, planInputs, planOn, podOf } from '../fakes/memory-qos/planning.ts';
+import { kubeletSettings, MACHINE, planInputs, planOn, podOf } from '../fakes/memory-qos/planning.ts';
 
 function warned(changes: Partial<PlanInputs>) {
   return planWarnings(planInputs([], changes), undefined);

@@ -7,7 +7,6 @@ import {
   kubeletSettings,
   MACHINE,
   NO_RESERVATIONS,
-  POLICY,
   planInputs,
   planOn,
   podOf,

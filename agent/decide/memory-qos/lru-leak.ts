@@ -85,9 +85,9 @@ export function keepFreeOn({ machine, policy, isUnattended, acceptsSwappiness }:
 
 /** An agent that keeps memory free is not held up by swap, whatever the kernel's release suggests. */
 export function learnedFrom(
-  agent: { readonly keptBytes?: bigint } | undefined,
+  agent: { readonly keepFree?: { readonly keptBytes?: bigint } } | undefined,
 ): Pick<ProtectedNode, 'acceptsSwappiness'> {
-  return agent?.keptBytes === undefined ? {} : { acceptsSwappiness: true };
+  return agent?.keepFree?.keptBytes === undefined ? {} : { acceptsSwappiness: true };
 }
 
 /** Why pods that rely on memory.low can lose their page cache on this node; undefined if they cannot, or if none does. */

@@ -54,7 +54,7 @@ export async function ownFacts(
       machine,
       policy,
       isUnattended: hasUnattendedValues(context, running),
-      ...learnedFrom(outcome?.keepFree),
+      ...learnedFrom(outcome),
     }),
     areServicesProtected: areServicesProtected(context),
     podsMaySwap: podsMaySwap(kubelet, nodeqos.memoryQos),

@@ -60,7 +60,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const ofLru = lruWarnings({
     ...node,
     isUnattended: hasUnattendedValues(node, known.status.agent),
-    ...learnedFrom(known.state?.keepFree),
+    ...learnedFrom(known.state),
   });
   const answer = known.address === undefined ? undefined : await fetchOverview(known.address, context.signal);
   const overview = typeof answer === 'string' ? undefined : answer;
