@@ -23,12 +23,12 @@ export interface Rereads {
   readonly cause?: RereadCause;
   /** Since it has been watched. A cause without rereads is absent. */
   readonly bytes: Readonly<Partial<Record<RereadCause, bigint>>>;
-  /** The last run of rereads for each cause, in the agent's present mode. */
-  readonly runs?: Readonly<Partial<Record<RereadCause, RereadRun>>>;
+  /** For each cause, the ten minutes up to its last rereads in the agent's present mode; the newest is the last. */
+  readonly minutes?: Readonly<Partial<Record<RereadCause, readonly RereadMinute[]>>>;
 }
 
-/** Rereads with one cause and without a long pause. */
-interface RereadRun {
+/** The rereads of one minute. */
+export interface RereadMinute {
   readonly bytes: bigint;
   /** Monotonic. */
   readonly lastAtMs: number;

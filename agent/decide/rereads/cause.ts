@@ -2,17 +2,23 @@
 // rise together with `pgsteal` do.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
-import { type LimitEvents, REREAD_CAUSES, type RereadCause, type Rereads } from '#agent/model/rereads.ts';
+import {
+  type LimitEvents,
+  REREAD_CAUSES,
+  type RereadCause,
+  type RereadMinute,
+  type Rereads,
+} from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
-import { greatest, MIB } from '#config/numbers/bytes.ts';
+import { greatest, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
 
 /** Reclaim can take a protected container somewhat below its request, although the protection works. */
 const WITHIN_REQUEST_PERCENT = 90n;
-/** A run of rereads ends once they have paused for this long. */
-const LONG_PAUSE_MS = 10 * MINUTE_MS;
+/** Rereads count as recent for this long. */
+const LATELY_MS = 10 * MINUTE_MS;
 /** Nearly every container rereads a few pages. */
 export const LEAST_REREAD_BYTES = MIB;
 
@@ -50,11 +56,25 @@ export function nextRereads(
   return {
     cause,
     bytes: { ...rereads.bytes, [cause]: (before.rereads?.bytes[cause] ?? 0n) + newBytes },
-    runs: {
-      ...rereads.runs,
-      [cause]: { bytes: latelyRereadBytes(rereads, cause, atMs) + newBytes, lastAtMs: atMs },
-    },
+    minutes: { ...rereads.minutes, [cause]: withRereads(lateMinutes(rereads, cause, atMs), newBytes, atMs) },
   };
+}
+
+function withRereads(minutes: readonly RereadMinute[], bytes: bigint, atMs: number): readonly RereadMinute[] {
+  const last = minutes.at(-1);
+  const isSameMinute =
+    last !== undefined && Math.floor(last.lastAtMs / MINUTE_MS) === Math.floor(atMs / MINUTE_MS);
+  return isSameMinute
+    ? [...minutes.slice(0, -1), { bytes: last.bytes + bytes, lastAtMs: atMs }]
+    : [...minutes, { bytes, lastAtMs: atMs }];
+}
+
+function lateMinutes(
+  rereads: Rereads | undefined,
+  cause: RereadCause,
+  nowMs: number,
+): readonly RereadMinute[] {
+  return (rereads?.minutes?.[cause] ?? []).filter(({ lastAtMs }) => nowMs - lastAtMs < LATELY_MS);
 }
 
 /** Keeps only the totals. After a change of mode, what took a container's cache earlier says nothing about the new mode. */
@@ -62,15 +82,18 @@ export function withoutCause(rereads: Rereads | undefined): Rereads | undefined 
   return rereads && { bytes: rereads.bytes };
 }
 
-/** What a container has reread for this cause in a run that has not ended. */
+/** What a container has reread for this cause in the last ten minutes. */
 export function latelyRereadBytes(rereads: Rereads | undefined, cause: RereadCause, nowMs: number): bigint {
-  const run = rereads?.runs?.[cause];
-  return run !== undefined && nowMs - run.lastAtMs < LONG_PAUSE_MS ? run.bytes : 0n;
+  return sumOf(lateMinutes(rereads, cause, nowMs), ({ bytes }) => bytes);
 }
 
 /** The cause that the views name: that of the latest rereads, unless those were only a few pages. */
-export function latestCause({ runs = {} }: Pick<Rereads, 'runs'> = {}): RereadCause | undefined {
-  const all = REREAD_CAUSES.flatMap((cause) => (runs[cause] === undefined ? [] : { cause, ...runs[cause] }));
+export function latestCause({ minutes = {} }: Pick<Rereads, 'minutes'> = {}): RereadCause | undefined {
+  const all = REREAD_CAUSES.flatMap((cause) => {
+    const own = minutes[cause] ?? [];
+    const lastAtMs = own.at(-1)?.lastAtMs;
+    return lastAtMs === undefined ? [] : { cause, lastAtMs, bytes: sumOf(own, ({ bytes }) => bytes) };
+  });
   return all.sort(
     orderedBy(
       whereFirst(({ bytes }) => bytes >= LEAST_REREAD_BYTES),

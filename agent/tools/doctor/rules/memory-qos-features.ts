@@ -97,12 +97,15 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
     : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }
 
+const OTHER_OBSTACLES =
+  'unless a check below warns, look for what protection cannot outrun: a pod that leaks, a flood of over 2 GiB/s, or an agent that is short of CPU';
+
 /** The node and the settings only show what stands in the way. Whether protection holds is up to the running agent to say. */
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const outcome = facts.own.outcome?.protection;
   const hindered = hinderedProtection(facts, writes);
   if (outcome?.state === 'fails') {
-    const lead = hindered?.because ?? 'check the values and the free memory in nodeqos status';
+    const lead = hindered?.because ?? OTHER_OBSTACLES;
     return no(PROTECTION, `${protectionText(outcome)}; ${lead}`);
   }
   if (hindered !== undefined) return hindered;

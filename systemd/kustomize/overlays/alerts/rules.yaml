@@ -61,7 +61,7 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: A protected container keeps rereading page cache within its request; first check the values and the free memory in nodeqos status
+            summary: A protected container keeps rereading page cache within its request; first check the warnings of nodeqos doctor on its node
         - alert: NodeqosCannotKeepMemoryFree
           expr: group without (part, reason) (nodeqos_trouble{part="keep-free"} == 1 or nodeqos_keep_free_limited{reason!="little-cache"} or nodeqos_keep_free_actual_bytes < nodeqos_keep_free_goal_bytes / 2)
           for: 10m

@@ -159,8 +159,14 @@ describe('protection', () => {
 
   it('fails until a container has not reread within its request for ten minutes', () => {
     const pod = rereading();
-    expect(pod.tick(599_000).outcome()).toEqual({ state: 'fails', containers });
-    expect(pod.tick(1000).outcome()).toEqual({ state: 'holds', containers: [] });
+    expect(pod.tick(590_000).outcome()).toEqual({ state: 'fails', containers });
+    expect(pod.tick(10_000).outcome()).toEqual({ state: 'holds', containers: [] });
+  });
+
+  it('holds again after ten minutes, although the container goes on rereading a page now and then', () => {
+    const pod = rereading();
+    for (let minute = 0; minute < 11; minute += 1) pod.add('db', { reread: 1 / 256 }).tick(60_000);
+    expect(pod.outcome()).toEqual({ state: 'holds', containers: [] });
   });
 
   it.each([

@@ -60,7 +60,7 @@ describe("explain's remedy for rereads", () => {
         bytesByCause: { limit: 5 << 20, throttled: 80 << 20, 'beyond-request': 4096 },
       }),
     ).toMatch(
-      /at its limit. Raise its memory limit; [^.]*. Earlier it reread 80Mi that was reclaimed by throttling.$/,
+      /at its limit. Raise its memory limit [^.]*. Earlier it reread 80Mi that was reclaimed by throttling.$/,
     );
   });
 

@@ -70,17 +70,17 @@ function remedy(cause: RereadCause, container: string, context: RereadContext): 
   const cgroups = context.cgroups.filter((one) => one.container === null || one.container === container);
   switch (cause) {
     case 'limit':
-      return 'Raise its memory limit; nodeqos advise says how far.';
+      return 'Raise its memory limit until the files that it keeps reading fit.';
     case 'throttled':
       return throttlingRemedy({ ...context, cgroups });
     case 'beyond-request':
-      return 'The node was short of memory, or memory was kept free, and only the request is protected. Raise its memory request; nodeqos advise says how far.';
+      return 'The node was short of memory, or memory was kept free, and only the request is protected. Raise its memory request until the files that it keeps reading fit.';
     case 'within-request':
       if (!cgroups.some(({ file, desired }) => isProtectionFile(file) && desired !== '0'))
         return 'The node was short of memory, and the settings do not protect this pod. Protect its request; the section Memory QoS says why it has no memory.low.';
       return context.agentMode === 'dry-run'
         ? 'The node was short of memory, and a dry run protects nothing. Set mode: enforce.'
-        : 'So its protection does not hold. Run nodeqos doctor, which names what stands in the way.';
+        : 'So its protection does not hold. Run nodeqos doctor, which looks for what stands in the way.';
   }
 }
 
