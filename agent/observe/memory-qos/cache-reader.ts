@@ -40,7 +40,10 @@ export class CacheReader {
     const total = (...keys: readonly string[]): bigint => sumOf(keys, meminfo.get);
     return {
       freeBytes: freeBytes - this.#floor.bytes,
-      cleanCacheBytes: total('Active(file)', 'Inactive(file)') - total('Dirty', 'Writeback'),
+      // Most looks find enough free memory, and need no more than that.
+      get cleanCacheBytes() {
+        return total('Active(file)', 'Inactive(file)') - total('Dirty', 'Writeback');
+      },
       hasSwap: total('SwapTotal') > 0n,
     };
   }

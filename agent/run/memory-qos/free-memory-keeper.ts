@@ -114,15 +114,15 @@ export class FreeMemoryKeeper {
     const { clock, reader, signal } = this.#deps;
     let answer: Answer | undefined;
     while (this.#isProtected && !signal.aborted) {
-      const { mode, keepFree, ...circumstances } = this.#deps.rules(this.#acceptsSwappiness);
+      const { mode, keepFree, exposedServices, mustYield } = this.#deps.rules(this.#acceptsSwappiness);
       if (mode !== 'enforce' || keepFree.because !== undefined) return;
-      const rules = { ...circumstances, keepFreeBytes: keepFree.bytes };
+      const rules = { keepFreeBytes: keepFree.bytes, exposedServices, mustYield };
       const atMs = clock.nowMs();
       const memory = reader.memory(atMs);
       // Swap can be turned on long before the rules learn of it.
       if (memory === undefined || (memory.hasSwap && this.#acceptsSwappiness === false)) return;
       const cgroups = needsCgroups(this.#keeping, { atMs, memory }, rules)
-        ? reader.cgroups(atMs, rules.exposedServices)
+        ? reader.cgroups(atMs, exposedServices)
         : undefined;
       const step = nextStep(this.#keeping, { atMs, memory, cgroups, answer }, rules);
       this.#keeping = step.keeping;

@@ -234,7 +234,8 @@ const STORIES = {
   'db-backup': backup,
   'db-during-backup': backup,
   'db-too-large': squeezed('postgres', { ...guaranteed('postgres', 128), hasPause: true }),
-  'db-throttled': squeezed('postgres', { name: 'postgres', requestMib: 64, limitMib: 200 }),
+  'db-tight': squeezed('postgres', { name: 'postgres', requestMib: 64, limitMib: 200 }),
+  'db-throttled': squeezed('postgres', { name: 'postgres', requestMib: 8, limitMib: 224 }),
   'db-small-request': squeezed(
     'postgres',
     { name: 'postgres', requestMib: 96, limitMib: 512 },

@@ -1,4 +1,4 @@
-import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
+import { type KeepFree, keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
@@ -21,17 +21,25 @@ interface DaemonParts {
 export function freeMemoryKeeper(daemon: DaemonParts, queue: WriteQueue): FreeMemoryKeeper {
   const { env, reporter, access, memoryQos, stopping } = daemon;
   const { root, clock, ownReclaims } = env;
+  let known: { inputs: AgentInputs; acceptsSwappiness: boolean | undefined; keepFree: KeepFree } | undefined;
   return new FreeMemoryKeeper({
     clock,
     reporter,
     signal: stopping.signal,
     rules: (acceptsSwappiness) => {
-      const { mode, memoryQos: settings } = daemon.inputs.settings;
-      const { machine, policy, layout } = daemon.inputs.node;
-      const keepFree = settings.enabled
-        ? keepFreeOn({ machine, policy, acceptsSwappiness })
-        : { because: 'Memory QoS is turned off' };
-      return { mode, keepFree, kubepods: layout.kubepods, mustYield: queue.isBusy, ...memoryQos.protection };
+      const { inputs } = daemon;
+      // Every look asks, so the amount is computed only after a change.
+      if (known?.inputs !== inputs || known.acceptsSwappiness !== acceptsSwappiness)
+        known = { inputs, acceptsSwappiness, keepFree: keepFreeUnder(inputs, acceptsSwappiness) };
+      const { isPlanWritten, exposedServices } = memoryQos.protection;
+      return {
+        mode: inputs.settings.mode,
+        keepFree: known.keepFree,
+        kubepods: inputs.node.layout.kubepods,
+        mustYield: queue.isBusy,
+        isPlanWritten,
+        exposedServices,
+      };
     },
     reader: new CacheReader(root, () => daemon.inputs.node),
     reclaim: async ({ cgroup, bytes, isFileOnly }) => {
@@ -42,4 +50,11 @@ export function freeMemoryKeeper(daemon: DaemonParts, queue: WriteQueue): FreeMe
       return result;
     },
   });
+}
+
+function keepFreeUnder({ settings, node }: AgentInputs, acceptsSwappiness: boolean | undefined): KeepFree {
+  const { machine, policy } = node;
+  return settings.memoryQos.enabled
+    ? keepFreeOn({ machine, policy, acceptsSwappiness })
+    : { because: 'Memory QoS is turned off' };
 }

@@ -159,7 +159,8 @@ describe('protection', () => {
 
   it('fails until a container has not reread within its request for ten minutes', () => {
     const pod = rereading();
-    expect(pod.tick(590_000).outcome()).toEqual({ state: 'fails', containers });
+    expect(pod.outcome()).toEqual({ state: 'fails', containers });
+    expect(pod.tick(590_000).outcome().state).toBe('fails');
     expect(pod.tick(10_000).outcome()).toEqual({ state: 'holds', containers: [] });
   });
 

@@ -178,6 +178,7 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-backup': backup('after'),
   'db-during-backup': backup('during'),
   'db-too-large': largeDatabase(),
+  'db-tight': largeDatabase(),
   'db-throttled': largeDatabase(),
   'db-small-request': largeDatabase(REREAD),
   writer: job('exec dd if=/dev/zero of=/tmp/written bs=1M count=1500'),
