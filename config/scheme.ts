@@ -7,7 +7,8 @@
 //   TieredReservation    Guaranteed              Burstable    both
 //   Hard                 both                    -            both
 //
-// "Both" means Guaranteed and Burstable pods. A kubelet before 1.36 knows only the layout of Hard.
+// "Both" means Guaranteed and Burstable pods. A kubelet before 1.36 knows only the layout of Hard. `safe` also keeps each memory.min
+// below its limit. It adds no memory.low beside a kubelet whose own Memory QoS rewrites the memory.low of kubepods.
 
 import type { MemoryReservationPolicy } from './kubelet/settings.ts';
 import { DEFAULT_MINOR, FIRST_TIERED_MINOR } from './kubelet/version.ts';
