@@ -85,7 +85,7 @@ export function policyWith({
   return { ...settings, scheme: resolveScheme(settings, { protectServices, keepFree, kubeletsRootLow }) };
 }
 
-export const POLICY: MemoryQosPolicy = policyWith();
+const POLICY: MemoryQosPolicy = policyWith();
 
 /** The values that follow from requests and limits alone. */
 export function requestedValues(pods, inputs) {
