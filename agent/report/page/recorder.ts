@@ -1,6 +1,6 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
-import { endedInShortageEntry, endedPods, kubeletEvictionEntry } from '#agent/decide/overview/ended-pods.ts';
+import { endedInShortageEntry, endedPods, kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
 import { isEarly } from '#agent/model/eviction.ts';

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { OverviewSeries } from '#agent/assembly/overview/series.ts';
 import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
-import { kubeletEvictionEntry } from '#agent/decide/overview/ended-pods.ts';
+import { kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import type { PageDecision, PageSnapshot } from '#agent/model/page.ts';

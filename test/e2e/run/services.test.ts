@@ -330,9 +330,9 @@ describe('the multi-generational LRU', () => {
   );
 
   it.each(['profile: protect', RECOMMENDED, TIERED])(
-    'is to be switched off only on a node with swap, and only once %s protects the services',
+    'is to be switched off only on a node with swap before Linux 6.11, and only once %s protects the services',
     async (setup) => {
-      const node = await onKernel('6.12.9', setup);
+      const node = await onKernel('6.8.0', setup);
       const advice = async () =>
         (await node.run('doctor', '-o', 'json')).stdout.match(/keep this LRU|boot with the classic LRU/g);
       expect(await advice()).toBeNull();

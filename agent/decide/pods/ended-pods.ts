@@ -3,8 +3,8 @@
 import type { PageDecision } from '#agent/model/page.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { podKey } from '../eviction/state/state.ts';
-import { kubeletEviction } from '../pods/kubelet-eviction.ts';
-import { isFinished, podName } from '../pods/pod.ts';
+import { kubeletEviction } from './kubelet-eviction.ts';
+import { isFinished, podName } from './pod.ts';
 
 /** The pods that ran in the earlier list and do not in the later one, each with its last known status. */
 export function endedPods(before: readonly Pod[], now: readonly Pod[]): readonly Pod[] {
