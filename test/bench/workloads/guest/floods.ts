@@ -75,15 +75,11 @@ export function backup(when: 'during' | 'after'): Play {
       `exec python3 scripts/load.py once ${when === 'after' ? mib : 10 * mib} ${mibPerSecond}`,
     );
     await (when === 'after' ? reading : sleep((1000 * mib) / mibPerSecond));
-    await Promise.all(
-      databases.map(async (database, index) => {
-        const latenciesMs = await queryLatenciesMs(index, QUERIES.all);
-        database.work = {
-          ...workOf(latenciesMs.slice(0, QUERIES.first)),
-          recoveryMs: recoveryMs(latenciesMs),
-        };
-      }),
-    );
+    // In turn: on one CPU, a server that waits for the disk would otherwise make the other look faster.
+    for (const [index, database] of databases.entries()) {
+      const latenciesMs = await queryLatenciesMs(index, QUERIES.all);
+      database.work = { ...workOf(latenciesMs.slice(0, QUERIES.first)), recoveryMs: recoveryMs(latenciesMs) };
+    }
   };
 }
 
