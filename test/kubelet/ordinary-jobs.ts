@@ -152,11 +152,15 @@ export async function startJob(node: KubeletNode, job: Job): Promise<void> {
   });
 }
 
-/** The memory.min plus memory.low of the job's pod, and of each of its containers. */
-export async function protectionOf(node: KubeletNode, { name, scripts }: Job): Promise<readonly number[]> {
+/** The value of that file for the job's pod, and for each of its containers. */
+export async function protectionOf(
+  node: KubeletNode,
+  { name, scripts }: Job,
+  file: 'memory.min' | 'memory.low',
+): Promise<readonly number[]> {
   const found = (await readValues(node)).pods.find(({ pod }) => pod.metadata.name === name);
-  return [found?.cgroup, ...scripts.map((_, index) => found?.containers[`job-${index}`])].map(
-    (cgroup) => Number(cgroup?.files['memory.min']) + Number(cgroup?.files['memory.low']),
+  return [found?.cgroup, ...scripts.map((_, index) => found?.containers[`job-${index}`])].map((cgroup) =>
+    Number(cgroup?.files[file]),
   );
 }
 
@@ -177,16 +181,21 @@ export async function finishJob(node: KubeletNode, job: Job): Promise<string> {
   return status.phase === 'Succeeded' ? status.phase : JSON.stringify(status.containerStatuses);
 }
 
-/** Under TieredReservation with `safe`, these containers share their pod's memory.min. */
+/** Every job gets a memory.low. TieredReservation adds a memory.min for a Guaranteed one: with leftovers, only for its pod. */
 export async function untilProtected(
   node: KubeletNode,
   job: Job,
   policy: 'Soft' | 'TieredReservation',
 ): Promise<void> {
-  const isShared = policy === 'TieredReservation' && JOBS_WITH_LEFTOVERS.includes(job);
+  const hasMin = policy === 'TieredReservation' && job.isGuaranteed === true;
+  const hasContainerMin = hasMin && !JOBS_WITH_LEFTOVERS.includes(job);
   await node.until(`${job.name} is protected`, async () => {
-    const [ofPod = 0, ...ofContainers] = await protectionOf(node, job);
-    return ofPod > 0 && ofContainers.every((bytes) => (isShared ? bytes === 0 : bytes > 0));
+    const lows = await protectionOf(node, job, 'memory.low');
+    const mins = await protectionOf(node, job, 'memory.min');
+    return (
+      lows.every((bytes) => bytes > 0) &&
+      mins.every((bytes, index) => bytes > 0 === (index === 0 ? hasMin : hasContainerMin))
+    );
   });
 }
 

@@ -31,7 +31,7 @@ async function expectJobToFinishAfter(node: KubeletNode, end: () => Promise<unkn
   await end();
   await node.until('the agent is gone', async () => (await agents(node, 'nodeqos-enforce')).length === 0);
   expect(await highOf(node, GROWS)).toBe('max');
-  expect(Math.min(...(await protectionOf(node, GROWS)))).toBeGreaterThan(0);
+  expect(Math.min(...(await protectionOf(node, GROWS, 'memory.low')))).toBeGreaterThan(0);
   expect(await finishJob(node, GROWS)).toBe('Succeeded');
 }
 

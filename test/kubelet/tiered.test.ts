@@ -32,7 +32,7 @@ async function expectJobsToOutliveUpgrade(node: KubeletNode): Promise<void> {
   for (const job of JOBS_WITH_LEFTOVERS) {
     await startJob(node, job);
     await node.until(`0.12.0 protects ${job.name}`, async () =>
-      (await protectionOf(node, job)).every((bytes) => bytes > 0),
+      (await protectionOf(node, job, 'memory.min')).every((bytes) => bytes > 0),
     );
   }
   await node.machine.succeed(INSTALL);
