@@ -20,6 +20,15 @@ const KUBELET_CONFIG = '/var/lib/kubelet/config.yaml';
 /** It is not the kubelet's 0.9, so the agent writes and journals a memory.high that the kubelet writes too. */
 const OWN_FACTOR = 'config.memoryQos.throttlingFactor=0.8';
 
+/**
+ * The kubelet knows nothing of the tiers' memory.low, so systemd puts it back to 0 whenever the kubelet updates a slice. The
+ * agent repairs that every time, and records it once an hour.
+ */
+const EXPECTED_DRIFT = {
+  systemd: ['kubepods.slice memory.low 0', 'kubepods.slice/kubepods-burstable.slice memory.low 0'],
+  cgroupfs: [],
+};
+
 /** Each pod's sizes in turn. The first one runs before the agent does. */
 const SIZES: Readonly<Record<string, readonly [Resources, ...Resources[]]>> = {
   up: [bursting('20Mi', '40Mi'), bursting('40Mi', '120Mi')],
@@ -37,6 +46,7 @@ interface AuditRecord {
   readonly part?: string;
   readonly sentence?: string;
   readonly pod?: string;
+  readonly cgroup?: string;
   readonly file?: string;
   readonly to?: string;
   readonly found?: string;
@@ -165,12 +175,20 @@ async function expectResetLikeTwin(node: KubeletNode, plane: ControlPlane, twin:
 }
 
 /** Gives the agent's warning. */
-async function expectNoFight(node: KubeletNode): Promise<string> {
+async function expectNoFight(node: KubeletNode, expectedDrift: readonly string[]): Promise<string> {
   const endMs = performance.now() + CHURN_MS;
   let count = 0;
   for (; performance.now() < endMs; count += 1) await comeAndGo(node, count);
+  await node.until('both tiers have their memory.low', async () => {
+    const values = await valuesOf(node);
+    return ['kubepods', 'burstable'].every((tier) => Number(values[`${tier} memory.low`]) > 0);
+  });
   const records = await audit(node);
-  expect.soft(records.filter(({ kind, part }) => kind === 'drift' || part === 'drift')).toEqual([]);
+  const drifts = records.filter(({ kind }) => kind === 'drift');
+  expect
+    .soft(drifts.map(({ cgroup, file, found }) => `${cgroup} ${file} ${found}`).sort())
+    .toEqual(expectedDrift);
+  expect.soft(records.filter(({ part }) => part === 'drift')).toEqual([]);
   const log = await node.machine.succeed('cat /var/log/pods/nodeqos_*/nodeqos/*.log');
   console.info(
     `${count} pods came and went\n${log
@@ -249,7 +267,7 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         await start(node, 'web', bursting('40Mi', '120Mi'));
         await start(node, 'database', guaranteed('96Mi'));
         await new ChartOnNode(plane, node).install(ENFORCE);
-        const [, command = ''] = (await expectNoFight(node)).split('`');
+        const [, command = ''] = (await expectNoFight(node, EXPECTED_DRIFT[driver])).split('`');
         expect(command !== '').toBe(driver === 'systemd');
         expect(readFileSync('docs/guide/memory-qos.md', 'utf8')).toContain(command);
         await expectDiagnosis(plane, command);
