@@ -96,6 +96,8 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
       node.turnOver({ 'orders-0': { reclaimedMib: 600, rereadMib: 535 } });
       await shows(page, '#memory-qos.met', /Protection does not hold.*default\/orders-0 \(postgres\) 535Mi/s);
       expect(await page.title()).toMatch(/^Protection does not hold/);
+      // The verdict is that of the last tick. The table comes from the overview, which the agent reuses for a few seconds.
+      await shows(page, '#containers tbody tr:nth-child(1)', /orders-0.*535Mi.*within its request/s);
       const status = await node.ask('status');
       expect(status).toContain(`${await factsOf(page)} Throttled most`);
       const rows = await rowsOf(page);
