@@ -2,5 +2,4 @@
 config:
   memoryQos:
     reservationPolicy: Soft
-    throttlingFactor: 0.8
     protection: safe

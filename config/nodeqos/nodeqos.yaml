@@ -65,9 +65,10 @@ kind: NodeQosConfiguration
 
 #memoryQos:
 #  enabled: true
-#  # Recommended: set these two, and protection: safe. They override the KubeletConfiguration, which needs no change.
-#  # Profile protect: no factor of its own, and Soft.
+#  # Optional: throttles containers with memory.high. Programs such as Node.js size their heap from that value, and can then run out
+#  # of memory below their limit. It overrides the KubeletConfiguration. No profile sets a factor.
 #  # throttlingFactor: 0.8
+#  # Recommended: Soft, with protection: safe. It overrides the KubeletConfiguration, which needs no change. Profile protect: Soft.
 #  # Soft: memory.low for all requests. TieredReservation: memory.min for those of Guaranteed pods, as in the kubelet.
 #  # reservationPolicy: Soft
 #  # kubelet: the kubelet's own layout, whose memory.min can get a pod OOM-killed; safe: min and low stay below limits and what is used.

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { recommendedSettings } from '#config/nodeqos/recommended.ts';
+import { THROTTLING_SETTINGS } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { rolloutQueries } from '../docs/rollout.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '../fakes/node/built-node.ts';
@@ -67,7 +67,7 @@ class ScrapedNode {
   setMode(mode: Mode): void {
     const head =
       'apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, pods: {source: "file:/pods.json"}';
-    this.#node.write('etc/nodeqos/nodeqos.yaml', `{${head}, mode: ${mode}, ${recommendedSettings()}}`);
+    this.#node.write('etc/nodeqos/nodeqos.yaml', `{${head}, mode: ${mode}, ${THROTTLING_SETTINGS}}`);
   }
 
   runRevision(revision: number): void {

@@ -123,7 +123,6 @@ async function expectToFollowLateKubelet(node: KubeletNode, capacityBytes: numbe
     memoryThrottlingFactor: 0.6,
   };
   await node.machine.succeed(`
-    sed -i /throttlingFactor/d /etc/nodeqos/nodeqos.yaml
     systemctl restart nodeqos
     mkdir /etc/kubernetes/conf.d
     echo '${JSON.stringify(dropIn)}' >/etc/kubernetes/conf.d/10-factor.conf

@@ -7,8 +7,6 @@ import type { KubeletNode } from './kubelet-node.ts';
 import { MIB, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 
-/** The README's. */
-const FACTOR = 0.8;
 const RESERVED_MIB = 300;
 export const THRESHOLD_MIB = 150;
 export const KUBELET_CONF = '/etc/kubernetes/kubelet.conf';
@@ -65,12 +63,12 @@ export async function valuesOf(node: KubeletNode): Promise<Record<string, string
   );
 }
 
-/** Requests are protected by memory.low alone, and the protection of parents follows usage. */
-export function expectedValues(capacityBytes: number, factor = FACTOR) {
+/** Requests are protected by memory.low alone, and the protection of parents follows usage. Without a factor there is no memory.high. */
+export function expectedValues(capacityBytes: number, factor?: number) {
   const allocatableMib = capacityBytes / MIB - RESERVED_MIB;
   const inPages = (mib: number) => Math.floor((mib * MIB) / 4096) * 4096;
   const high = (requestMib: number, limitMib: number) =>
-    inPages(requestMib + factor * (limitMib - requestMib));
+    factor === undefined ? undefined : inPages(requestMib + factor * (limitMib - requestMib));
   const values = (lowMib: number, highBytes?: number) => `0 ${inPages(lowMib)} ${highBytes ?? 'max'}`;
   const followsUsage = expect.stringMatching(/^0 [1-9]\d* max$/);
   const known = {

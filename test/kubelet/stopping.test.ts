@@ -1,4 +1,4 @@
-// The recommended values in the chart, and the two ways in which a node loses its enforcing agent there.
+// The chart with a throttling factor, and the two ways in which a node loses its enforcing agent there.
 
 import { resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -12,6 +12,7 @@ import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 import { useWholeCluster } from './whole-cluster.ts';
 
 const VALUES = resolve('examples/helm-values.yaml');
+const FACTOR = 'config.memoryQos.throttlingFactor=0.8';
 const POOLS = 'enforceOn.label=rollout,enforceOn.values={first}';
 /** It takes 120Mi of its 128Mi, and its memory.high is 109Mi. */
 const [GROWS] = JOBS.filter(({ name }) => name === 'burstable-holds');
@@ -42,7 +43,7 @@ async function inEnforcingPool(act: (node: KubeletNode, plane: ControlPlane) => 
   await useWholeCluster(plane, 2048, async (node) => {
     await writeDataFiles(node);
     await plane.kubectl('label', 'node', node.name, 'rollout=first');
-    const options = ['-n', 'nodeqos', '--create-namespace', '-f', VALUES, '--set', POOLS];
+    const options = ['-n', 'nodeqos', '--create-namespace', '-f', VALUES, '--set', `${FACTOR},${POOLS}`];
     await helm(plane.folder, 'install', 'nodeqos', CHART, ...options);
     await act(node, plane);
   });

@@ -22,6 +22,10 @@ import { KUBELET_CONF, NODE, writeKubeletConf } from './stock-node.ts';
 
 const RELEASE_0_12 = '1174d9ad';
 const EARLIER = '/root/node_modules/earlier';
+const TIERED_SETTINGS = readmeSettings().replace(
+  /^memoryQos:.*/ms,
+  'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}\n',
+);
 
 function configure({ machine }: KubeletNode, settings: string): Promise<string> {
   return machine.succeed(`cat >/etc/nodeqos/nodeqos.yaml <<'EOF'\n${settings}EOF`);
@@ -71,7 +75,7 @@ it.runIf(IS_LONG)(
         await writeKubeletConf(plane, node);
         await writeDataFiles(node);
         await allowForSlowMachine(node);
-        await configure(node, readmeSettings().replace('Soft', 'TieredReservation'));
+        await configure(node, TIERED_SETTINGS);
         await node.machine.succeed(`
           mkdir ${EARLIER}
           tar -xzf /app/${basename(earlier)} -C ${EARLIER} --strip-components=1

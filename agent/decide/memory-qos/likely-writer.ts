@@ -34,8 +34,7 @@ function fieldSteps(
   // Any policy in nodeqos.yaml would replace that of `protect`.
   if (profile === 'protect') return [...moveFactor, "delete the kubelet's memoryReservationPolicy"];
   // The policy is not simply moved, since the kubelet's values for it can get a pod OOM-killed.
-  const settings = recommendedSettings(['reservationPolicy', 'protection']);
-  return [...moveFactor, `replace memoryReservationPolicy with ${settings} in nodeqos.yaml`];
+  return [...moveFactor, `replace memoryReservationPolicy with ${recommendedSettings()} in nodeqos.yaml`];
 }
 
 /** A kubelet's protection outlives its settings as runtime properties of the slices, which systemd keeps writing until a reboot. */

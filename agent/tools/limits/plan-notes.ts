@@ -1,25 +1,13 @@
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { visible } from '#agent/text/visible.ts';
-import { type RecommendedKey, recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
+import { recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { verdictLines } from './outlook-text.rules.ts';
 
 /** The first kubelet whose MemoryQoS gate is on by default. */
 const GATE_ON_SINCE_MINOR = 37;
-
-/** A part of Memory QoS, and the settings that turn it on. */
-interface Part {
-  readonly name: string;
-  readonly keys: readonly RecommendedKey[];
-}
-
-const PROTECTION: Part = {
-  name: 'Protection (memory.min, memory.low)',
-  keys: ['reservationPolicy', 'protection'],
-};
-const THROTTLING: Part = { name: 'Throttling (memory.high)', keys: ['throttlingFactor'] };
 
 /** The last lines of a plan: which containers its memory.high values would throttle. */
 export function planVerdict(
@@ -41,34 +29,28 @@ export function planNotes(plan: MemoryQosPlan, node: LoadedNode): readonly strin
   return [...featureNotes(plan, node), ...wrongMachineNotes(plan)];
 }
 
-/** Which part of Memory QoS is off, and the options that show what it would do. */
+/** Says if protection is off, and which options show what it would do. Throttling is optional, so its absence needs no note. */
 function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly string[] {
-  const { kubelet, nodeqos } = node;
-  const { profile } = nodeqos;
-  const off = [
-    ...(protectsRequests(node.policy.scheme) || policy.leftToKubelet?.includes('protection') === true
-      ? []
-      : [PROTECTION]),
-    ...(policy.memoryThrottlingFactor === null && profile !== 'protect' ? [THROTTLING] : []),
-  ];
-  const [first, second] = off;
+  const protects =
+    protectsRequests(node.policy.scheme) || policy.leftToKubelet?.includes('protection') === true;
+  const isProtect = node.nodeqos.profile === 'protect';
+  const isAllOff = !protects && policy.memoryThrottlingFactor === null && !isProtect;
   const gate =
-    isOffInKubelet(kubelet) && second === undefined
+    isOffInKubelet(node.kubelet) && !isAllOff
       ? [
           'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
         ]
       : [];
-  if (first === undefined) return gate;
-  const except = exceptionText(node.policy, second !== undefined);
-  const isOff = `${second === undefined ? first.name : 'Memory QoS'} is off in this configuration${except}.`;
-  // If `protect` leaves a part off, a warning or an explicit setting already says why, so suggest no options.
-  if (profile === 'protect') return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
-  const keys = off.flatMap((part) => part.keys);
+  if (protects) return gate;
+  const subject = isAllOff ? 'Memory QoS' : 'Protection (memory.min, memory.low)';
+  const isOff = `${subject} is off in this configuration${exceptionText(node.policy, isAllOff)}.`;
+  // If `protect` leaves protection off, a warning or an explicit setting already says why, so suggest no options.
+  if (isProtect) return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
   return [
     ...gate,
     `${isOff} To see the recommended values, add:`,
-    `  ${recommendedOptions(keys)}`,
-    `In nodeqos.yaml, that is ${recommendedSettings(keys)}.`,
+    `  ${recommendedOptions()}`,
+    `In nodeqos.yaml, that is ${recommendedSettings()}.`,
   ];
 }
 

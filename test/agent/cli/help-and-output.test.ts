@@ -77,9 +77,8 @@ describe('the help', () => {
 
 describe('plan', () => {
   it.each([
-    [[], 'Memory QoS', '--reservation-policy Soft --throttling-factor 0.8 --protection safe'],
+    [[], 'Memory QoS', '--reservation-policy Soft --protection safe'],
     [FACTOR, 'Protection (memory.min, memory.low)', '--reservation-policy Soft --protection safe'],
-    [POLICY, 'Throttling (memory.high)', '--throttling-factor 0.8'],
   ])('with %j says that %s is off, and shows no defaults', async (given, part, advice) => {
     const { stdout } = await run('plan', ...OFFLINE, ...given);
     expect(stdout).toContain(

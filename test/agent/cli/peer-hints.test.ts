@@ -265,10 +265,10 @@ const AGENT_HINTS: readonly Hint[] = [
     { options: '--page 127.0.0.1:0' },
   ],
   [
-    'protects any pod; set memoryQos: {reservationPolicy: Soft, throttlingFactor: 0.8, protection: safe}',
+    'protects any pod; set memoryQos: {reservationPolicy: Soft, protection: safe}',
     source('/pods.json'),
     source('/pods.json', {
-      memoryQos: { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' },
+      memoryQos: { reservationPolicy: 'Soft', protection: 'safe' },
     }),
   ],
   [

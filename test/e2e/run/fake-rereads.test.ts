@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
+import { THROTTLING_SETTINGS } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { PATIENCE_MS, RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
@@ -25,7 +25,7 @@ function started(...args: string[]): RunningNodeqos {
 }
 
 function enforcing(node: BuiltNode): RunningNodeqos {
-  const own = `{apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, ${recommendedSettings()}}`;
+  const own = `{apiVersion: nodeqos.dev/v1alpha1, kind: NodeQosConfiguration, ${THROTTLING_SETTINGS}}`;
   node.write('etc/nodeqos/nodeqos.yaml', own);
   return started('run', '--enforce', '--root', node.root, '--listen', `unix:${node.scratch.path('s')}`);
 }

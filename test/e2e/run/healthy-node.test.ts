@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
+import { THROTTLING_SETUP } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
@@ -26,7 +26,7 @@ function pod(
   return runningPod(name, '', { spec: { containers }, status: { containerStatuses } });
 }
 
-/** The recommended setup beside a kubelet, on the multi-generational LRU. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
+/** The recommended setup with a throttling factor beside a kubelet, on the multi-generational LRU. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
 async function healthyNode(mode: string) {
   const node = await BuiltNode.of({
     pods: [
@@ -43,7 +43,7 @@ async function healthyNode(mode: string) {
   node.write({ 'sys/kernel/mm/lru_gen/enabled': '0x0007\n', 'proc/sys/kernel/osrelease': '6.12.9\n' });
   const socketPath = node.path('agent.sock');
   const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
-  const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos: RECOMMENDED };
+  const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos: THROTTLING_SETUP };
   node.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
   const agent = new RunningNodeqos(['run', '--root', node.root, '--interval', '100ms']);
   onTestFinished(async () => {
@@ -115,7 +115,7 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
   );
   const status = (await ask('status')).replaceAll('\n  ', ' ');
   expect(status.split('\n').slice(1, 9)).toEqual([
-    `Memory QoS: reservation policy ${RECOMMENDED.reservationPolicy}, throttling factor 0.8, protection safe`,
+    `Memory QoS: reservation policy ${THROTTLING_SETUP.reservationPolicy}, throttling factor 0.8, protection safe`,
     expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
     expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
     'Protection: holds, since no protected container has lately reread within its request',

@@ -1,9 +1,9 @@
-// A fake node under the recommended setup, with its agent. The test plays the kernel's counters of reclaim and rereads.
+// A fake node under the recommended setup and a throttling factor, with its agent. The test plays the kernel's counters of reclaim and rereads.
 import { dirname } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { THROTTLING_SETUP } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { BuiltNode, MI } from '#test/fakes/node/built-node.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
@@ -122,7 +122,7 @@ export class RereadingNode {
   #writeSettings(mode: Mode): void {
     const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
     const addresses = { listen: `unix:${this.socket}`, page: { listen: `unix:${this.pageSocket}` } };
-    const settings = { ...head, mode, ...addresses, memoryQos: RECOMMENDED, ...this.#recipe.settings };
+    const settings = { ...head, mode, ...addresses, memoryQos: THROTTLING_SETUP, ...this.#recipe.settings };
     this.files.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
   }
 

@@ -83,10 +83,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (!own.policy.throttles)
-    return no(
-      THROTTLING,
-      `no memory.high is planned; to turn it on, set ${recommendedSettings(['throttlingFactor'])}`,
-    );
+    return no(THROTTLING, 'it is optional, and off because memoryQos.throttlingFactor is not set');
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   const version = kernelVersion(kernel.release);
   if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
@@ -118,10 +115,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
 function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
   if (!own.policy.protects)
-    return no(
-      PROTECTION,
-      `none is planned; to turn it on, set ${recommendedSettings(['reservationPolicy', 'protection'])}`,
-    );
+    return no(PROTECTION, `none is planned; to turn it on, set ${recommendedSettings()}`);
   if (writes.works === 'no') return no(PROTECTION, writes.because);
   const [open] = unprotectedAncestors(facts);
   if (open !== undefined) {

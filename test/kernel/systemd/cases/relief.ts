@@ -55,7 +55,7 @@ async function asInstalled(): Promise<void> {
   });
 }
 
-const RECOMMENDED = { memoryQos: { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' } };
+const THROTTLING = { memoryQos: { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' } };
 
 /** The ways in which enforcing ends. */
 function endings(service: Service): Readonly<Record<string, () => Promise<unknown>>> {
@@ -67,7 +67,7 @@ function endings(service: Service): Readonly<Record<string, () => Promise<unknow
       await systemctl('stop', UNIT);
     },
     'a reload to dry-run': async () => {
-      service.configure({ mode: 'dry-run', ...RECOMMENDED });
+      service.configure({ mode: 'dry-run', ...THROTTLING });
       await service.takeConfiguration();
     },
   };
@@ -82,7 +82,7 @@ async function withoutRelief(): Promise<void> {
       service.list(job);
       const high = (): string => readCgroup(container, 'memory.high');
       for (const [ending, end] of Object.entries(endings(service))) {
-        await service.enforce(RECOMMENDED);
+        await service.enforce(THROTTLING);
         await until(() => high() === String(84 * MIB), `the memory.high of the factor before ${ending}`);
         const low = readCgroup(container, 'memory.low');
         assert.notEqual(low, '0');

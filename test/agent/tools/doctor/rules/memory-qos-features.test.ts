@@ -189,7 +189,7 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling that is not asked for',
       'throttling',
       { own: { policy: { throttles: false, protects: true } } },
-      'no: no memory.high is planned; to turn it on, set memoryQos: {throttlingFactor: 0.8}',
+      'no: it is optional, and off because memoryQos.throttlingFactor is not set',
     ],
     [
       'throttling on an older kernel',
