@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
 import { PROTECTION_OUTCOME } from './rereads.ts';
+import { RECLAIM_REASONS } from './tick.ts';
 
 const text = z.string();
 const threshold = z.object({
@@ -26,6 +27,17 @@ const setup = z.object({
   protection: text,
 });
 
+/** As `ReclaimedWorkload`, with the names of a container that the agent knows. `pod` is `namespace/name`. */
+export type ReclaimedFrom = z.output<typeof reclaimedFrom>;
+const reclaimedFrom = z.object({
+  cgroup: text,
+  pod: text.optional(),
+  container: text.optional(),
+  bytes: integer,
+  overMs: z.number(),
+  reason: z.enum(RECLAIM_REASONS),
+});
+
 /** As in the tick's record. `keptBytes` is absent unless the agent keeps memory free. */
 export type KeepFreeState = z.output<typeof keepFree>;
 const keepFree = z.object({
@@ -34,6 +46,7 @@ const keepFree = z.object({
   limitedBy: z.enum(['little-cache', 'unreachable-cache', 'unprotected-pods']).optional(),
   /** The protected pods that may use only some of the NUMA nodes, as `namespace/name`; absent if there are none. */
   boundPods: listOf(text).optional(),
+  reclaimedFrom: listOf(reclaimedFrom).optional(),
 });
 
 export const AGENT_STATE = z.object({

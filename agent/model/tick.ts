@@ -34,6 +34,23 @@ export interface MemoryQosStats {
  */
 export type KeepFreeLimit = 'little-cache' | 'unreachable-cache' | 'unprotected-pods';
 
+/**
+ * Why a workload is asked for page cache. `streaming`: it does not come back for what it has read. `displacing`: it brings in
+ * more than any other, and another one is rereading its cache. `making-room`: another workload is warming up.
+ */
+export const RECLAIM_REASONS = ['streaming', 'displacing', 'making-room'] as const;
+export type ReclaimReason = (typeof RECLAIM_REASONS)[number];
+
+/** A container or service that has been made to give up page cache within the last minute. */
+export interface ReclaimedWorkload {
+  readonly cgroup: string;
+  /** What it has given in the last `overMs`. */
+  readonly bytes: bigint;
+  readonly overMs: number;
+  /** The reason for the latest request. */
+  readonly reason: ReclaimReason;
+}
+
 /** The state of keeping memory free after a tick. */
 export interface KeepFreeStats {
   /** The goal: how much should be free above the kernel's watermarks. Absent unless the agent keeps memory free. */
@@ -44,6 +61,8 @@ export interface KeepFreeStats {
   readonly limitedBy?: KeepFreeLimit;
   /** The sum of the requests that the kernel has met in full, since the agent started. */
   readonly reclaimedBytes: bigint;
+  /** Whoever has given most comes first. Absent if no workload was asked. */
+  readonly reclaimedFrom?: readonly ReclaimedWorkload[];
 }
 
 /** A pod that tolerates a NoExecute taint for a limited time. */

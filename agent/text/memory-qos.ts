@@ -4,6 +4,7 @@ import type { KeepFreeState, MemoryQosSetup, MemoryQosSummary } from '../model/a
 import type { PageMemoryQos } from '../model/page.ts';
 import type { KeepFreeLimit } from '../model/tick.ts';
 import { humanBytes } from './human.ts';
+import { reclaimedFromText } from './reclaimed-from.ts';
 import { protectionText } from './rereads.ts';
 import { truncatedList } from './sentences.ts';
 
@@ -24,6 +25,7 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
       `${humanBytes(amounts.podsBytes)} that pods use, and ${humanBytes(amounts.servicesBytes)} that system services use`,
     Protection: outcomeText(summary),
     'Kept free': keepFree && keptFreeText(keepFree),
+    'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
   };
   return Object.entries(texts).flatMap(([term, text]) => (text === undefined ? [] : { term, text }));
 }

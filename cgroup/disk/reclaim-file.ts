@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { constants } from 'node:fs';
+import { constants, existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { ReclaimResult } from '../tree/control-port.ts';
 import { isCgroupPath } from '../tree/limit-port.ts';
 import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
@@ -32,7 +33,8 @@ export async function writeReclaim(
   } catch (error) {
     const failure = accessFailure(name, error);
     if (failure.kind === 'failed') return failure.code === 'EAGAIN' ? { kind: 'partial' } : failure;
-    const lacksFile = open.length === 1 && errorCode(error) === 'ENOENT';
+    // A cgroup that is removed after it was opened loses all its files.
+    const lacksFile = open.length === 1 && errorCode(error) === 'ENOENT' && existsSync(dirname(name));
     return lacksFile ? failed('ENOENT', `${name} does not exist; it needs Linux 5.19 or newer`) : failure;
   } finally {
     for (const fd of open) mount.calls.close(fd);

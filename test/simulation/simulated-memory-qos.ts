@@ -151,6 +151,7 @@ export class SimulatedMemoryQos {
         lowEvents: () => undefined,
         doubt: () => undefined,
       },
+      workloads: { workloads: () => [], holding: () => undefined },
       reclaim: ({ bytes }) =>
         lifeline.later('reclaiming', () => {
           count('reclaims');

@@ -1,11 +1,13 @@
+import type { WorkloadReadings } from '#agent/decide/memory-qos/keep-free/payer.ts';
+import { reclaimedWorkloads } from '#agent/decide/memory-qos/keep-free/reclaimed-from.ts';
 import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free/room.ts';
 import {
   type Answer,
   type KeepFreeRules,
   type Keeping,
   NOTHING_KEPT,
-  needsCgroups,
   nextStep,
+  type Reading,
   type ReclaimRequest,
 } from '#agent/decide/memory-qos/keep-free/step.ts';
 import type { KeepFree } from '#agent/decide/memory-qos/lru-leak.ts';
@@ -42,6 +44,7 @@ export interface KeeperDependencies {
     lowEvents(cgroup: string): bigint | undefined;
     doubt(cgroup: string): void;
   };
+  readonly workloads: WorkloadReadings;
   /** One write to memory.reclaim, on a thread of the pool. */
   reclaim(request: ReclaimRequest): Promise<ReclaimResult>;
 }
@@ -63,17 +66,19 @@ export class FreeMemoryKeeper {
   }
 
   get stats(): KeepFreeStats {
-    const { goal, reclaimedBytes } = this.#keeping;
+    const { goal, reclaimedBytes, episodes } = this.#keeping;
     if (this.#state !== 'started') return { reclaimedBytes };
     const { clock, reader } = this.#deps;
     // The last look is out of date if the steps are held up.
     const isCurrent = this.#isRunning && this.#writing === undefined;
     const freeBytes = isCurrent ? this.#keeping.freeBytes : reader.memory(clock.nowMs())?.freeBytes;
+    const reclaimedFrom = reclaimedWorkloads(episodes, clock.nowMs());
     return {
       keptBytes: goal?.bytes ?? 0n,
       freeBytes: freeBytes && greatest(freeBytes, 0n),
       limitedBy: this.#isProtected ? goal?.limitedBy : 'unprotected-pods',
       reclaimedBytes,
+      reclaimedFrom: reclaimedFrom.length === 0 ? undefined : reclaimedFrom,
     };
   }
 
@@ -111,7 +116,7 @@ export class FreeMemoryKeeper {
 
   /** Takes steps for as long as the rules call for them, and /proc/meminfo can be read. */
   async #steps(): Promise<void> {
-    const { clock, reader, signal } = this.#deps;
+    const { clock, reader, workloads, signal } = this.#deps;
     let answer: Answer | undefined;
     while (this.#isProtected && !signal.aborted) {
       const { mode, keepFree, exposedServices, mustYield } = this.#deps.rules(this.#acceptsSwappiness);
@@ -121,10 +126,15 @@ export class FreeMemoryKeeper {
       const memory = reader.memory(atMs);
       // Swap can be turned on long before the rules learn of it.
       if (memory === undefined || (memory.hasSwap && this.#acceptsSwappiness === false)) return;
-      const cgroups = needsCgroups(this.#keeping, { atMs, memory }, rules)
-        ? reader.cgroups(atMs, exposedServices)
-        : undefined;
-      const step = nextStep(this.#keeping, { atMs, memory, cgroups, answer }, rules);
+      const reading: Reading = {
+        atMs,
+        memory,
+        answer,
+        topLevel: () => reader.cgroups(atMs, exposedServices),
+        workloads: () => workloads.workloads(),
+        holding: (cgroup) => workloads.holding(cgroup),
+      };
+      const step = nextStep(this.#keeping, reading, rules);
       this.#keeping = step.keeping;
       answer = undefined;
       if (step.request === undefined) await clock.sleep(atMs + step.nextLookInMs - clock.nowMs(), signal);

@@ -17,9 +17,9 @@ export const VARIANTS = {
   },
   recommended: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
   'dry-run': { mode: 'dry-run', memoryQos: RECOMMENDED },
-  'no-factor': {
+  factor: {
     mode: 'enforce',
-    memoryQos: { ...RECOMMENDED, throttlingFactor: undefined },
+    memoryQos: { ...RECOMMENDED, throttlingFactor: 0.8 },
     eviction: ONLY_LOGGED,
   },
   'keep-none': { mode: 'enforce', memoryQos: { ...RECOMMENDED, keepFree: 0 }, eviction: ONLY_LOGGED },
@@ -73,9 +73,11 @@ export interface Work {
   readonly jobMs?: number;
   readonly transactions?: number;
   readonly perSecond?: number;
+  /** Before the neighbour's backup. */
+  readonly perSecondBefore?: number;
   readonly p99Ms?: number;
   readonly failedProbesInRow?: number;
-  /** Until a database answered nearly as fast as it finally did. */
+  /** Until a database answered nearly as fast as it does with all of its cache. */
   readonly recoveryMs?: number;
   /** The pace at which it really grew, or read. */
   readonly mibPerSecond?: number;
@@ -108,6 +110,8 @@ export interface Measurement {
     /** Of the agent and of systemd's services, which belong to no story. */
     readonly systemOomKills: number;
     readonly records: readonly string[];
+    /** Its verdict on protection at the end; absent if it did not answer. */
+    readonly verdict?: string;
   } | null;
 }
 

@@ -1,7 +1,15 @@
 import { median } from '../support/figures.ts';
 import { LRUS, type Lru, type Result, RUNS, type VariantName } from './entries.ts';
 import { isLost, isPlayed, type PodRun, podRuns } from './runs.ts';
-import { type Aim, DATABASE_MIB, type PodPlan, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
+import {
+  type Aim,
+  DATABASE_MIB,
+  type PodPlan,
+  STORY_NAMES,
+  type StoryName,
+  storyOf,
+  WARMING_MIB,
+} from './stories.ts';
 
 /** One pod of one story: its runs under the variant that is judged, and those to compare them with. */
 interface Case {
@@ -32,9 +40,9 @@ interface Clause {
 const WITH_ROOM = ['fits', 'leaks', 'streams'] as const;
 
 /** These variants are judged only by the clauses that name them. */
-const ONLY_IF_NAMED: readonly VariantName[] = ['no-factor', 'dry-run'];
+const ONLY_IF_NAMED: readonly VariantName[] = ['keep-none', 'dry-run'];
 
-const WITH_FACTOR = ['throttled', 'recommended'] as const;
+const WITH_FACTOR = ['throttled', 'factor'] as const;
 
 type Figure = 'jobMs' | 'refaults' | 'perSecond' | 'longestStallMs' | 'swapMib';
 
@@ -115,6 +123,32 @@ function isServer({ isExtra, isService }: PodPlan): boolean {
   return !isExtra && !isService;
 }
 
+function isUnprotected({ isBeyondRequest = false }: PodPlan): boolean {
+  return isBeyondRequest;
+}
+
+function isProtected(pod: PodPlan): boolean {
+  return !pod.isExtra && !isUnprotected(pod);
+}
+
+const PAGES_PER_MIB = 256;
+
+function keepsLessThan(mib: number): Clause['fault'] {
+  return ({ runs }) => inRuns(runs, ({ cacheMib }) => cacheMib < mib && `${cacheMib}Mi`);
+}
+
+/** The classic LRU honours memory.low by itself, so protection can fail only on the other. */
+function hasVerdict(state: string, only: readonly StoryName[], variant: VariantName): Clause {
+  return {
+    text: `The agent's verdict on protection is \`${state}\` after ${only.map((story) => `\`${story}\``).join(', ')}`,
+    only,
+    under: [variant],
+    on: state === 'fails' ? 'multi-generational' : undefined,
+    isAbout: (_, index) => index === 0,
+    fault: ({ runs }) => inRuns(runs, ({ verdict = 'no answer' }) => verdict !== state && verdict),
+  };
+}
+
 /** The agent must give this cause to four fifths of the pages that the kernel counts as reread. */
 function hasCause(cause: string, story: StoryName, variant: VariantName): Clause {
   return {
@@ -151,7 +185,7 @@ const CLAUSES: readonly Clause[] = [
   },
   {
     text: 'No story about memory that is short or shared hangs',
-    aims: ['cache', 'steady', 'survives', 'flood', 'backup'],
+    aims: ['cache', 'steady', 'survives', 'flood', 'unprotected', 'backup'],
     isAbout: (_, index) => index === 0,
     fault: ({ runs }) => inRuns(runs, ({ isCut }) => isCut && 'hung'),
   },
@@ -241,16 +275,67 @@ const CLAUSES: readonly Clause[] = [
   },
   {
     text: 'Beside a flood of up to 2,000 MiB/s, and on a node with swap, a database keeps 95% of its page cache',
-    only: ['flood-250', 'flood-500', 'flood-1000', 'flood-2000', 'flood-swap'],
+    only: [
+      'flood-250',
+      'flood-500',
+      'flood-1000',
+      'flood-2000',
+      'flood-swap',
+      'flood-110-pods',
+      'flood-restarted',
+      'flood-late-start',
+    ],
     under: ['recommended'],
-    isAbout: ({ isExtra, isBeyondRequest }) => !isExtra && !isBeyondRequest,
-    fault: ({ runs }) => inRuns(runs, ({ cacheMib }) => cacheMib < 0.95 * DATABASE_MIB && `${cacheMib}Mi`),
+    isAbout: isProtected,
+    fault: keepsLessThan(0.95 * DATABASE_MIB),
   },
+  {
+    text: 'Beside pods beyond their requests, a protected database keeps 95% of its page cache',
+    aims: ['unprotected'],
+    isAbout: isProtected,
+    fault: keepsLessThan(0.95 * DATABASE_MIB),
+  },
+  {
+    text: 'Beside a flood, a pod beyond its request rereads less than its own size, or no more than without Memory QoS',
+    only: STORY_NAMES.filter((story) => story.startsWith('unprotected-')),
+    isAbout: isUnprotected,
+    base: 'none',
+    fault: ({ runs, none }) =>
+      inRuns(runs, ({ refaults, peakMib }) => {
+        const without = middle(none, 'refaults');
+        return (
+          refaults > Math.max(peakMib * PAGES_PER_MIB, without) && `${refaults} pages against ${without}`
+        );
+      }),
+  },
+  {
+    text: 'A database that warms up beyond its request has 90% of its data cached after 30 s, and rereads less than twice its size',
+    only: ['warm-up'],
+    isAbout: isUnprotected,
+    fault: (one) =>
+      keepsLessThan(0.9 * WARMING_MIB)(one) ||
+      inRuns(one.runs, ({ refaults }) => refaults >= 2 * WARMING_MIB * PAGES_PER_MIB && `${refaults} pages`),
+  },
+  {
+    text: 'After a backup, a database beyond its request answers at least as many queries as without Memory QoS',
+    only: ['db-backup-unprotected'],
+    base: 'none',
+    fault: ({ runs, none }) => {
+      const [own, without] = [middle(runs, 'perSecond'), middle(none, 'perSecond')];
+      return own < without && `${own} a second against ${without}`;
+    },
+  },
+  hasVerdict(
+    'holds',
+    ['flood-1000', 'flood-late-start', 'flood-full-request', 'db-small-request'],
+    'recommended',
+  ),
+  hasVerdict('fails', ['flood-full-request'], 'keep-none'),
   {
     text: 'Beside a flood, idle anonymous memory beyond a request is swapped no more than without Memory QoS',
     only: ['flood-swap'],
-    under: ['no-factor'],
-    isAbout: ({ isBeyondRequest = false }) => isBeyondRequest,
+    under: ['recommended'],
+    isAbout: isUnprotected,
     base: 'none',
     fault: ({ runs, none }) => {
       const [mib, withoutMib] = [middle(runs, 'swapMib'), middle(none, 'swapMib')];
@@ -258,13 +343,13 @@ const CLAUSES: readonly Clause[] = [
     },
   },
   hasCause('limit', 'db-too-large', 'recommended'),
-  hasCause('throttled', 'db-throttled', 'recommended'),
+  hasCause('throttled', 'db-throttled', 'factor'),
   hasCause('within-request', 'db-filled', 'dry-run'),
   hasCause('beyond-request', 'db-small-request', 'recommended'),
   {
     text: 'No protected server or service reads again a quarter more than without',
     aims: ['cache', 'steady'],
-    isAbout: ({ isExtra, isBeyondRequest }) => !isExtra && !isBeyondRequest,
+    isAbout: isProtected,
     base: 'none',
     fault: readsAgainMoreThan((without) => 1.25 * without),
   },
@@ -297,15 +382,16 @@ export interface Verdict {
   readonly faults: readonly string[];
 }
 
-/** Each clause on each LRU: under `recommended`, under `protect` with and without a factor, and under `kubelet` for the stories that it must pass. */
+/** Each clause on each LRU: under `recommended` and `protect`, each with and without a factor, and under `kubelet` for the stories that it must pass. */
 export function verdicts(results: readonly Result[]): readonly Verdict[] {
   return LRUS.flatMap((lru) =>
-    (['recommended', 'protect', 'throttled', 'kubelet', ...ONLY_IF_NAMED] as const).flatMap((variant) =>
-      CLAUSES.filter(({ on = lru }) => on === lru).flatMap((clause) => {
-        const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
-        const own = results.filter((one) => one.lru === lru);
-        return stories.length === 0 ? [] : [verdictOf(clause, { variant, lru }, stories, own)];
-      }),
+    (['recommended', 'factor', 'protect', 'throttled', 'kubelet', ...ONLY_IF_NAMED] as const).flatMap(
+      (variant) =>
+        CLAUSES.filter(({ on = lru }) => on === lru).flatMap((clause) => {
+          const stories = STORY_NAMES.filter((story) => isJudged(clause, story, variant));
+          const own = results.filter((one) => one.lru === lru);
+          return stories.length === 0 ? [] : [verdictOf(clause, { variant, lru }, stories, own)];
+        }),
     ),
   );
 }

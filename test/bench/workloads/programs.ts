@@ -13,6 +13,7 @@ const BASE = ['base-files', 'dash', 'coreutils', 'util-linux', 'libc-bin'];
 const PACKAGES = {
   java: ['openjdk-17-jre-headless'],
   postgres: ['postgresql-15'],
+  large_postgres: ['postgresql-15'],
   others: ['python3', 'redis-server', 'sqlite3', 'nodejs', 'gcc', 'make', 'libc6-dev', 'zlib1g-dev'],
   files: ['nginx-light'],
 } as const;
@@ -25,7 +26,7 @@ const SPARE_MIB = 5120;
 
 /** The disk that is the pods' root, as an image is: Debian's programs and their data. It is built once, which takes root. */
 export async function programsDisk(sets: readonly ProgramSet[]): Promise<string> {
-  const packages = [...BASE, ...sets.flatMap((set) => PACKAGES[set])];
+  const packages = [...new Set([...BASE, ...sets.flatMap((set) => PACKAGES[set])])];
   const inputs = [SUITE, packages, contentHash(SCRIPTS), SPARE_MIB];
   const folder = await cached('programs-disk', inputs, async (into) => {
     const root = join(into, 'root');

@@ -16,7 +16,7 @@ export function whyInvalid(result: Result): string | undefined {
 
 function whyHarmless({ story, variant }: Result, own: readonly PodResult[]): string | undefined {
   const { aim, pods: plans } = storyOf(story);
-  if (['survives', 'steady', 'flood', 'backup', 'squeezed'].includes(aim)) return undefined;
+  if (['survives', 'steady', 'flood', 'unprotected', 'backup', 'squeezed'].includes(aim)) return undefined;
   if (aim === 'cache') {
     const isSpared = variant === 'none' && story !== 'db-stream' && own.every((pod) => pod.refaults === 0);
     return isSpared ? 'the neighbour took no page cache' : undefined;
@@ -56,11 +56,10 @@ export interface Selection {
 export function isPlayed(story: StoryName, variant: VariantName): boolean {
   const { aim, variants } = storyOf(story);
   if (variants !== undefined) return variants.includes(variant);
-  if (variant === 'no-factor') return false;
   if (variant === 'dry-run') return story === 'db-filled';
   if (variant === 'alone') return aim === 'cache';
   if (['keep-none', 'tiered', 'tiered-keep-none'].includes(variant)) return aim === 'steady';
-  return variant !== 'throttled' || !['cache', 'steady', 'survives'].includes(aim);
+  return !['factor', 'throttled'].includes(variant) || !['cache', 'steady', 'survives'].includes(aim);
 }
 
 /** The runs without a valid result. The variants of a story follow each other, in an order that turns with each round. */
@@ -95,6 +94,7 @@ export interface PodRun extends PodResult {
   /** Of the whole node. */
   readonly allocationStalls?: number;
   readonly agentCpuMs?: number;
+  readonly verdict?: string;
   /** The pace that the story's neighbour reached. */
   readonly floodMibPerSecond?: number;
 }
@@ -120,6 +120,7 @@ export function podRuns(
             isCut,
             allocationStalls,
             agentCpuMs: agent?.cpuMs,
+            verdict: agent?.verdict,
             floodMibPerSecond: pods.find(({ name: other }) => other === 'neighbour')?.mibPerSecond,
             jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
             systemOomKills: agent?.systemOomKills ?? 0,

@@ -4,6 +4,8 @@ export const NODE_MIB = 1536;
 const LARGE_NODE_MIB = 8192;
 /** The page cache of each database on the large node. */
 export const DATABASE_MIB = 800;
+/** The data of the database that warms up there. */
+export const WARMING_MIB = 900;
 export const THROTTLING_FACTOR = 0.9;
 
 /** A pod with one container. Without a request it is BestEffort, and with a limit equal to it, Guaranteed. */
@@ -15,8 +17,9 @@ export interface PodPlan {
   readonly isExtra?: true;
   /** It takes memory beyond its request until the node is short, and so may be ended. */
   readonly isGrowingPod?: true;
-  /** Its page cache is not requested, so what it rereads is reported but not judged. */
+  /** Its page cache is not requested, so it is not expected to keep all of it. */
   readonly isBeyondRequest?: true;
+  readonly isCritical?: true;
   /** No pod, but a service of the node outside kubepods. */
   readonly isService?: true;
   /** A pause container holds a little of the pod's memory, so the pod meets its limit before the container does. */
@@ -33,7 +36,8 @@ export interface PodPlan {
  * - `steady`: so must two databases under a steady load, and a system service its code.
  * - `survives`: nobody must die of anybody's protection.
  * - `flood`: two databases must keep their page cache beside a fast flood. Their rereads would mislead, since the kernel misses most.
- * - `backup`: it measures how fast two databases answer after a neighbour's backup, or during it.
+ * - `unprotected`: they must keep it too, and pods beyond their requests must not pay for the flood.
+ * - `backup`: it measures how fast databases answer after a neighbour's backup, or during it.
  * - `squeezed`: a program has less memory than it could use. It shows what throttling gains and costs, and the cause of rereads.
  */
 export type Aim =
@@ -46,6 +50,7 @@ export type Aim =
   | 'steady'
   | 'survives'
   | 'flood'
+  | 'unprotected'
   | 'backup'
   | 'squeezed';
 
@@ -84,7 +89,7 @@ const LIMITED_SWAP = { failSwapOn: false, memorySwap: { swapBehavior: 'LimitedSw
 
 function unenforced(name: NonNullable<Story['withoutEnforcing']>): Story {
   const story = name === 'jvm' ? jvm : small('fits', name);
-  return { ...story, withoutEnforcing: name, variants: ['none', 'recommended', 'throttled'] };
+  return { ...story, withoutEnforcing: name, variants: ['none', 'factor', 'throttled'] };
 }
 
 /** Past a soft threshold there is no room, and nobody is evicted yet. */
@@ -151,8 +156,39 @@ function flood(...extras: readonly PodPlan[]): Story {
   };
 }
 
+/** The story with this pod in place of the one of the same name. */
+function withPod(story: Story, pod: PodPlan): Story {
+  return { ...story, pods: story.pods.map((own) => (own.name === pod.name ? pod : own)) };
+}
+
+function idlePod(index: number): PodPlan {
+  return { name: `idle-${index}`, requestMib: 16, isExtra: true };
+}
+
+const smallRequest = { name: 'small-request', requestMib: 128, isBeyondRequest: true } as const;
+
+function unprotected(...extras: readonly PodPlan[]): Story {
+  const critical = { isCritical: true, isBeyondRequest: true } as const;
+  const pods = [
+    smallRequest,
+    { name: 'critical-code', ...critical },
+    { name: 'critical-data', requestMib: 8, ...critical },
+  ];
+  return { ...flood(...pods, ...extras), aim: 'unprotected' };
+}
+
+const unprotectedBackup: Story = {
+  ...backup,
+  pods: [
+    { ...smallRequest, requestMib: 32 },
+    { name: 'no-request', isBeyondRequest: true },
+    neighbour,
+    podBallast(1152),
+  ],
+};
+
 function squeezed(programs: ProgramSet, ...pods: readonly PodPlan[]): Story {
-  return { aim: 'squeezed', programs, pods, variants: ['none', 'no-factor', 'recommended'] };
+  return { aim: 'squeezed', programs, pods, variants: ['none', 'recommended', 'factor'] };
 }
 
 const start = shortage(
@@ -165,7 +201,7 @@ const start = shortage(
 
 const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts and guest/shortages.ts. */
+/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts, guest/backups.ts and guest/shortages.ts. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
@@ -233,6 +269,14 @@ const STORIES = {
   'db-leak': steady({ ...neighbour, isGrowingPod: true }, podBallast(864)),
   'db-backup': backup,
   'db-during-backup': backup,
+  'db-backup-unprotected': unprotectedBackup,
+  'db-during-backup-unprotected': unprotectedBackup,
+  'db-backup-large': {
+    ...backup,
+    programs: 'large_postgres',
+    nodeMib: LARGE_NODE_MIB,
+    pods: [guaranteed('postgres', 1536), neighbour, systemBallast],
+  },
   'db-too-large': squeezed('postgres', { ...guaranteed('postgres', 128), hasPause: true }),
   'db-tight': squeezed('postgres', { name: 'postgres', requestMib: 64, limitMib: 200 }),
   'db-throttled': squeezed('postgres', { name: 'postgres', requestMib: 8, limitMib: 224 }),
@@ -255,8 +299,25 @@ const STORIES = {
     ...flood({ name: 'idle', requestMib: 256, isBeyondRequest: true }),
     swapMib: 4096,
     kubelet: LIMITED_SWAP,
-    variants: ['none', 'no-factor', 'recommended'],
   },
+  'flood-110-pods': withPod(flood(...Array.from({ length: 107 }, (_, index) => idlePod(index))), {
+    ...neighbour,
+    requestMib: 16,
+  }),
+  'flood-restarted': withPod(flood(), { name: 'burstable', requestMib: 1024, limitMib: 4096 }),
+  'flood-late-start': flood(),
+  'flood-full-request': {
+    ...withPod(flood(), { name: 'burstable', requestMib: 860, limitMib: 2048 }),
+    variants: ['keep-none', 'recommended'],
+  },
+  'unprotected-stream': unprotected(),
+  'unprotected-bursts': unprotected(),
+  'unprotected-writer': unprotected(),
+  'unprotected-three': unprotected({ ...neighbour, name: 'second' }, { ...neighbour, name: 'third' }),
+  'unprotected-service': unprotected({ ...service, isExtra: true }),
+  'unprotected-reread': unprotected(),
+  'unprotected-mapped': unprotected(),
+  'warm-up': { ...flood(smallRequest), aim: 'unprotected' },
   nginx: {
     aim: 'cache',
     programs: 'files',

@@ -98,7 +98,19 @@ const TABLES: readonly Table[] = [
     },
   },
   {
-    title: "The first 3,000 queries of two databases after a neighbour's backup, and during it",
+    title: 'Pods beyond their requests beside two protected databases, on a node of 8Gi',
+    aims: ['unprotected'],
+    base: 'none',
+    columns: {
+      Runs: COMMON.Runs,
+      'Pages read again': COMMON['Pages read again'],
+      'Ended by': fates,
+      'Page cache, Mi': MEMORY['Page cache, Mi'],
+      "The agent's CPU, s": plain((run) => run.agentCpuMs, 1000, 1),
+    },
+  },
+  {
+    title: "The first queries of databases after a neighbour's backup, and during it",
     aims: ['backup'],
     base: 'none',
     columns: {

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
@@ -51,6 +51,17 @@ describe('writeReclaim', () => {
       write: () => Promise.reject(Object.assign(new Error(code), { code })),
     });
     expect(await reclaim()).toMatchObject({ kind });
+  });
+
+  it('takes a cgroup that is removed just after it was opened as vanished', async () => {
+    const { file, reclaim } = pod({
+      ...SYSTEM_CALLS,
+      open: (path, flags) => {
+        if (path.endsWith('/memory.reclaim')) rmSync(dirname(file), { recursive: true });
+        return SYSTEM_CALLS.open(path, flags);
+      },
+    });
+    expect(await reclaim()).toMatchObject({ kind: 'vanished' });
   });
 
   it('tells an old kernel from a removed cgroup, and follows no link', async () => {

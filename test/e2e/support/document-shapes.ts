@@ -323,6 +323,7 @@ const NODE_STATUS = z.looseObject({
       freeBytes: bytes.optional(),
       limitedBy: text.optional(),
       boundPods: z.array(text).optional(),
+      reclaimedFrom: z.array(z.object({ cgroup: text, bytes, reason: text })).optional(),
     }).optional(),
     keptFreeBytes: bytes.optional(),
     throttledMost: rankedContainers.optional(),

@@ -164,6 +164,16 @@ export async function floodCache(
     throw new Error(`the flood failed (${flood.endedBy ?? flood.child.exitCode})`);
 }
 
+/** Maps a file as a program's code (mmap with PROT_READ | PROT_EXEC and MAP_PRIVATE), and reads a byte of each page every second. */
+const CODE = `$| = 1; ($path, $size) = @ARGV; open(FILE, "<", $path);
+$code = syscall(9, 0, $size + 0, 5, 2, fileno(FILE), 0); $code != -1 or die "mmap: $!";
+while (1) { for ($at = 0; $at < $size; $at += 4096) { $byte = unpack("P1", pack("Q", $code + $at)) } print "ready\\n"; sleep 1 }`;
+
+/** A process that keeps running so much code. */
+export async function runCode(cgroup: string, mib: number): Promise<Workload> {
+  return await startedHog(new Workload(cgroup, ['perl', '-e', CODE, sparseFile(mib), String(mib * MIB)]), 0);
+}
+
 /** Fills page cache up to a size of the cgroup, whatever is charged to it already. */
 export async function fillTo(cgroup: string, mib: number): Promise<void> {
   const missing = mib * MIB - numberIn(cgroup, 'memory.current');

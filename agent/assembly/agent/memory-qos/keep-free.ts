@@ -1,6 +1,7 @@
 import { type KeepFree, keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import { WorkloadReader } from '#agent/observe/memory-qos/workload-reader.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
 import type { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
@@ -42,6 +43,7 @@ export function freeMemoryKeeper(daemon: DaemonParts, queue: WriteQueue): FreeMe
       };
     },
     reader: new CacheReader(root, () => daemon.inputs.node),
+    workloads: new WorkloadReader(root.cgroups, () => daemon.inputs.node),
     reclaim: async ({ cgroup, bytes, isFileOnly }) => {
       const inode = root.cgroups.inodeOf(cgroup);
       if (inode === undefined) return { kind: 'vanished', error: `${cgroup} is gone` };

@@ -1,3 +1,4 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import { isProtected, protectionOutcome } from '#agent/decide/rereads/outcome.ts';
 import type { MemoryQosOutcome } from '#agent/model/agent-state.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
@@ -18,6 +19,10 @@ export function memoryQosOutcome(daemon: Daemon, { agent, keepFree }: TickRecord
         : protectionOutcome(containers.all, settings, env.clock.nowMs()),
     keepFree: keepFree && {
       ...keepFree,
+      reclaimedFrom: keepFree.reclaimedFrom?.map((one) => {
+        const watched = containers.all.find(({ cgroup }) => cgroup === one.cgroup);
+        return { ...one, pod: watched && podName(watched.pod), container: watched?.container.name };
+      }),
       boundPods: boundPods.length === 0 ? undefined : boundPods.toSorted(),
     },
   };

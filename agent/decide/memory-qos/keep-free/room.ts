@@ -1,4 +1,4 @@
-// The room that free memory and unprotected page cache share: how much of it is kept free, and which cgroup gives way.
+// The room that free memory and unprotected page cache share: how much of it is kept free, and whose turn it is among the top-level cgroups.
 
 import type { KeepFreeLimit } from '#agent/model/tick.ts';
 import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
@@ -118,4 +118,12 @@ export function nextTurn(
     return { ...share, askedBytes: share.askedBytes + ownBytes, owedBytes: owedOf(share, bytes) - ownBytes };
   });
   return { room: { ...room, shares }, cgroup: chosen.cgroup, bytes };
+}
+
+/** What a workload gives is gone from its top-level cgroup too, but does not count as that cgroup's turn. */
+export function withWorkloadAsked(room: Room, workload: string, bytes: bigint): Room {
+  const shares = room.shares.map((share) =>
+    workload.startsWith(`${share.cgroup}/`) ? { ...share, askedBytes: share.askedBytes + bytes } : share,
+  );
+  return { ...room, shares };
 }

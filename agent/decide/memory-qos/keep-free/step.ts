@@ -2,10 +2,13 @@
 // when a cgroup is asked to reclaim. So the agent reclaims unprotected page cache before kswapd has a reason to run.
 //
 // It does so in steps. Each step takes one reading, and gives either the next request or the time of the next look.
+// payer.ts chooses whom a request goes to.
 
 import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { type Looks, lookIntervalMs, MIN_LOOK_INTERVAL_MS, withLook } from './looks.ts';
+import { choosePayer, type Payers, type Payment, type WorkloadReadings } from './payer.ts';
+import { type Episodes, withReclaimed } from './reclaimed-from.ts';
 import {
   type CgroupCache,
   type FreeMemory,
@@ -14,7 +17,6 @@ import {
   isRoomCurrent,
   MIN_REQUEST_BYTES,
   measuredRoom,
-  nextTurn,
   type Room,
 } from './room.ts';
 
@@ -25,9 +27,7 @@ const LACK_DIVISOR = 8n;
 const REST_MS = 1000;
 
 /** One write to a cgroup's memory.reclaim. With 0 bytes, it only shows whether the kernel accepts it. */
-export interface ReclaimRequest {
-  readonly cgroup: string;
-  readonly bytes: bigint;
+export interface ReclaimRequest extends Payment {
   /** It has `swappiness=0`. A plain request would swap where only page cache is meant to go. */
   readonly isFileOnly: boolean;
 }
@@ -39,11 +39,11 @@ export interface Answer {
   readonly hasLowEvents: boolean;
 }
 
-export interface Reading {
+/** Every step takes the free memory. It calls the functions only when it needs more. */
+export interface Reading extends WorkloadReadings {
   readonly atMs: number;
   readonly memory: FreeMemory;
-  /** Read only if `needsCgroups` says so. */
-  readonly cgroups?: readonly CgroupCache[];
+  topLevel(): readonly CgroupCache[];
   /** The answer to the last step's request. A reading without one is a look. */
   readonly answer?: Answer;
 }
@@ -62,44 +62,45 @@ export interface Keeping {
   readonly looks?: Looks;
   readonly room?: Room;
   readonly goal?: Goal;
+  readonly payers?: Payers;
   readonly freeBytes?: bigint;
   /** The sum of the requests that the kernel has met in full. */
   readonly reclaimedBytes: bigint;
+  readonly episodes: Episodes;
   /** The cgroups whose last request went wrong. `error` is set if the write has failed. */
   readonly rests: ReadonlyMap<string, { readonly untilMs: number; readonly error?: string }>;
 }
 
-export const NOTHING_KEPT: Keeping = { reclaimedBytes: 0n, rests: new Map() };
+export const NOTHING_KEPT: Keeping = { reclaimedBytes: 0n, episodes: new Map(), rests: new Map() };
 
 export type Step =
   | { readonly keeping: Keeping; readonly request: ReclaimRequest }
   | { readonly keeping: Keeping; readonly request?: undefined; readonly nextLookInMs: number };
 
-/** Whether the next reading has to include the cgroups. */
-export function needsCgroups(
-  { room }: Keeping,
-  { atMs, memory: { freeBytes } }: Reading,
-  { keepFreeBytes }: KeepFreeRules,
-): boolean {
-  return isLacking(keepFreeBytes, freeBytes) && (room === undefined || !isRoomCurrent(room, freeBytes, atMs));
-}
-
 export function nextStep(before: Keeping, reading: Reading, rules: KeepFreeRules): Step {
-  const { atMs, memory, cgroups, answer } = reading;
+  const { atMs, memory, answer } = reading;
   const { freeBytes } = memory;
-  const { reclaimedBytes, rests } = answer === undefined ? before : answered(before, answer, reading);
-  const looks = (answer && before.looks) ?? withLook(before.looks, { atMs, freeBytes, reclaimedBytes });
-  const room = cgroups === undefined ? before.room : measuredRoom(memory, cgroups, atMs, before.room);
-  const goal =
-    room !== undefined && isLacking(rules.keepFreeBytes, freeBytes)
-      ? goalIn(room, rules.keepFreeBytes)
-      : { bytes: rules.keepFreeBytes };
-  const keeping: Keeping = { looks, room, goal, freeBytes, reclaimedBytes, rests };
-  const due = rules.mustYield ? undefined : dueRequest(keeping, reading, rules);
-  if (due === undefined) return { keeping, nextLookInMs: lookIntervalMs(looks, freeBytes) };
+  const past = answer === undefined ? before : answered(before, answer, reading);
+  const looks =
+    (answer && before.looks) ??
+    withLook(before.looks, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes });
+  const room = isLacking(rules.keepFreeBytes, freeBytes) ? currentRoom(before.room, reading) : undefined;
+  const goal = room === undefined ? { bytes: rules.keepFreeBytes } : goalIn(room, rules.keepFreeBytes);
+  const keeping: Keeping = { ...past, looks, room: room ?? before.room, goal, freeBytes };
   // Requests follow each other without a pause only while they show in free memory.
   const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
-  return isFutile ? { keeping, nextLookInMs: MIN_LOOK_INTERVAL_MS } : due;
+  if (isFutile && isLacking(goal.bytes, freeBytes)) return { keeping, nextLookInMs: MIN_LOOK_INTERVAL_MS };
+  const due = rules.mustYield ? { keeping } : dueRequest(keeping, reading, rules);
+  return due.request === undefined
+    ? { keeping: due.keeping, nextLookInMs: lookIntervalMs(looks, freeBytes) }
+    : { keeping: due.keeping, request: due.request };
+}
+
+function currentRoom(before: Room | undefined, reading: Reading): Room {
+  const { atMs, memory } = reading;
+  return before !== undefined && isRoomCurrent(before, memory.freeBytes, atMs)
+    ? before
+    : measuredRoom(memory, reading.topLevel(), atMs, before);
 }
 
 function isLacking(goalBytes: bigint, freeBytes: bigint): boolean {
@@ -121,25 +122,35 @@ function answered(before: Keeping, answer: Answer, { atMs, memory }: Reading): K
   for (const [cgroup, { untilMs, error }] of rests)
     if (error === undefined && untilMs <= atMs) rests.delete(cgroup);
   const gotBytes = result.kind === 'reclaimed' ? request.bytes : 0n;
-  return { ...before, rests, reclaimedBytes: before.reclaimedBytes + gotBytes };
+  const { reason } = request;
+  const episodes =
+    reason === undefined || gotBytes === 0n
+      ? before.episodes
+      : withReclaimed(before.episodes, { ...request, reason }, atMs);
+  return { ...before, rests, episodes, reclaimedBytes: before.reclaimedBytes + gotBytes };
 }
 
-function dueRequest(keeping: Keeping, { atMs, memory }: Reading, rules: KeepFreeRules): Step | undefined {
+function dueRequest(
+  keeping: Keeping,
+  reading: Reading,
+  { exposedServices }: KeepFreeRules,
+): { readonly keeping: Keeping; readonly request?: ReclaimRequest } {
   const { room, goal, rests } = keeping;
+  const { atMs, memory } = reading;
   const { freeBytes, hasSwap: isFileOnly } = memory;
   const hasRested = (cgroup: string): boolean => atMs >= (rests.get(cgroup)?.untilMs ?? atMs);
   // A write that has failed is tried again even if nothing is missing, so that the trouble ends with its cause.
   const [failed] = [...rests].find(([cgroup, { error }]) => error !== undefined && hasRested(cgroup)) ?? [];
-  if (room !== undefined && goal !== undefined && isLacking(goal.bytes, freeBytes)) {
-    const turn = nextTurn(
-      room,
-      least(goal.bytes - freeBytes, MAX_REQUEST_BYTES),
-      (cgroup) => hasRested(cgroup) && !rules.exposedServices.has(cgroup),
-    );
-    if (turn !== undefined && (failed === undefined || failed === turn.cgroup)) {
-      const { cgroup, bytes } = turn;
-      return { keeping: { ...keeping, room: turn.room }, request: { cgroup, bytes, isFileOnly } };
-    }
-  }
-  return failed === undefined ? undefined : { keeping, request: { cgroup: failed, bytes: 0n, isFileOnly } };
+  const retry = failed === undefined ? undefined : { cgroup: failed, bytes: 0n, isFileOnly };
+  if (room === undefined || goal === undefined || !isLacking(goal.bytes, freeBytes))
+    return { keeping, request: retry };
+  const shortage = {
+    atMs,
+    room,
+    wantedBytes: least(goal.bytes - freeBytes, MAX_REQUEST_BYTES),
+    mayAsk: (cgroup: string) => hasRested(cgroup) && !exposedServices.has(cgroup.split('/', 1).join()),
+  };
+  const { payment, ...chosen } = choosePayer(keeping.payers, shortage, reading);
+  if (retry !== undefined && retry.cgroup !== payment?.cgroup) return { keeping, request: retry };
+  return { keeping: { ...keeping, ...chosen }, request: payment && { ...payment, isFileOnly } };
 }

@@ -16,6 +16,7 @@ import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import type { ReclaimedFrom } from '#agent/model/agent-state.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { nearNames } from '#agent/text/near-names.ts';
@@ -33,6 +34,7 @@ import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
+import { readPodReclaim, reclaimSections } from './pod-reclaim.ts';
 import { readPodRereads } from './pod-rereads.ts';
 import {
   belongsTo,
@@ -67,6 +69,8 @@ interface PodExplanation extends PodFacts {
   readonly happened: PodPast;
   /** Absent if no container has reread more than a few pages. */
   readonly rereads?: readonly ContainerRereads[];
+  /** Absent unless the agent has made a container give up page cache within the last minute. */
+  readonly reclaimedFrom?: readonly ReclaimedFrom[];
   readonly outsideContainers?: HiddenUse;
   readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
@@ -150,6 +154,7 @@ async function explainActive(
   const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const isHypothetical = await areEvictionsHypothetical(node, policy);
   const { rereads, agentMode } = await readPodRereads(pod, happened.strain, node, context.signal);
+  const reclaimedFrom = await readPodReclaim(pod, node);
   const present = { pod, cgroups: facts.cgroups, agentMode };
   const past = {
     heading: 'What happened',
@@ -167,10 +172,12 @@ async function explainActive(
     ...facts,
     happened,
     rereads: rereads.length === 0 ? undefined : rereads,
+    reclaimedFrom,
     outsideContainers,
     sections: [
       past,
       ...(rereads.length === 0 ? [] : [{ heading: 'Rereads', sentences: rereadLines(rereads, present) }]),
+      ...reclaimSections(reclaimedFrom),
       ...(hidden === undefined ? [] : [hidden]),
       ...explanationSections({ ...facts, isHypothetical }, positions, node.machine.kernelRelease),
     ],

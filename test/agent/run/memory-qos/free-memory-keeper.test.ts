@@ -69,6 +69,7 @@ class Node {
       machine: { pageSizeBytes: 4096 },
       layout: { kubepods: 'kubepods' },
     })),
+    workloads: { workloads: () => [], holding: () => undefined },
     reclaim: async (request) => {
       this.requests.push(request);
       this.#writing += 1;

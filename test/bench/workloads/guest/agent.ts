@@ -87,6 +87,13 @@ export class Agent {
     return pods;
   }
 
+  async #verdict(): Promise<string | undefined> {
+    const answer = await ask({ ...httpGet(9477, '/state'), until: null }, 5000).catch(() => undefined);
+    if (answer === undefined) return undefined;
+    const state = JSON.parse(answer.slice(answer.indexOf('\r\n\r\n'))) as { protection?: { state: string } };
+    return state.protection?.state;
+  }
+
   /** Gives what it did. */
   async stop(): Promise<Measurement['agent']> {
     const seen = {
@@ -95,6 +102,7 @@ export class Agent {
       kubepodsMinMib: Math.round(numberIn(KUBEPODS, 'memory.min') / MIB),
       kubepodsLowMib: Math.round(numberIn(KUBEPODS, 'memory.low') / MIB),
       systemOomKills: systemOomKills() - this.#startOomKills,
+      verdict: await this.#verdict(),
     };
     await systemctl('stop', UNIT);
     return { ...seen, records: takeAuditRecords() };

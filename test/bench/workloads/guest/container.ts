@@ -12,6 +12,7 @@ import {
   writeCgroup,
 } from '#test/kernel/guest/machine.ts';
 import { type TestPod, type TestPodOptions, testPod } from '#test/kernel/guest/pod.ts';
+import { removeCgroup } from '#test/kernel/guest/test-node.ts';
 import type { Observed, PodResult, Work } from '../entries.ts';
 import { type Sample, type Stall, stallsOf } from '../stalls.ts';
 import type { PodPlan } from '../stories.ts';
@@ -36,10 +37,16 @@ export async function outputOf(child: ChildProcess): Promise<string> {
   throw new Error(`${child.spawnargs.at(-1)} ended with ${how}: ${said.stderr.slice(-300).trim()}`);
 }
 
+function cacheMibOf(cgroup: string): number {
+  return (counter(cgroup, 'memory.stat', 'file') - counter(cgroup, 'memory.stat', 'shmem')) / MIB;
+}
+
 function classOf({ requestMib, limitMib }: PodPlan): TestPodOptions['class'] {
   if (requestMib === undefined) return 'BestEffort';
   return requestMib === limitMib ? 'Guaranteed' : 'Burstable';
 }
+
+const NODE_CRITICAL = 2_000_001_000;
 
 let podCount = 0;
 
@@ -51,6 +58,7 @@ export class Container {
   work: Work = {};
   #main: ChildProcess | undefined;
   #startMs = 0;
+  #sidecar: string | undefined;
   #highestMinBytes = 0;
   readonly #samples: Sample[] = [];
   readonly #highs: Observed['highs'][number][] = [];
@@ -59,9 +67,14 @@ export class Container {
     const { name, requestMib, limitMib } = plan;
     const request = requestMib === undefined ? {} : { request: `${requestMib}Mi` };
     const limit = limitMib === undefined ? {} : { limit: `${limitMib}Mi` };
+    const priority = plan.isCritical ? { priority: NODE_CRITICAL } : {};
     podCount += 1;
     this.plan = plan;
-    this.pod = testPod({ name, class: classOf(plan), ...request, ...limit }, 'cgroupfs', podCount);
+    this.pod = testPod(
+      { name, class: classOf(plan), ...request, ...limit, ...priority },
+      'cgroupfs',
+      podCount,
+    );
     this.cgroup = plan.isService ? `${SERVICES}/${name}` : this.pod.container;
     if (!plan.isService) makeGroup(this.pod.cgroup);
     mkdirSync(`${MOUNT}/${this.cgroup}`);
@@ -90,6 +103,20 @@ export class Container {
     const cgroup = `${MOUNT}/${this.pod.cgroup}/pause`;
     mkdirSync(cgroup);
     spawnInImage('exec sleep infinity', `echo 0 >${cgroup}/cgroup.procs`);
+  }
+
+  /** Ends its program and replaces its cgroup. The page cache stays charged to the removed one. */
+  async restart(command: string): Promise<void> {
+    await removeCgroup(this.cgroup);
+    mkdirSync(`${MOUNT}/${this.cgroup}`);
+    void this.start(command);
+  }
+
+  /** Runs a command in a second container of its pod. From then on, its page cache is all that the pod holds besides. */
+  async execInSidecar(command: string): Promise<string> {
+    this.#sidecar = `${this.pod.cgroup}/sidecar`;
+    mkdirSync(`${MOUNT}/${this.#sidecar}`);
+    return await outputOf(spawnInImage(command, `echo 0 >${MOUNT}/${this.#sidecar}/cgroup.procs`));
   }
 
   /** As `kubectl exec`. */
@@ -145,7 +172,11 @@ export class Container {
       endedBy: this.#endedBy,
       ...this.work,
       peakMib: this.peakMib,
-      cacheMib: Math.round((stat('file') - stat('shmem')) / MIB),
+      cacheMib: Math.round(
+        this.#sidecar === undefined
+          ? cacheMibOf(this.cgroup)
+          : cacheMibOf(this.pod.cgroup) - cacheMibOf(this.#sidecar),
+      ),
       swapMib: Math.round(numberIn(this.cgroup, 'memory.swap.current') / MIB),
       highestMinMib: Math.round(this.#highestMinBytes / MIB),
       highEvents: counter(this.cgroup, 'memory.events', 'high'),

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { meminfoMib } from '#test/bench/support/guest.ts';
 import { sleep, writeCgroup } from '#test/kernel/guest/machine.ts';
 import { probe, workOf } from './clients.ts';
@@ -43,6 +43,10 @@ export async function startDatabase(
   isProbed = true,
 ): Promise<void> {
   await startPostgres(container, `small-${index}`, index, isProbed);
+  await prewarm(index, reads);
+}
+
+export async function prewarm(index: number, reads: number): Promise<void> {
   const read = "select pg_prewarm('pgbench_accounts', 'read'), pg_prewarm('pgbench_accounts_pkey', 'read');";
   await outputOf(spawnInImage(`exec ${client('psql', index)} -c "${read.repeat(reads)}"`));
 }
@@ -54,6 +58,7 @@ export async function queryLatenciesMs(index: number, transactions: number): Pro
   await outputOf(spawnInImage(`exec ${client('pgbench', index)} ${options} postgres`));
   const file = readdirSync(`${IMAGE}/tmp`).find((name) => name.startsWith(log));
   const lines = readFileSync(`${IMAGE}/tmp/${file}`, 'utf8').trim().split('\n');
+  rmSync(`${IMAGE}/tmp/${file}`);
   return lines.map((line) => Number(line.split(' ')[2]) / 1000);
 }
 

@@ -2,48 +2,115 @@
 
 import { existsSync } from 'node:fs';
 import { sleep } from '#test/kernel/guest/machine.ts';
-import { DATABASE_MIB } from '../stories.ts';
-import { workOf } from './clients.ts';
-import { query, queryLatenciesMs, startDatabase, startPostgres } from './databases.ts';
+import { DATABASE_MIB, WARMING_MIB } from '../stories.ts';
+import type { Container } from './container.ts';
+import { query, startPostgres } from './databases.ts';
 import { IMAGE } from './node.ts';
 import { grow, growUntil } from './shortages.ts';
-import { type Play, podOf, whileRunning } from './stage.ts';
+import { type Play, podOf, type Stage, whileRunning } from './stage.ts';
 import { fillWithCache } from './steady.ts';
 
 const DATABASES = ['guaranteed', 'burstable'];
 const FLOOD_SECONDS = 30;
 /** What the large node has left for page cache besides that of the databases. */
-const LEFT_MIB = 1400;
+export const LEFT_MIB = 1400;
 
-/** Two synthetic databases fill their cache, and the node is filled up. Then `load` is played. */
-export function onLargeNode(load: Play): Play {
+function load(args: string): string {
+  return `exec python3 scripts/load.py ${args}`;
+}
+
+/** Resolves once it has read its data twice. `reads` are the reads a second from then on, and their size in Ki. */
+async function startSynthetic(
+  database: Container,
+  firstMib: number,
+  mib: number,
+  reads: string,
+): Promise<void> {
+  void database.start(load(`database ${firstMib} ${mib} ${reads}`));
+  await whileRunning(database, () => existsSync(`${IMAGE}/dev/shm/warm-${firstMib}`));
+}
+
+async function startProtected(stage: Stage, name: string): Promise<void> {
+  await startSynthetic(podOf(stage, name), 50_000 + 2000 * DATABASES.indexOf(name), DATABASE_MIB, '500 4');
+}
+
+/** Two synthetic databases fill their cache, and the node is filled up. Then `play` follows. */
+export function onLargeNode(play: Play, databases = DATABASES): Play {
   return async (stage) => {
-    for (const [index, name] of DATABASES.entries()) {
-      const [database, firstMib] = [podOf(stage, name), 50_000 + 2000 * index];
-      void database.start(`exec python3 scripts/load.py database ${firstMib} ${DATABASE_MIB}`);
-      await whileRunning(database, () => existsSync(`${IMAGE}/dev/shm/warm-${firstMib}`));
-    }
+    for (const name of databases) await startProtected(stage, name);
     const idle = stage.pods.find(({ plan }) => plan.name === 'idle');
     if (idle !== undefined) await grow(idle, (idle.plan.requestMib ?? 0) + 400, 2000);
     await growUntil(podOf(stage, 'ballast'), LEFT_MIB + DATABASES.length * DATABASE_MIB, 4000);
     await fillWithCache(podOf(stage, 'neighbour'));
-    await load(stage);
+    await play(stage);
   };
 }
 
-export function flood(mibPerSecond: number): Play {
+export function flood(mibPerSecond: number, name = 'neighbour', firstMib = 0): Play {
   return async (stage) => {
-    const neighbour = podOf(stage, 'neighbour');
-    const pace = await neighbour.exec(`python3 scripts/load.py flood ${mibPerSecond} ${FLOOD_SECONDS}`);
+    const neighbour = podOf(stage, name);
+    const pace = await neighbour.exec(load(`flood ${mibPerSecond} ${FLOOD_SECONDS} ${firstMib}`));
     neighbour.work = { mibPerSecond: Number(pace) };
   };
 }
 
-/** 1,500Mi as fast as the machine can, every 5 s. */
-export const bursts: Play = async (stage) => {
-  void podOf(stage, 'neighbour').start('exec python3 scripts/load.py bursts 1500 1000000 5');
+/** A pod runs load.py with these arguments for the length of a flood. */
+export function running(args: string, name = 'neighbour'): Play {
+  return async (stage) => {
+    void podOf(stage, name).start(load(args));
+    await sleep(FLOOD_SECONDS * 1000);
+  };
+}
+
+export function together(...plays: readonly Play[]): Play {
+  return async (stage) => {
+    await Promise.all(plays.map((play) => play(stage)));
+  };
+}
+
+/** The large node, on which a busy database and two critical pods hold page cache beyond their requests. */
+export function withUnprotectedPods(play: Play): Play {
+  return async (stage) => {
+    await startSynthetic(podOf(stage, 'small-request'), 54_000, 400, '2000 64');
+    void podOf(stage, 'critical-code').start(load('code 40 5'));
+    void podOf(stage, 'critical-data').start(load('data 60 5'));
+    await onLargeNode(play)(stage);
+  };
+}
+
+export const writing: Play = async (stage) => {
+  void podOf(stage, 'neighbour').start('exec dd if=/dev/zero of=/tmp/written bs=1M count=1600');
   await sleep(FLOOD_SECONDS * 1000);
 };
+
+/** Beside idle cache, a database with a small request starts cold. */
+export const warmingUp: Play = async (stage) => {
+  // The neighbour's reads that filled the node are forgotten by then.
+  await sleep(10_000);
+  await running(`random 54000 ${WARMING_MIB} 2000 64`, 'small-request')(stage);
+};
+
+/** The Burstable database starts once a flood has been going on for a while. */
+export const startingInFlood: Play = together(flood(500), async (stage) => {
+  await sleep(8000);
+  await startProtected(stage, 'burstable');
+});
+
+/** The Burstable database restarts, and keeps using the cache of its first run. Then a second container of its pod streams. */
+export const restartingBesideSidecar: Play = async (stage) => {
+  const database = podOf(stage, 'burstable');
+  await database.restart(load(`random 52000 ${DATABASE_MIB} 500 4`));
+  await sleep(3000);
+  await database.execInSidecar(load(`flood 500 ${FLOOD_SECONDS}`));
+};
+
+export function besideIdlePods(play: Play): Play {
+  return async (stage) => {
+    for (const pod of stage.pods)
+      if (pod.plan.name.startsWith('idle-')) void pod.start('exec sleep infinity');
+    await play(stage);
+  };
+}
 
 /** A pod takes 1,000Mi of its request as fast as the machine can. */
 export const allocation: Play = async (stage) => {
@@ -59,50 +126,14 @@ export const onBusyCpu: Play = async (stage) => {
   await flood(250)(stage);
 };
 
-const BACKUP = { mib: 6000, mibPerSecond: 200 };
-const QUERIES = { all: 40_000, first: 3000, batch: 1000 };
-
-/** Two warm PostgreSQL servers are idle while a neighbour reads 6,000Mi. Then they answer, while it goes on or has ended. */
-export function backup(when: 'during' | 'after'): Play {
-  return async (stage) => {
-    const databases = DATABASES.map((name) => podOf(stage, name));
-    const neighbour = podOf(stage, 'neighbour');
-    for (const [index, database] of databases.entries()) await startDatabase(database, index, 2, false);
-    await growUntil(podOf(stage, 'ballast'), 400, 2000);
-    await sleep(2000);
-    const { mib, mibPerSecond } = BACKUP;
-    const reading = neighbour.start(
-      `exec python3 scripts/load.py once ${when === 'after' ? mib : 10 * mib} ${mibPerSecond}`,
-    );
-    await (when === 'after' ? reading : sleep((1000 * mib) / mibPerSecond));
-    // In turn: on one CPU, a server that waits for the disk would otherwise make the other look faster.
-    for (const [index, database] of databases.entries()) {
-      const latenciesMs = await queryLatenciesMs(index, QUERIES.all);
-      database.work = { ...workOf(latenciesMs.slice(0, QUERIES.first)), recoveryMs: recoveryMs(latenciesMs) };
-    }
-  };
-}
-
-/** The time until a batch of queries takes at most a quarter longer than the median of the second half's batches. */
-function recoveryMs(latenciesMs: readonly number[]): number {
-  const sum = (all: readonly number[]): number => all.reduce((total, ms) => total + ms, 0);
-  const batchesMs = Array.from({ length: latenciesMs.length / QUERIES.batch }, (_, index) =>
-    sum(latenciesMs.slice(index * QUERIES.batch, (index + 1) * QUERIES.batch)),
-  );
-  const lateMs = Float64Array.from(batchesMs.slice(batchesMs.length / 2)).sort();
-  const finalMs = lateMs[Math.floor(lateMs.length / 2)] ?? 0;
-  const recovered = batchesMs.findIndex((ms) => ms <= 1.25 * finalMs);
-  return Math.round(sum(batchesMs.slice(0, recovered)));
-}
-
-/** A PostgreSQL with 150Mi of data answers queries as fast as it can. With `load`, a neighbour does that on a full node. */
-export function largeDatabase(load?: string): Play {
+/** A PostgreSQL with 150Mi of data answers queries as fast as it can. With `args`, a neighbour runs load.py on a full node. */
+export function largeDatabase(args?: string): Play {
   return async (stage) => {
     const { subject } = stage;
     await startPostgres(subject, 'large', 0, false);
-    if (load !== undefined) {
+    if (args !== undefined) {
       await growUntil(podOf(stage, 'ballast'), 350, 2000);
-      void podOf(stage, 'neighbour').start(`exec python3 scripts/load.py ${load}`);
+      void podOf(stage, 'neighbour').start(load(args));
     }
     await query(subject, 0, 120_000);
   };

@@ -14,7 +14,7 @@ import { SCENES } from './shortages.ts';
 const SAMPLE_MS = 100;
 /** For the stories that count pages and deaths rather than stalls. */
 const COARSE_SAMPLE_MS = 1000;
-const COUNTED: readonly Aim[] = ['steady', 'survives', 'flood', 'backup', 'squeezed'];
+const COUNTED: readonly Aim[] = ['steady', 'survives', 'flood', 'unprotected', 'backup', 'squeezed'];
 /** A run is cut once a container has been throttled for this long in all: it has lost by then. */
 const HUNG_MS = HAS_PSI ? 6000 : 60_000;
 /** For a container that relief holds on a node without room, which includes a leaker that nobody evicts. */

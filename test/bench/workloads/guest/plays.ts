@@ -2,10 +2,25 @@ import { meminfoMib } from '#test/bench/support/guest.ts';
 import { readCgroup, sleep } from '#test/kernel/guest/machine.ts';
 import { plannedHighMib, type StoryName } from '../stories.ts';
 import type { AgentState } from './agent.ts';
+import { backup, largeBackup } from './backups.ts';
 import { ask, httpGet, probe, type Request, serve, workOf } from './clients.ts';
 import { type Container, outputOf, spawnInImage } from './container.ts';
 import { besideNeighbour, dump, startReading } from './databases.ts';
-import { allocation, backup, bursts, flood, largeDatabase, onBusyCpu, onLargeNode } from './floods.ts';
+import {
+  allocation,
+  besideIdlePods,
+  flood,
+  largeDatabase,
+  onBusyCpu,
+  onLargeNode,
+  restartingBesideSidecar,
+  running,
+  startingInFlood,
+  together,
+  warmingUp,
+  withUnprotectedPods,
+  writing,
+} from './floods.ts';
 import {
   growingService,
   pastSlab,
@@ -177,6 +192,9 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'db-leak': steadyQueries({ seconds: 40, load: 'grow 2000 30', leftMib: 650 }),
   'db-backup': backup('after'),
   'db-during-backup': backup('during'),
+  'db-backup-unprotected': backup('after'),
+  'db-during-backup-unprotected': backup('during'),
+  'db-backup-large': largeBackup,
   'db-too-large': largeDatabase(),
   'db-tight': largeDatabase(),
   'db-throttled': largeDatabase(),
@@ -187,10 +205,24 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'flood-1000': onLargeNode(flood(1000)),
   'flood-2000': onLargeNode(flood(2000)),
   'flood-unpaced': onLargeNode(flood(1_000_000)),
-  'flood-bursts': onLargeNode(bursts),
+  'flood-bursts': onLargeNode(running('bursts 1500 1000000 5')),
   'flood-allocation': onLargeNode(allocation),
   'flood-busy-cpu': onLargeNode(onBusyCpu),
   'flood-swap': onLargeNode(flood(250)),
+  'flood-110-pods': besideIdlePods(onLargeNode(flood(1000))),
+  'flood-restarted': onLargeNode(restartingBesideSidecar),
+  'flood-late-start': onLargeNode(startingInFlood, ['guaranteed']),
+  'flood-full-request': onLargeNode(flood(1000)),
+  'unprotected-stream': withUnprotectedPods(flood(1500)),
+  'unprotected-bursts': withUnprotectedPods(running('bursts 1000 800 4')),
+  'unprotected-writer': withUnprotectedPods(writing),
+  'unprotected-three': withUnprotectedPods(
+    together(flood(120), flood(80, 'second', 10_000), flood(50, 'third', 20_000)),
+  ),
+  'unprotected-service': withUnprotectedPods(flood(250, 'service')),
+  'unprotected-reread': withUnprotectedPods(running('cycle 0 1500 1 250')),
+  'unprotected-mapped': withUnprotectedPods(running('mapped 3000 1000')),
+  'warm-up': onLargeNode(warmingUp),
   nginx,
   'service-unused': growingService(16),
   'service-cache': growingService(512),

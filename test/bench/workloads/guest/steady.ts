@@ -37,7 +37,7 @@ export function steadyQueries(scene: Scene): Play {
   return async (stage) => {
     const databases = [podOf(stage, 'guaranteed'), podOf(stage, 'burstable')];
     const neighbour = podOf(stage, 'neighbour');
-    void podOf(stage, 'service').start(`exec python3 scripts/load.py code ${CODE_MIB}`);
+    void podOf(stage, 'service').start(`exec python3 scripts/load.py code ${CODE_MIB} 2`);
     // PostgreSQL forks for each probe, which would take most of the one CPU.
     for (const [index, database] of databases.entries()) await startDatabase(database, index, 2, false);
     if (bystanderMib !== undefined) await grow(podOf(stage, 'bystander'), bystanderMib, 2000);

@@ -44,6 +44,12 @@ postgres() {
   for copy in 1 2 3; do cp -a small-0 "small-$copy"; done
 }
 
+# 1.1 GiB, without the write-ahead log that creating them leaves.
+large_postgres() {
+  database gigabyte 75
+  as_postgres pg_resetwal gigabyte
+}
+
 others() {
   python3 -m compileall -q /usr/lib/python3.11
   head -c 90M /dev/urandom | base64 --wrap 199 >lines

@@ -12,7 +12,7 @@ import type { TestPod } from '../pod.ts';
 import type { KernelCase, Notes } from '../result.ts';
 import { meminfoBytes } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
-import { floodCache, hog, readFileAgain, readFileIn, Workload } from '../workload.ts';
+import { floodCache, hog, readFileAgain, readFileIn, runCode, Workload } from '../workload.ts';
 
 const DATABASE_MIB = 128;
 /** The kernel turns to protected cgroups only once a neighbour rereads what it has lost. */
@@ -72,6 +72,50 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = 
   assert.ok(keptMib > 0.75 * DATABASE_MIB, `the database kept only ${keptMib}Mi\n${agent.said}`);
   assert.ok(leftMib < 0.5 * DATABASE_MIB, `the database kept ${leftMib}Mi with keepFree: 0 too`);
   assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
+}
+
+const CODE_MIB = 24;
+
+/** The control asks kubepods for memory whenever little is free. */
+async function keepsCodeBesideFlood(node: TestNode, notes: Notes): Promise<void> {
+  const database = node.add({ name: 'database', class: 'Burstable', request: '96Mi' });
+  const proxy = node.add({ name: 'proxy', class: 'BestEffort' });
+  const backup = node.add({ name: 'backup', class: 'BestEffort' });
+  const rereadMibDuring = async (flood: Promise<void>): Promise<number> => {
+    const pages = (): number => counter(proxy.cgroup, 'memory.stat', 'workingset_refault_file');
+    const before = pages();
+    await flood;
+    return Math.round(((pages() - before) * 4096) / MIB);
+  };
+  const stream = (): Promise<void> => floodCache(backup.container, { ...FLOOD, fileMib: 1536, rounds: 1 });
+  configure(node, RECOMMENDED);
+  const agent = await node.startAgent();
+  await readFileAgain(database.container, 64);
+  await runCode(proxy.container, CODE_MIB);
+  await hog(backup.container, Math.floor(meminfoBytes('MemFree') / MIB) - 600);
+  await agent.recorded('keep-free');
+
+  const rereadMib = await rereadMibDuring(stream());
+  const keptMib = cacheMib(database);
+  await agent.kill();
+  const askKubepods = setInterval(() => {
+    while (meminfoBytes('MemFree') < 192 * MIB && tryReclaim(node.kubepods, '16M'));
+  }, 20);
+  const controlMib = await rereadMibDuring(stream()).finally(() => clearInterval(askKubepods));
+
+  notes(`of ${CODE_MIB}Mi of code, ${rereadMib}Mi were reread, and ${controlMib}Mi when kubepods was asked`);
+  assert.ok(rereadMib < CODE_MIB / 4, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
+  assert.ok(keptMib >= 60, `the database kept only ${keptMib}Mi`);
+  assert.ok(controlMib > CODE_MIB / 2, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
+}
+
+function tryReclaim(cgroup: string, amount: string): boolean {
+  try {
+    writeCgroup(cgroup, 'memory.reclaim', amount);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 async function tellsLowEventsApart(node: TestNode): Promise<void> {
@@ -154,7 +198,22 @@ async function keepsCacheOnPackedNode(node: TestNode, notes: Notes): Promise<voi
 const FULL_NODE =
   'on a node that is full under the multi-generational LRU, a database keeps its cache only while memory is kept free';
 
+const UNPROTECTED_CODE =
+  'a pod without a request keeps its code beside a flood, because the flood gives up the page cache';
+
 export const PAGE_CACHE_CASES: readonly KernelCase[] = [
+  {
+    name: UNPROTECTED_CODE,
+    kernels: ['qemu-6.12'],
+    run: (notes) => onNode((node) => keepsCodeBesideFlood(node, notes)),
+  },
+  {
+    name: `${UNPROTECTED_CODE}, with two CPUs`,
+    kernels: ['qemu-6.12'],
+    machine: { cpus: 2 },
+    isFullOnly: true,
+    run: (notes) => onNode((node) => keepsCodeBesideFlood(node, notes)),
+  },
   {
     name: `${FULL_NODE}, with two CPUs`,
     kernels: ['qemu-6.12'],

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { NOTHING_KEPT, needsCgroups, nextStep } from '#agent/decide/memory-qos/keep-free/step.ts';
+import { NOTHING_KEPT, nextStep } from '#agent/decide/memory-qos/keep-free/step.ts';
 
 const MIB = 2 ** 20;
 const bytes = (mib) => BigInt(Math.round(mib * MIB));
@@ -70,15 +70,24 @@ class Node {
     }));
     const cleanCacheBytes = cgroups.reduce((sum, one) => sum + one.cleanCacheBytes, bytes(this.elsewhere));
     const memory = { freeBytes: bytes(this.free), cleanCacheBytes, hasSwap: this.hasSwap };
-    const reading = { atMs: this.atMs, memory, answer };
+    const topLevel = () => {
+      this.cgroupReadings += 1;
+      return cgroups;
+    };
+    const reading = {
+      atMs: this.atMs,
+      memory,
+      answer,
+      topLevel,
+      workloads: () => [],
+      holding: () => undefined,
+    };
     const rules = {
       keepFreeBytes: bytes(this.keepFree),
       exposedServices: new Set(this.exposed),
       mustYield: false,
     };
-    const isRead = needsCgroups(this.keeping, reading, rules);
-    this.cgroupReadings += Number(isRead);
-    const step = nextStep(this.keeping, isRead ? { ...reading, cgroups } : reading, rules);
+    const step = nextStep(this.keeping, reading, rules);
     this.keeping = step.keeping;
     return step;
   }

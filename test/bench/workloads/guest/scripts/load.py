@@ -4,9 +4,9 @@ load.py reread | stream | spin | hot MIB | spike MIB | saw MIB MORE_MIB
 load.py once | grow | mapped | write MIB MIB_PER_SECOND
 load.py bursts MIB MIB_PER_SECOND PAUSE_SECONDS
 load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
-load.py code MIB
-load.py flood MIB_PER_SECOND SECONDS
-load.py database FIRST_MIB MIB
+load.py code | data MIB SECONDS
+load.py flood MIB_PER_SECOND SECONDS [FIRST_MIB]
+load.py database | random FIRST_MIB MIB READS_PER_SECOND KIB
 """
 import itertools
 import mmap
@@ -60,28 +60,35 @@ def read_in_bursts(size_mib, mib_per_second, pause_seconds):
         time.sleep(pause_seconds)
 
 
-def flood(mib_per_second, seconds):
-    """Streams the first 40,000 MiB of the archive, and prints the pace that it reached."""
+def flood(mib_per_second, seconds, first_mib=0):
+    """Streams through the first 40,000 MiB of the archive, and prints the pace that it reached."""
     archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
     start = time.monotonic()
     for mib in paced(mib_per_second * seconds, mib_per_second):
         if time.monotonic() > start + seconds:
             break
-        os.sendfile(sink, archive, mib % 40_000 * MIB, 4 * MIB)
+        os.sendfile(sink, archive, (first_mib + mib) % 40_000 * MIB, 4 * MIB)
     print(round(mib / (time.monotonic() - start)))
 
 
-def database(first_mib, size_mib):
-    """Reads a range of the archive twice, leaves a file to say so, and then reads 500 random pages of it a second."""
+def database(first_mib, size_mib, reads_per_second, kib):
+    """Reads a range of the archive twice, leaves a file to say so, and then keeps reading random parts of it."""
     archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
     for mib in paced(2 * size_mib, 1000):
         os.sendfile(sink, archive, (first_mib + mib % size_mib) * MIB, 4 * MIB)
-    os.posix_fadvise(archive, 0, 0, os.POSIX_FADV_RANDOM)
     open(f"/dev/shm/warm-{first_mib}", "w").close()
+    read_at_random(first_mib, size_mib, reads_per_second, kib)
+
+
+def read_at_random(first_mib, size_mib, reads_per_second, kib):
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    os.posix_fadvise(archive, 0, 0, os.POSIX_FADV_RANDOM)
+    due = time.monotonic()
     while True:
-        for _ in range(10):
-            os.pread(archive, mmap.PAGESIZE, random.randrange(first_mib * MIB, (first_mib + size_mib) * MIB, mmap.PAGESIZE))
-        time.sleep(0.02)
+        for _ in range(reads_per_second // 50):
+            os.sendfile(sink, archive, random.randrange(first_mib * MIB, (first_mib + size_mib) * MIB, kib << 10), kib << 10)
+        due = max(due + 0.02, time.monotonic())
+        time.sleep(max(0, due - time.monotonic()))
 
 
 def rewrite(size_mib, mib_per_second):
@@ -98,10 +105,9 @@ def touch(pages, mib_per_second):
             pages[mib * MIB : (mib + 4) * MIB : mmap.PAGESIZE]
 
 
-def run_code(size_mib):
-    """Maps a file as a program is mapped, and touches each of its pages every two seconds."""
-    code = mmap.mmap(os.open("lines", os.O_RDONLY), size_mib * MIB, mmap.MAP_PRIVATE, mmap.PROT_READ | mmap.PROT_EXEC)
-    touch(code, size_mib / 2)
+def keep_mapped(name, protection, size_mib, seconds):
+    """Maps a file as a program's code or data is mapped, and touches each of its pages once in so many seconds."""
+    touch(mmap.mmap(os.open(name, os.O_RDONLY), size_mib * MIB, mmap.MAP_PRIVATE, protection), size_mib / seconds)
 
 
 def take(goal_mib, mib_per_second):
@@ -155,12 +161,16 @@ match sys.argv[1:]:
         rewrite(int(mib), int(rate))
     case ["bursts", mib, rate, pause]:
         read_in_bursts(int(mib), int(rate), int(pause))
-    case ["flood", rate, seconds]:
-        flood(int(rate), int(seconds))
-    case ["database", first, mib]:
-        database(int(first), int(mib))
-    case ["code", mib]:
-        run_code(int(mib))
+    case ["flood", *numbers]:
+        flood(*map(int, numbers))
+    case ["database", first, mib, rate, kib]:
+        database(int(first), int(mib), int(rate), int(kib))
+    case ["random", first, mib, rate, kib]:
+        read_at_random(int(first), int(mib), int(rate), int(kib))
+    case ["code", mib, seconds]:
+        keep_mapped("lines", mmap.PROT_READ | mmap.PROT_EXEC, int(mib), int(seconds))
+    case ["data", mib, seconds]:
+        keep_mapped("rows.db", mmap.PROT_READ, int(mib), int(seconds))
     case ["hot", mib]:
         while True:
             read_once(int(mib), 400)
