@@ -37,7 +37,7 @@ function run(
       lowestAvailableMib: 500,
       hostLoad: 1,
     },
-    agent: hasAgent ? AGENT : null,
+    agent: hasAgent ? { ...AGENT, verdict: variant === 'keep-none' ? 'fails' : 'holds' } : null,
     pods: pods.map(({ name, limitMib = 0 }, index) => ({
       name,
       endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
@@ -47,7 +47,7 @@ function run(
         perSecond: 100,
         p99Ms: 5,
         peakMib: limitMib,
-        cacheMib: aim === 'flood' ? 800 : 60,
+        cacheMib: aim === 'flood' || aim === 'unprotected' ? 900 : 60,
       },
       ...{ swapMib: 0, causes: { limit: 1, throttled: 1, 'within-request': 1, 'beyond-request': 1 } },
       ...{
@@ -83,6 +83,27 @@ describe('the verdicts', () => {
     expect(faults(run('db-too-large', 'recommended', pod(800)))).toEqual([]);
     expect(faults(run('db-too-large', 'recommended', pod(799)))).toEqual([
       'db-too-large, postgres: 799 of 1000 pages (1 of 1)',
+    ]);
+  });
+
+  it('fail a pod beyond its request that rereads more than its own size beside a flood', () => {
+    const withRereads = (refaults) => {
+      const result = run('unprotected-stream', 'recommended');
+      const pods = result.pods.map((pod) =>
+        pod.name === 'critical-code' ? { ...pod, peakMib: 40, refaults } : pod,
+      );
+      return faults(run('unprotected-stream', 'none'), { ...result, pods });
+    };
+    expect(withRereads(10_240)).toEqual([]);
+    expect(withRereads(10_241)).toEqual([
+      'unprotected-stream, critical-code: 10241 pages against 2000 (1 of 1)',
+    ]);
+  });
+
+  it('fail an agent that says that protection holds after a flood has taken a database', () => {
+    const rest = { lru: 'multi-generational', agent: { ...AGENT, verdict: 'holds' } };
+    expect(faults(run('flood-full-request', 'keep-none', {}, rest))).toEqual([
+      'flood-full-request, guaranteed: holds (1 of 1)',
     ]);
   });
 
@@ -125,8 +146,8 @@ describe('the verdicts', () => {
     ['sawtooth', { jobMs: 22_000 }, 'sawtooth, saw: held for 20.0 s (1 of 1)'],
   ])('judge the memory.high of %s only where a factor is stated', (story, pod, fault) => {
     expect(faults(run(story, 'throttled', pod))).toEqual([fault]);
-    expect(faults(run(story, 'recommended', pod))).toEqual([fault]);
-    expect(faults(run(story, 'protect', pod))).toEqual([]);
+    expect(faults(run(story, 'factor', pod))).toEqual([fault]);
+    expect(faults(run(story, 'recommended', pod), run(story, 'protect', pod))).toEqual([]);
   });
 
   it.each<[StoryName, number, Partial<PodResult>, string[]]>([
@@ -239,9 +260,11 @@ describe('a run', () => {
 
     expect(entries.map(({ story, variant }) => `${story} ${variant}`)).toEqual([
       'sort none',
+      'sort factor',
       'sort protect',
       'sort-restart kubelet',
       'sort-restart recommended',
+      'sort-restart factor',
       'sort-restart protect',
       'sort-restart throttled',
     ]);
