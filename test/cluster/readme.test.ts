@@ -20,9 +20,12 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
   const get = async (...args: readonly string[]) =>
     JSON.parse((await plane.kubectl('get', '-n', 'nodeqos', '-o', 'json', ...args)).stdout);
 
-  /** Runs only the script's calls of helm, and without hooks: the rest needs a node. */
+  /** Runs a script without its hooks, its image and its calls of kubectl, which need a node. */
   async function runHelmOf(script: string): Promise<void> {
-    for (const [line] of script.matchAll(/^helm .*/gm)) await runScript(plane.folder, `${line} --no-hooks`);
+    const withoutNode = script
+      .replaceAll(/^(?:kubectl|npm) .*/gm, '')
+      .replaceAll(/^helm (?!template).*/gm, '$& --no-hooks');
+    await runScript(plane.folder, withoutNode);
   }
 
   /** What the agents of a DaemonSet do after a script. They always have the image and the recommended values. */
@@ -55,7 +58,7 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
     expect(await agentsAfter(scripts['trial of evictions'])).toBe('enforce, act with evictor dry');
     expect(await agentsAfter(scripts['evictions on'])).toBe('enforce, act with evictor auto');
     expect(await agentsAfter(scripts['evictions off'])).toBe('enforce, observe with evictor dry');
-    expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor dry');
+    expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor auto');
     await runHelmOf(scripts.uninstall);
     expect((await get('daemonsets')).items).toEqual([]);
   });

@@ -24,9 +24,12 @@ describe('the recommended setup', () => {
 
     expect(parse(fileWrittenBy(service['dry-run']))).toEqual({ ...parse(readmeSettings()), mode: 'dry-run' });
     expect(chart.check).toContain(recommendedOptions());
-    expect(chart['dry-run']).toContain(
-      `${readmeCommand('npm run image')}\n${readmeCommand('helm install')}\n`,
-    );
+    expect(chart['dry-run']).toContain(readmeCommand('npm run image'));
+    expect(parse(fileWrittenBy(chart['dry-run']))).toEqual({
+      image: { repository: 'registry.example/nodeqos' },
+      mode: 'dry-run',
+      config: { memoryQos: RECOMMENDED },
+    });
   });
 
   it.each([

@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import { captures } from './markdown.ts';
 
 const GUIDE = readFileSync('docs/guide/install.md', 'utf8');
-const BLOCKS = captures(GUIDE, /```sh\n(.*?)```/gs);
+const BLOCKS = captures(GUIDE, /```((?:sh|diff)\n.*?)```/gs);
+const VALUES_FILE = 'nodeqos-values.yaml';
 
 /** The rollout's blocks of commands, in the guide's order. Each way of installing has all of them. */
 const STEPS = [
@@ -21,14 +22,48 @@ const STEPS = [
 
 export type Step = (typeof STEPS)[number];
 
-/** The script of each step. A block's first comment names the way that it belongs to. */
-export function rolloutScripts(way: 'systemd' | 'Helm'): Readonly<Record<Step, string>> {
-  const blocks = BLOCKS.filter((block) => block.startsWith(`# ${way}`));
-  if (blocks.length !== STEPS.length || BLOCKS.length !== 2 * STEPS.length)
-    throw new Error(
-      `docs/guide/install.md does not have one block of ${way} for each of ${STEPS.join(', ')}`,
-    );
-  return Object.fromEntries(STEPS.map((step, index) => [step, blocks[index]])) as Record<Step, string>;
+/** A block of commands begins with a comment that says what it is for. */
+function commandsOf(block: string, purpose: string): string | undefined {
+  return block.startsWith(`sh\n# ${purpose}`) ? block.slice('sh\n'.length) : undefined;
+}
+
+function patched(file: string, diff: string): string {
+  const without = (sign: string): string =>
+    diff
+      .split(/(?<=\n)/)
+      .slice(1)
+      .flatMap((line) => (line.startsWith(sign) ? [] : line.slice(1)))
+      .join('');
+  if (!file.includes(without('+'))) throw new Error(`this change does not fit the values file:\n${diff}`);
+  return file.replace(without('+'), without('-'));
+}
+
+/** A step that changes the values file writes all of it to the home directory, and deploys it. So each step stands alone. */
+function helmScripts(moreValues: string): readonly string[] {
+  const deploy = BLOCKS.map((block) => commandsOf(block, 'Deploy') ?? '').join('');
+  const scripts: string[] = [];
+  let values = '';
+  BLOCKS.forEach((block, index) => {
+    const [commands, isDiff] = [commandsOf(block, 'Helm'), block.startsWith('diff')];
+    if (isDiff) values = patched(values, block);
+    const created = fileWrittenBy(commands ?? '');
+    if (created !== '') values = created;
+    const write = `cat >${VALUES_FILE} <<'EOF'\n${values}${moreValues}EOF\n`;
+    // Commands that come just before a change belong to its step.
+    const earlier = isDiff && commandsOf(BLOCKS[index - 1] ?? '', 'Helm') ? scripts.pop() : '';
+    if (isDiff) scripts.push(`${earlier}${write}${deploy}`);
+    else if (commands !== undefined) scripts.push(created === '' ? commands : `${commands}${deploy}`);
+  });
+  return scripts.map((script) => script.replaceAll(VALUES_FILE, `"$HOME"/${VALUES_FILE}`));
+}
+
+/** The script of each step. `moreValues` is YAML that a cluster needs in its values file besides the guide's. */
+export function rolloutScripts(way: 'systemd' | 'Helm', moreValues = ''): Readonly<Record<Step, string>> {
+  const scripts =
+    way === 'Helm' ? helmScripts(moreValues) : BLOCKS.flatMap((block) => commandsOf(block, way) ?? []);
+  if (scripts.length !== STEPS.length)
+    throw new Error(`docs/guide/install.md does not have each of these steps for ${way}: ${STEPS.join(', ')}`);
+  return Object.fromEntries(STEPS.map((step, index) => [step, scripts[index]])) as Record<Step, string>;
 }
 
 /** The file that a script writes with a here-document. */

@@ -22,6 +22,9 @@ const RELEASED_VALUES = [
   'evict.memoryAvailable=400Mi,config.eviction.protected.namespaces={monitoring},nodeSelector.tier=work',
 ].join(',');
 
+/** What the values file keeps of those. */
+const OWN_VALUES = 'profile: protect\nnodeSelector: {tier: work}\nevict: {memoryAvailable: 400Mi}\n';
+
 type Agent = Pod & { readonly spec: { readonly nodeName?: string; readonly serviceAccountName: string } };
 
 /** A Node without a kubelet. Its pods are called ready, and end at once. */
@@ -126,6 +129,7 @@ it.runIf(IS_LONG)(
         metadata: { labels: { tier: 'work' } },
       });
       await joinStandIn(api);
+      await node.machine.succeed(`ctr -n k8s.io images tag {localhost,registry.example}/nodeqos:${VERSION}`);
       const main = { name: 'main', resources: { requests: { memory: '16Mi' } } };
       await node.startPods([{ name: 'here', spec: { containers: [main] } }]);
       const elsewhere = {
@@ -135,7 +139,7 @@ it.runIf(IS_LONG)(
       };
       await api.send('POST', PODS, { metadata: { name: 'there' }, spec: elsewhere });
       await expectUpgradeToKeepAll(plane, node);
-      const scripts = rolloutScripts('Helm');
+      const scripts = rolloutScripts('Helm', OWN_VALUES);
       const denied: unknown = expect.stringMatching(/^403 .*cannot create resource "pods\/eviction"/);
 
       await runScript(plane.folder, scripts['enforce on a few']);
