@@ -6,6 +6,7 @@ import type { ForecastNotice } from './forecast.ts';
 import type { MitigationEvent } from './mitigation-events.ts';
 import type { OomFigures } from './oom.ts';
 import type { Pod, QosClass } from './pod.ts';
+import type { ProtectionLoss, ProtectionObstacle } from './rereads.ts';
 import type { ReportedRoomTaint } from './room.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
@@ -203,6 +204,8 @@ export type AgentEvent =
   | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
   | KeepFreeEvent
+  /** A container's protection has begun to fail. `reason` is set if an obstacle is known. */
+  | (ProtectionLoss & { readonly kind: 'protection-failed'; readonly reason?: ProtectionObstacle })
   | MitigationEvent
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. Named as in the audit log. */

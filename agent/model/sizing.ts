@@ -1,5 +1,5 @@
 import type { Container, Pod } from './pod.ts';
-import type { PodSample, Rereads } from './rereads.ts';
+import type { PodSample, ProtectionTerms, Rereads } from './rereads.ts';
 
 /** One reading of a container's cgroup. */
 export interface ContainerSample {
@@ -24,9 +24,11 @@ export interface ContainerSample {
   /** From here on, since the cgroup was created. Page cache that was read again after reclaim had taken it. */
   readonly refaultedBytes: bigint;
   readonly reclaimedBytes: bigint;
+  /** memory.stat did not have those two counters, so their 0 is not a measurement. */
+  readonly lacksCounters?: true;
   /** The time in which some task waited for memory; absent without PSI. */
   readonly stalledUs?: bigint;
-  /** How often it was throttled at memory.high, and how often it met memory.max. */
+  /** How often it was throttled at its own memory.high, and how often it met its own memory.max. */
   readonly highEvents?: bigint;
   readonly maxEvents?: bigint;
   /** The processes in it that the OOM killer has killed, as the kernel counts them. */
@@ -50,6 +52,8 @@ export interface WatchedContainer {
   readonly inheritedBytes?: bigint;
   /** Its pod, as last read. The events are those at the pod's own limits. */
   readonly podSample?: PodSample;
+  /** As of `latest`. The pod may have been resized since. */
+  readonly terms?: ProtectionTerms;
   readonly rereads?: Rereads;
   /** It started while the node was watched. */
   readonly isNew?: boolean;

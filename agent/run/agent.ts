@@ -15,6 +15,7 @@ import type { EvictionStep } from './eviction/step.ts';
 import { ForecastStep } from './forecast-step.ts';
 import type { HistoryStep } from './history-step.ts';
 import type { FreeMemoryKeeper } from './memory-qos/free-memory-keeper.ts';
+import type { ProtectionStep } from './memory-qos/protection-step.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { MemoryQosStep } from './memory-qos/step.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
@@ -66,6 +67,7 @@ export interface AgentDependencies {
   readonly history?: HistoryStep;
   /** Absent with `--once`. */
   readonly keeper?: FreeMemoryKeeper;
+  readonly protection?: ProtectionStep;
   /** OOM kills since the previous call. */
   oomKills?(pods: readonly Pod[], atMs: number): readonly OomKill[];
   readonly grownPods?: () => readonly GrownPod[];
@@ -163,9 +165,10 @@ export class Agent {
     return decision;
   }
 
-  async #reconcile({ atMs, pods: { pods }, left }: Observed): Promise<void> {
+  async #reconcile({ atMs, pods: { pods }, left, haveContainersChanged }: Observed): Promise<void> {
     await this.#memoryQos.run({ atMs, pods, left }, this.#config.intervals);
     await this.#deps.keeper?.tick();
+    await this.#deps.protection?.run(haveContainersChanged);
     if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
   }
 

@@ -1,6 +1,6 @@
 // What every view says of rereads. The page's bundle has this file too.
 
-import type { ProtectionOutcome, RereadCause } from '../model/rereads.ts';
+import type { ProtectionLoss, ProtectionOutcome, RereadCause } from '../model/rereads.ts';
 import { humanBytes } from './human.ts';
 import { truncatedList } from './sentences.ts';
 
@@ -13,24 +13,42 @@ export const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
 };
 
 /** Follows "Protection". */
-export function protectionText({ state, containers }: ProtectionOutcome): string {
-  const names = truncatedList(
-    containers.map(
-      ({ pod, container, rereadBytes }) => `${pod} (${container}) ${humanBytes(BigInt(rereadBytes))}`,
-    ),
-  );
+export function protectionText(outcome: ProtectionOutcome): string {
+  const { state, containers, reason } = outcome;
+  const losses = truncatedList(containers.map(lossText));
   switch (state) {
     case 'holds':
-      return 'holds, since no protected container has lately reread within its request';
+      return `holds; ${historyText(outcome)}`;
     case 'fails':
-      return `does not hold, since protected containers have lately reread within their requests: ${names}`;
+      return `does not hold; page cache was reclaimed within a request: ${losses}${reason === undefined ? '' : `; likely cause: ${reason.message}`}`;
+    case 'not-in-force':
+      return `not in force; ${reason?.message ?? 'run nodeqos doctor to see why'}`;
     case 'dry-run':
       return containers.length === 0
-        ? 'not enforced in dry-run; no container has lately reread within its request'
-        : `not enforced in dry-run; it would help the containers that have lately reread within their requests: ${names}`;
+        ? 'not enforced in dry-run; no container would have needed it in the last 10 minutes'
+        : `not enforced in dry-run; these containers would benefit: ${losses}`;
     case 'none':
-      return 'none, since the settings protect no running container';
+      return 'none; the settings do not protect any running container';
     case 'unknown':
-      return 'not known, since the agent cannot observe its node';
+      return 'unknown; the agent cannot observe its node';
   }
+}
+
+function lossText({ pod, container, lostBytes, rereadBytes }: ProtectionLoss): string {
+  const lost = lostBytes === undefined ? '' : `lost ${humanBytes(BigInt(lostBytes))} and `;
+  return `${pod} (${container}) ${lost}reread ${humanBytes(BigInt(rereadBytes))}`;
+}
+
+/** An older agent does not say since when it has been watching. */
+function historyText({ watchingSince, lastFailure }: ProtectionOutcome): string {
+  if (watchingSince === undefined) return 'no failures in the last 10 minutes';
+  const since = `the agent started watching at ${timeText(watchingSince)}`;
+  return lastFailure === undefined
+    ? `no failures since ${since}`
+    : `it last failed for ${lastFailure.pod} (${lastFailure.container}) at ${timeText(lastFailure.at)}; ${since}`;
+}
+
+/** Takes RFC 3339 in UTC. */
+function timeText(time: string): string {
+  return `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
 }

@@ -190,6 +190,19 @@ export const KINDS: Kinds = {
     when: 'The agent starts or stops [keeping memory free](memory-qos.md#keeping-memory-free), or would start; single writes have no record',
     events: [{ kind: 'keep-free', state: 'started', bytes: 0n, because: '' }],
   },
+  'protection-failed': {
+    when: "A container's [protection stops holding](memory-qos.md#the-verdict-on-protection); one record for each failure",
+    events: [
+      {
+        kind: 'protection-failed',
+        pod: '',
+        container: '',
+        lostBytes: 0,
+        rereadBytes: 0,
+        reason: { code: 'lru-leak', message: '' },
+      },
+    ],
+  },
   reclaim: {
     when: 'A step of the [reclaim ladder](eviction.md#reclaim-before-an-eviction) takes memory from a pod, or would',
     events: [

@@ -5,7 +5,7 @@ import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
-import { latestCause } from '../rereads/cause.ts';
+import { latestCause } from '../rereads/ledger.ts';
 import { heldBytes, lastMinute } from '../sizing/samples.ts';
 import { numberOrNull, overviewLimit } from './cgroups.ts';
 import { MIN_SPAN_MS } from './rates.ts';

@@ -1,105 +1,57 @@
-// A container's rereads count for whatever last took its page cache. The kernel does not say what that was, but the counters that
-// rise together with `pgsteal` do.
+// Why a container lost page cache. The kernel does not say, but its usage and the counters that rise together with `pgsteal` do.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
-import {
-  type LimitEvents,
-  REREAD_CAUSES,
-  type RereadCause,
-  type RereadMinute,
-  type Rereads,
-} from '#agent/model/rereads.ts';
+import type { LimitEvents, Turnover } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
-import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
-import { greatest, MIB, sumOf } from '#config/numbers/bytes.ts';
-import { MINUTE_MS } from '#config/numbers/duration.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
 
-/** Reclaim can take a protected container somewhat below its request, although the protection works. */
-const WITHIN_REQUEST_PERCENT = 90n;
-/** Rereads count as recent for this long. */
-const LATELY_MS = 10 * MINUTE_MS;
+/** Reclaim works in batches, so it can take a container a little below its request although the protection works. */
+const MARGIN = { divisor: 10n, maxBytes: 32n * MIB } as const;
 /** Nearly every container rereads a few pages. */
 export const LEAST_REREAD_BYTES = MIB;
 
-type Reading = Pick<WatchedContainer, 'pod' | 'container' | 'latest' | 'podSample'>;
+type Reading = Pick<WatchedContainer, 'latest' | 'podSample' | 'terms'>;
 
-/** What took a container's page cache between two readings; undefined if nothing did. */
-function reclaimCause(before: Reading, after: Reading): RereadCause | undefined {
-  if (!wasReclaimed(before.latest, after.latest)) return undefined;
+/** What a container has lost, by cause, and reread between two readings. */
+export function turnoverBetween(before: Reading, after: Reading): Turnover {
+  const { atMs, refaultedBytes } = after.latest;
+  if (before.latest.lacksCounters || after.latest.lacksCounters)
+    return { reclaimed: [], rereadBytes: 0n, atMs };
+  return {
+    reclaimed: reclaimByCause(before, after).filter(({ bytes }) => bytes > 0n),
+    rereadBytes: refaultedBytes - before.latest.refaultedBytes,
+    atMs,
+  };
+}
+
+function reclaimByCause(before: Reading, after: Reading): Turnover['reclaimed'] {
+  if (!wasReclaimed(before.latest, after.latest)) return [];
+  const bytes = after.latest.reclaimedBytes - before.latest.reclaimedBytes;
   // A pod's limit is the sum of its containers', and also covers the pause container. So the pod usually meets it first.
   const hasMet = (events: keyof LimitEvents): boolean =>
     hasRisen(before.latest[events], after.latest[events]) ||
     hasRisen(before.podSample?.[events], after.podSample?.[events]);
-  if (hasMet('maxEvents')) return 'limit';
-  if (hasMet('highEvents')) return 'throttled';
-  const usedBytes = greatest(usageBytes(before), usageBytes(after));
-  const requestBytes = coveringRequestBytes(after.pod, after.container);
-  return usedBytes * 100n < requestBytes * WITHIN_REQUEST_PERCENT ? 'within-request' : 'beyond-request';
+  if (hasMet('maxEvents')) return [{ cause: 'limit', bytes }];
+  if (hasMet('highEvents')) return [{ cause: 'throttled', bytes }];
+  const withinBytes = least(bytes, gapBelowRequestBytes(before, after));
+  return [
+    { cause: 'beyond-request', bytes: bytes - withinBytes },
+    { cause: 'within-request', bytes: withinBytes },
+  ];
+}
+
+/** How far the usage has ended up below the request, less the margin. Memory that the container freed itself is not a loss. */
+function gapBelowRequestBytes(before: Reading, after: Reading): bigint {
+  const requestBytes = least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
+  const marginBytes = least(requestBytes / MARGIN.divisor, MARGIN.maxBytes);
+  const allocated = ({ latest }: Reading): bigint => latest.anonBytes + latest.swapBytes;
+  const freedBytes = greatest(allocated(before) - allocated(after), 0n);
+  return greatest(requestBytes - marginBytes - usageBytes(after) - freedBytes, 0n);
 }
 
 export function wasReclaimed(before: ContainerSample, after: ContainerSample): boolean {
   return after.reclaimedBytes > before.reclaimedBytes;
-}
-
-/** Adds what a container has reread between two readings. */
-export function nextRereads(
-  before: Reading & Pick<WatchedContainer, 'rereads'>,
-  after: Reading,
-): Rereads | undefined {
-  const cause = reclaimCause(before, after) ?? before.rereads?.cause;
-  if (cause === undefined) return before.rereads;
-  const rereads = { bytes: {}, ...before.rereads, cause };
-  const newBytes = after.latest.refaultedBytes - before.latest.refaultedBytes;
-  if (newBytes <= 0n) return rereads;
-  const { atMs } = after.latest;
-  return {
-    cause,
-    bytes: { ...rereads.bytes, [cause]: (before.rereads?.bytes[cause] ?? 0n) + newBytes },
-    minutes: { ...rereads.minutes, [cause]: withRereads(lateMinutes(rereads, cause, atMs), newBytes, atMs) },
-  };
-}
-
-function withRereads(minutes: readonly RereadMinute[], bytes: bigint, atMs: number): readonly RereadMinute[] {
-  const last = minutes.at(-1);
-  const isSameMinute =
-    last !== undefined && Math.floor(last.lastAtMs / MINUTE_MS) === Math.floor(atMs / MINUTE_MS);
-  return isSameMinute
-    ? [...minutes.slice(0, -1), { bytes: last.bytes + bytes, lastAtMs: atMs }]
-    : [...minutes, { bytes, lastAtMs: atMs }];
-}
-
-function lateMinutes(
-  rereads: Rereads | undefined,
-  cause: RereadCause,
-  nowMs: number,
-): readonly RereadMinute[] {
-  return (rereads?.minutes?.[cause] ?? []).filter(({ lastAtMs }) => nowMs - lastAtMs < LATELY_MS);
-}
-
-/** Keeps only the totals. After a change of mode, what took a container's cache earlier says nothing about the new mode. */
-export function withoutCause(rereads: Rereads | undefined): Rereads | undefined {
-  return rereads && { bytes: rereads.bytes };
-}
-
-/** What a container has reread for this cause in the last ten minutes. */
-export function latelyRereadBytes(rereads: Rereads | undefined, cause: RereadCause, nowMs: number): bigint {
-  return sumOf(lateMinutes(rereads, cause, nowMs), ({ bytes }) => bytes);
-}
-
-/** The cause that the views name: that of the latest rereads, unless those were only a few pages. */
-export function latestCause({ minutes = {} }: Pick<Rereads, 'minutes'> = {}): RereadCause | undefined {
-  const all = REREAD_CAUSES.flatMap((cause) => {
-    const own = minutes[cause] ?? [];
-    const lastAtMs = own.at(-1)?.lastAtMs;
-    return lastAtMs === undefined ? [] : { cause, lastAtMs, bytes: sumOf(own, ({ bytes }) => bytes) };
-  });
-  return all.sort(
-    orderedBy(
-      whereFirst(({ bytes }) => bytes >= LEAST_REREAD_BYTES),
-      byNumber(({ lastAtMs }) => -lastAtMs),
-    ),
-  )[0]?.cause;
 }
 
 /** Whether the container has no memory request of its own, but shares one that is stated for the whole pod. */

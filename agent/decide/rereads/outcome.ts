@@ -1,14 +1,24 @@
-// Whether protection holds is judged by what the protected containers reread, never by the settings alone.
+// The verdict on protection. Every view, the log and the alert take it from `protectionOutcome`.
 
 import type { AgentMode } from '#agent/model/agent-event.ts';
-import type { ProtectionOutcome } from '#agent/model/rereads.ts';
+import type {
+  ProtectionLoss,
+  ProtectionObstacle,
+  ProtectionOutcome,
+  ProtectionTerms,
+} from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { type MemoryQosPolicy } from '#config/policy.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
-import { coveringRequestBytes, LEAST_REREAD_BYTES, latelyRereadBytes } from './cause.ts';
+import { coveringRequestBytes, LEAST_REREAD_BYTES } from './cause.ts';
+import { balanceBytes, recentRereadBytes } from './ledger.ts';
+
+/** The smallest loss that is a failure. The loss decides, because the kernel misses most rereads in a flood. */
+const FAILING_LOSS = { percentOfRequest: 5n, minBytes: 4n * MIB, maxBytes: 256n * MIB } as const;
 
 /** The settings that say which containers are protected. */
 export interface ProtectionSettings {
@@ -30,26 +40,69 @@ export function isProtected(
   );
 }
 
+/** The policy whose values the agent writes; undefined if it writes none. */
+export function enforcedPolicy({ mode, policy }: ProtectionSettings): MemoryQosPolicy | undefined {
+  return mode === 'enforce' ? policy : undefined;
+}
+
+export function protectionTerms(
+  watched: Pick<WatchedContainer, 'pod' | 'container'>,
+  enforced: MemoryQosPolicy | undefined,
+): ProtectionTerms {
+  return {
+    requestBytes: coveringRequestBytes(watched.pod, watched.container),
+    isProtected: isProtected(watched, enforced),
+  };
+}
+
+/** Everything that the verdict depends on, besides the containers. */
+export interface ProtectionFacts
+  extends ProtectionSettings,
+    Pick<ProtectionOutcome, 'watchingSince' | 'lastFailure'> {
+  readonly isBlind?: boolean;
+  readonly obstacle?: ProtectionObstacle;
+}
+
 export function protectionOutcome(
   watched: readonly WatchedContainer[],
-  { mode, policy }: ProtectionSettings,
+  { mode, policy, isBlind, obstacle, watchingSince, lastFailure }: ProtectionFacts,
   nowMs: number,
 ): ProtectionOutcome {
-  const protectedOnes = watched.filter((one) => one.endedAtMs === undefined && isProtected(one, policy));
-  const containers = protectedOnes
-    .map(({ pod, container, rereads }) => ({
-      pod: podName(pod),
-      container: container.name,
-      rereadBytes: Number(latelyRereadBytes(rereads, 'within-request', nowMs)),
-    }))
-    .filter(({ rereadBytes }) => rereadBytes >= LEAST_REREAD_BYTES)
+  if (isBlind === true) return { state: 'unknown', containers: [] };
+  const isCovered = (one: WatchedContainer): boolean =>
+    one.endedAtMs === undefined && isProtected(one, policy);
+  if (!watched.some(isCovered)) return { state: 'none', containers: [] };
+  const containers = watched
+    // Until its first sample under protection, a container's ledger still has the losses from before.
+    .filter((one) => one.rereads !== undefined && (mode === 'dry-run' || one.terms?.isProtected === true))
+    .filter(isCovered)
+    .flatMap((one) => significantLoss(one, nowMs) ?? [])
     .sort(
       orderedBy(
         byNumber(({ rereadBytes }) => -rereadBytes),
         byText(({ pod, container }) => `${pod}/${container}`),
       ),
     );
-  if (protectedOnes.length === 0) return { state: 'none', containers };
   if (mode === 'dry-run') return { state: 'dry-run', containers };
-  return { state: containers.length === 0 ? 'holds' : 'fails', containers };
+  const state = containers.length > 0 ? 'fails' : obstacle === undefined ? 'holds' : 'not-in-force';
+  return { state, containers, reason: obstacle, watchingSince, lastFailure };
+}
+
+/** What was reread over ten minutes ago no longer counts as lost, or a trickle would add up to a failure. */
+function significantLoss(
+  { pod, container, rereads }: WatchedContainer,
+  nowMs: number,
+): ProtectionLoss | undefined {
+  const rereadBytes = recentRereadBytes(rereads, 'within-request', nowMs);
+  if (rereadBytes < LEAST_REREAD_BYTES) return undefined;
+  const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs);
+  const { percentOfRequest, minBytes, maxBytes } = FAILING_LOSS;
+  const shareBytes = (coveringRequestBytes(pod, container) * percentOfRequest) / 100n;
+  if (lostBytes < greatest(minBytes, least(shareBytes, maxBytes))) return undefined;
+  return {
+    pod: podName(pod),
+    container: container.name,
+    rereadBytes: Number(rereadBytes),
+    lostBytes: Number(lostBytes),
+  };
 }

@@ -8,6 +8,8 @@ import { qosClassInForce } from '../pods/qos-class.ts';
 import { heldBytes, riseBetween } from './samples.ts';
 
 const MOVED_BYTES = 2n * MIB;
+/** Rereads are dated by their sample. If a trickle were sampled rarely, it would look like a burst. */
+const REREAD_BYTES = MIB / 4n;
 const STALLED_US = 10_000n;
 
 /** The maximum age of a sample, by what kubepods has done since it was taken. */
@@ -48,7 +50,7 @@ export function nextActivity(
     now.currentBytes - before.currentBytes,
     heldBytes(now) - heldBytes(before),
   ];
-  if (!hasStruggled && !changes.some(hasMoved)) return activity;
+  if (!hasStruggled && refaultedBytes < REREAD_BYTES && !changes.some(hasMoved)) return activity;
   return {
     movedAtMs: atMs,
     activatedAtMs: activatedBytes >= MOVED_BYTES ? atMs : activity.activatedAtMs,

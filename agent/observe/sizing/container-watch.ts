@@ -1,4 +1,6 @@
-import { nextRereads, wasReclaimed, withoutCause } from '#agent/decide/rereads/cause.ts';
+import { turnoverBetween, wasReclaimed } from '#agent/decide/rereads/cause.ts';
+import { nextRereads, onlyTotals } from '#agent/decide/rereads/ledger.ts';
+import { protectionTerms } from '#agent/decide/rereads/outcome.ts';
 import { heldBytes, nextMinute } from '#agent/decide/sizing/samples.ts';
 import {
   hasMoved,
@@ -14,10 +16,12 @@ import type { LimitEvents, PodSample } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
+import type { MemoryQosPolicy } from '#config/policy.ts';
 import {
   firstReading,
   type PlacedContainer,
   placedContainers,
+  readContainerSample,
   readCurrentBytes,
   readInheritedBytes,
   readLimitHits,
@@ -41,6 +45,8 @@ interface Entry {
   checkedAtMs: number;
   /** Whether a check was left out since the last one. */
   wasSkipped: boolean;
+  /** Its request or its protection has changed since its last sample. */
+  hasNewTerms?: boolean;
 }
 
 interface Scan {
@@ -67,9 +73,7 @@ export class ContainerWatch {
   #scannedAtMs = -Infinity;
   #sweptAtMs = -Infinity;
   #viewedUntilMs = -Infinity;
-  #isEnforced = false;
-  /** Samples from before this time belong to an earlier mode. */
-  #modeChangedAtMs = -Infinity;
+  #enforced: MemoryQosPolicy | undefined;
   /** The last reading for any of a pod's containers, so that one of them is not later blamed for the old events of another. */
   readonly #podEvents = new WeakMap<Pod, LimitEvents>();
 
@@ -86,12 +90,12 @@ export class ContainerWatch {
     this.#viewedUntilMs = atMs + MINUTE_MS;
   }
 
-  /** Says whether the agent's values are enforced. After a change, rereads have no cause until the next reclaim. */
-  noteMode(isEnforced: boolean, atMs: number): void {
-    if (isEnforced === this.#isEnforced) return;
-    this.#isEnforced = isEnforced;
-    this.#modeChangedAtMs = atMs;
-    // The next update samples every container, whether or not kubepods has moved.
+  /** Sets the policy whose values the agent writes; undefined if it writes none. */
+  noteEnforced(policy: MemoryQosPolicy | undefined): void {
+    if (policy === this.#enforced) return;
+    this.#enforced = policy;
+    for (const entry of this.#entries.values()) this.#checkTerms(entry);
+    // The next update takes those samples, whether or not kubepods has moved.
     this.#kubepods = undefined;
     this.#scannedAtMs = -Infinity;
   }
@@ -109,7 +113,7 @@ export class ContainerWatch {
     this.#sweep({
       node,
       atMs,
-      outdatedBeforeMs: Math.max(outdatedBeforeMs(this.#activity, atMs), this.#modeChangedAtMs),
+      outdatedBeforeMs: outdatedBeforeMs(this.#activity, atMs),
       checksAll: hasJumped || isViewed || !isFarFromThresholds,
       isViewed,
     });
@@ -137,9 +141,18 @@ export class ContainerWatch {
     for (const [key, entry] of this.#entries) {
       const placed = this.#listed.get(key);
       if (placed === undefined) this.#end(entry, atMs);
-      else if (placed.pod !== entry.watched.pod)
+      else if (placed.pod !== entry.watched.pod) {
         this.#set(entry, { ...entry.watched, pod: placed.pod, container: placed.container });
+        this.#checkTerms(entry);
+      }
     }
+  }
+
+  /** A change calls for a sample at once, so that earlier and later reclaim are each judged by the terms of their time. */
+  #checkTerms(entry: Entry): void {
+    const { terms } = entry.watched;
+    const { requestBytes, isProtected } = protectionTerms(entry.watched, this.#enforced);
+    entry.hasNewTerms = requestBytes !== terms?.requestBytes || isProtected !== terms.isProtected;
   }
 
   #sweep(scan: Scan): void {
@@ -163,7 +176,8 @@ export class ContainerWatch {
       const first = this.#entries.has(key) ? undefined : firstReading(node, placed, atMs);
       if (first === undefined) return;
       const podSample = this.#podSample(node, first, true);
-      const watched = { ...first, podSample, isNew: this.#sweptAtMs > -Infinity };
+      const terms = protectionTerms(first, this.#enforced);
+      const watched = { ...first, podSample, terms, isNew: this.#sweptAtMs > -Infinity };
       const sampling = nextSampling(undefined, watched);
       this.#entries.set(key, { watched, sampling, checkedAtMs: atMs, wasSkipped: false });
       this.#all = undefined;
@@ -173,7 +187,10 @@ export class ContainerWatch {
   #follow(entry: Entry, scan: Scan): void {
     const { watched, sampling, checkedAtMs } = entry;
     const { atMs } = scan;
-    const isFresh = watched.endedAtMs === undefined && watched.latest.atMs >= scan.outdatedBeforeMs;
+    const isFresh =
+      watched.endedAtMs === undefined &&
+      entry.hasNewTerms !== true &&
+      watched.latest.atMs >= scan.outdatedBeforeMs;
     if (isFresh && checkedAtMs >= this.#activity.movedAtMs) return;
     if (isFresh && !scan.checksAll && atMs > sampling.closelyUntilMs && atMs - checkedAtMs < RARE_CHECK_MS) {
       entry.wasSkipped = true;
@@ -191,18 +208,24 @@ export class ContainerWatch {
       return;
     }
     entry.sampling = nextSampling(entry.sampling, next);
+    entry.hasNewTerms = false;
     this.#set(entry, this.#withRereads(node, entry.watched, next));
   }
 
   #withRereads(node: SampledNode, before: WatchedContainer, next: WatchedContainer): WatchedContainer {
-    const isFirstOfMode = before.latest.atMs < this.#modeChangedAtMs;
+    const terms = protectionTerms(next, this.#enforced);
+    // Protection is not to blame for what a container lost before it was protected.
+    const isNewlyProtected = terms.isProtected && before.terms?.isProtected !== true;
     const podSample = this.#podSample(
       node,
       before,
-      isFirstOfMode || wasReclaimed(before.latest, next.latest),
+      isNewlyProtected || wasReclaimed(before.latest, next.latest),
     );
-    const after = { ...next, podSample };
-    return { ...after, rereads: isFirstOfMode ? withoutCause(before.rereads) : nextRereads(before, after) };
+    const after = { ...next, podSample, terms };
+    const rereads = isNewlyProtected
+      ? onlyTotals(before.rereads)
+      : nextRereads(before.rereads, turnoverBetween(before, after));
+    return { ...after, rereads };
   }
 
   /** The pod's events only explain a reclaim, so they are not read for most samples. */
@@ -233,15 +256,16 @@ function needsSample({ watched, sampling, wasSkipped }: Entry, { node, isViewed 
   return wasSkipped && hasMoved((readPeakBytes(node, cgroup) ?? 0n) - peakBytes);
 }
 
-/** undefined if its cgroup is gone. */
+/** undefined if its cgroup is gone, or cannot be read. */
 function sampled(
   node: SampledNode,
   { watched, wasSkipped }: Entry,
   atMs: number,
 ): WatchedContainer | undefined {
   const { pod, container, cgroup, minute, isNew, inheritedBytes = 0n } = watched;
-  const latest = readSample(node, cgroup, atMs);
-  if (latest === undefined) return undefined;
+  const latest = readContainerSample(node, cgroup, atMs);
+  // A memory.stat that has lost its counters was cut short.
+  if (latest === undefined || (latest.lacksCounters && !watched.latest.lacksCounters)) return undefined;
   const peakBytes = readPeakBytes(node, cgroup);
   const hasPeaked = wasSkipped && peakBytes !== undefined && peakBytes > (watched.peakBytes ?? peakBytes);
   return {

@@ -8,7 +8,7 @@ import { parseCacheUse } from '#cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { flatKeyedValue, parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
-import { childCgroups } from '#cgroup/tree/placement.ts';
+import { childCgroups, processCgroup } from '#cgroup/tree/placement.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 
 /** Where containers are read. */
@@ -54,7 +54,7 @@ export function firstReading(
   atMs: number,
 ): WatchedContainer | undefined {
   for (const cgroup of cgroups) {
-    const latest = readSample(node, cgroup, atMs);
+    const latest = readContainerSample(node, cgroup, atMs);
     if (latest === undefined || latest.currentBytes === 0n) continue;
     const [peakBytes, inheritedBytes] = [readPeakBytes(node, cgroup), readInheritedBytes(node, cgroup)];
     return { pod, container, cgroup, latest, minute: [latest], peakBytes, inheritedBytes };
@@ -66,16 +66,34 @@ export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint 
   return parseCounter(textOf(tree, `${cgroup}/memory.current`));
 }
 
-/** How often it has reached memory.high or memory.max. */
+/** How often a container has reached its own memory.high or memory.max. */
 export function readLimitHits({ tree }: SampledNode, cgroup: string): bigint {
-  const events = textOf(tree, `${cgroup}/memory.events`);
-  return (flatKeyedValue(events, 'high') ?? 0n) + (flatKeyedValue(events, 'max') ?? 0n);
+  const { highEvents = 0n, maxEvents = 0n } = readOwnEvents(tree, cgroup);
+  return highEvents + maxEvents;
+}
+
+/**
+ * The events at a container's own limits, which crun sets on a child of its cgroup. memory.events would include the limits of
+ * cgroups that the container has created, as Docker or systemd in a pod does. It is used only before Linux 5.2, which has no other.
+ */
+function readOwnEvents(tree: FileTree, cgroup: string): LimitEvents {
+  const own = [...new Set([cgroup, processCgroup(tree, cgroup)])]
+    .map((directory) => textOf(tree, `${directory}/memory.events.local`))
+    .filter((text) => text !== '');
+  return limitEventsIn(own.length > 0 ? own : [textOf(tree, `${cgroup}/memory.events`)]);
 }
 
 /** How often the pod of this container's cgroup has reached its own memory.high and memory.max. */
 export function readPodEvents({ tree }: SampledNode, cgroup: string): LimitEvents {
-  const events = textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`);
-  return { highEvents: flatKeyedValue(events, 'high'), maxEvents: flatKeyedValue(events, 'max') };
+  return limitEventsIn([textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`)]);
+}
+
+function limitEventsIn(texts: readonly string[]): LimitEvents {
+  const total = (key: string): bigint | undefined => {
+    const counts = texts.flatMap((text) => flatKeyedValue(text, key) ?? []);
+    return counts.length === 0 ? undefined : counts.reduce((sum, count) => sum + count);
+  };
+  return { highEvents: total('high'), maxEvents: total('max') };
 }
 
 /** The pod's usage without huge pages; undefined unless the container relies on a pod-level request. */
@@ -110,6 +128,17 @@ export function readInheritedBytes(node: SampledNode, cgroup: string): bigint {
   return greatest(podBytes - ofChildren.reduce((sum, bytes) => sum + bytes, 0n), 0n);
 }
 
+/** `readSample`, without the events of cgroups that are nested inside the container. */
+export function readContainerSample(
+  node: SampledNode,
+  cgroup: string,
+  atMs: number,
+): ContainerSample | undefined {
+  const sample = readSample(node, cgroup, atMs);
+  const hasEvents = (sample?.highEvents ?? 0n) + (sample?.maxEvents ?? 0n) > 0n;
+  return sample && hasEvents ? { ...sample, ...readOwnEvents(node.tree, cgroup) } : sample;
+}
+
 /** undefined if the cgroup is gone, or its statistics cannot be read. */
 export function readSample(
   { tree, pageSizeBytes }: SampledNode,
@@ -128,6 +157,7 @@ export function readSample(
   return {
     atMs,
     ...cache,
+    ...(!(/^pgsteal /m.test(stat) && /^workingset_refault(_file)? /m.test(stat)) && { lacksCounters: true }),
     activeCacheBytes: activeBytes,
     anonBytes: anonBytes - lazyBytes,
     lockedBytes,

@@ -29,6 +29,7 @@ function fieldsOf(event: AgentEvent): object {
     case 'oom-kill':
       return oomFields(event);
     case 'keep-free':
+    case 'protection-failed':
     case 'reclaim':
     case 'ladder':
     case 'stuck':

@@ -15,6 +15,7 @@ import {
 import type { EvictionOrder, FreezeReport, Kill } from '#agent/model/eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { protectionText } from '#agent/text/rereads.ts';
 import { roomTaintText } from '#agent/text/room-taint.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { IMAGES_FIRST } from '#agent/text/verdict.ts';
@@ -70,6 +71,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return { level: 'warning', text: oomText(event) };
     case 'keep-free':
       return keepFreeLine(event, mode);
+    case 'protection-failed':
+      return protectionLine(event);
     case 'reclaim':
       return reclaimLine(event);
     case 'ladder':
@@ -104,6 +107,11 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
 
 function forecastLine(event: EventOf<'forecast'>): Line {
   return { level: event.over ? 'notice' : 'warning', text: noticeText(event) };
+}
+
+function protectionLine(event: EventOf<'protection-failed'>): Line {
+  const text = protectionText({ state: 'fails', containers: [event], reason: event.reason });
+  return { level: 'warning', text: `protection ${text}` };
 }
 
 function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>, mode: AgentMode): Line {

@@ -1,12 +1,13 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import { isProtected } from '#agent/decide/rereads/outcome.ts';
 import { lastMinute } from '#agent/decide/sizing/samples.ts';
-import { REREAD_CAUSES } from '#agent/model/rereads.ts';
+import { type ProtectionOutcome, REREAD_CAUSES } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { visible } from '#agent/text/visible.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { labelText } from './label-text.ts';
-import type { MetricSet, Value } from './metric-set.ts';
+import type { MetricSet, Series, Value } from './metric-set.ts';
 
 /** More than a node of 110 pods with a sidecar each. */
 const MAX_CONTAINERS = 250;
@@ -16,6 +17,7 @@ const LABELS = ['namespace', 'pod', 'container'];
 type ContainerText = (
   containers: readonly WatchedContainer[],
   enforced: MemoryQosPolicy | undefined,
+  outcome: ProtectionOutcome | undefined,
   nowMs: number | undefined,
 ) => Promise<string>;
 
@@ -26,6 +28,7 @@ type ContainerText = (
 export function containerMetrics(metrics: MetricSet): ContainerText {
   let ranked: ReturnType<typeof worstFirst> | undefined;
   let policy: MemoryQosPolicy | undefined;
+  let failing: readonly string[] | undefined;
   const shown = () => (ranked ?? []).slice(0, MAX_CONTAINERS);
   const counter = (name: string, help: string, read: (sample: ContainerSample) => Value): void => {
     metrics.scraped(name, help, LABELS, () => shown().map(({ key, watched }) => [key, read(watched.latest)]));
@@ -42,14 +45,9 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   );
   metrics.scraped(
     'nodeqos_container_memory_reread_bytes_total',
-    'Page cache that a container read back, by what had last taken its cache, in bytes; no series for a cause without rereads.',
+    'Page cache that a container read back, by the cause of the reclaim that had taken it, in bytes; no series for a cause without rereads.',
     [...LABELS, 'cause'],
-    () =>
-      shown().flatMap(({ key, watched: { rereads } }) =>
-        rereads === undefined
-          ? []
-          : REREAD_CAUSES.map((cause) => [`${key},${labelText({ cause })}`, rereads.bytes[cause]]),
-      ),
+    () => shown().flatMap(rereadSeries),
   );
   metrics.scraped(
     'nodeqos_container_memory_protected',
@@ -59,6 +57,12 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
       shown()
         .filter(({ watched }) => watched.rereads?.bytes['within-request'] !== undefined)
         .map(({ key, watched }) => [key, Number(isProtected(watched, policy))]),
+  );
+  metrics.scraped(
+    'nodeqos_container_memory_protection_failing',
+    'Whether a protected container has lost page cache within its request and has reread some of it in the last ten minutes.',
+    LABELS,
+    () => failureSeries(ranked ?? [], policy, failing),
   );
   counter(
     'nodeqos_container_memory_throttles_total',
@@ -74,19 +78,52 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
 
   // These are most of the series, and on a node at rest none changes between two scrapes.
   let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
-  return async (containers, enforced, nowMs) => {
+  return async (containers, enforced, outcome, nowMs) => {
     if (nowMs === undefined) return await metrics.text();
+    const failingNow = failingNames(outcome);
     if (
       last?.containers.length !== containers.length ||
       enforced !== policy ||
+      failingNow?.join() !== failing?.join() ||
       containers.some((one, at) => one !== last?.containers[at])
     ) {
       ranked = worstFirst(containers, nowMs);
       policy = enforced;
+      failing = failingNow;
       last = { containers, text: await metrics.text() };
     }
     return last.text;
   };
+}
+
+function rereadSeries({
+  key,
+  watched: { rereads },
+}: ReturnType<typeof worstFirst>[number]): readonly Series[] {
+  return rereads === undefined
+    ? []
+    : REREAD_CAUSES.map((cause) => [`${key},${labelText({ cause })}`, rereads.bytes[cause]]);
+}
+
+/** Each as `namespace/pod/container`; undefined if the verdict is unknown. */
+function failingNames(outcome: ProtectionOutcome | undefined): readonly string[] | undefined {
+  if (outcome?.state === 'unknown') return undefined;
+  return outcome?.containers.map(({ pod, container }) => `${pod}/${container}`);
+}
+
+/** A failing container has a series even if it is not among those that suffer most. There are none while the verdict is unknown. */
+function failureSeries(
+  ranked: ReturnType<typeof worstFirst>,
+  enforced: MemoryQosPolicy | undefined,
+  failing: readonly string[] | undefined,
+): readonly Series[] {
+  if (failing === undefined) return [];
+  const names = new Set(failing.slice(0, MAX_CONTAINERS));
+  return ranked.flatMap(({ key, watched }, index): readonly Series[] => {
+    const name = `${podName(watched.pod)}/${watched.container.name}`;
+    const isShown = index < MAX_CONTAINERS || names.has(name);
+    return isShown && isProtected(watched, enforced) ? [[key, Number(failing.includes(name))]] : [];
+  });
 }
 
 function worstFirst(containers: readonly WatchedContainer[], nowMs: number) {

@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
-import type { ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
+import { enforcedPolicy, type ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
+import { PROTECTION_STATES, type ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { ContainerHistory, WatchedContainer } from '#agent/model/sizing.ts';
 import type { EventSink } from '#agent/ports.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -20,7 +21,7 @@ export interface Metrics extends EventSink {
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
-  readonly protection?: () => ProtectionSettings;
+  readonly protection?: () => ProtectionSettings & { readonly outcome: ProtectionOutcome };
   /** In bytes, by top-level cgroup. */
   readonly serviceRefaults?: () => ReadonlyMap<string, bigint | undefined>;
   readonly profile?: () => string;
@@ -54,6 +55,13 @@ export async function createMetrics(
     ['cgroup'],
     () => Array.from(serviceRefaults?.() ?? [], ([cgroup, bytes]) => [{ cgroup: visible(cgroup) }, bytes]),
   );
+  let outcome: ProtectionOutcome | undefined;
+  metrics.scraped(
+    'nodeqos_protection_verdict',
+    'The verdict on protection, as nodeqos status gives it; 1 for the present state, 0 for the others.',
+    ['state'],
+    () => PROTECTION_STATES.map((state) => [{ state }, outcome && Number(state === outcome.state)]),
+  );
   const showSizes = sizeMetrics(metrics);
   const sampleProcess = processMetrics(metrics);
   const containerText = containerMetrics(new MetricSet());
@@ -64,9 +72,10 @@ export async function createMetrics(
     text: async () => {
       sampleProcess(stats());
       showSizes(workloads?.());
-      const { mode, policy } = protection?.() ?? {};
-      const enforced = mode === 'enforce' ? policy : undefined;
-      return `${await metrics.text()}\n${await containerText(containers(), enforced, metrics.lastTick?.atMs)}`;
+      const present = metrics.lastTick && protection?.();
+      outcome = present?.outcome;
+      const enforced = present && enforcedPolicy(present);
+      return `${await metrics.text()}\n${await containerText(containers(), enforced, outcome, metrics.lastTick?.atMs)}`;
     },
     contentType: metrics.registry.contentType,
   };

@@ -6,6 +6,7 @@ import {
 } from '#agent/decide/memory-qos/keep-free/standing.ts';
 import { likelyResetter } from '#agent/decide/memory-qos/likely-writer.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
+import type { TreeObstacles } from '#agent/decide/rereads/obstacle.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
@@ -45,7 +46,7 @@ import { LimitCache } from './limit-cache.ts';
 import { PostponedSums } from './postponed-sums.ts';
 import { Recalls } from './recalls.ts';
 import { RemovedOverrides } from './removed-overrides.ts';
-import { Shortfalls, shortfallText } from './shortfalls.ts';
+import { Shortfalls, shortfallText, unwrittenText } from './shortfalls.ts';
 import {
   DryRunWrites,
   driftEvent,
@@ -56,7 +57,7 @@ import {
 } from './write-events.ts';
 
 /** The desired values for a pod list, and whether the list is complete. */
-export interface Desired extends PodSizes {
+export interface Desired extends PodSizes, Pick<TreeObstacles, 'ancestors'> {
   readonly values: readonly DesiredValue[];
   /** The values that are left as they are, since they depend on an unknown request. They are not among `values`. */
   readonly left?: readonly DesiredValue[];
@@ -124,6 +125,7 @@ export class MemoryQosReconciler {
   #desired: CachedDesired | undefined;
   #differences: Differences | undefined;
   #protection = NO_PROTECTION;
+  #unwritten: string | undefined;
   readonly #totals = new WriteTotals();
   readonly #removed = new RemovedOverrides();
   #hasStartedWrites = false;
@@ -166,6 +168,11 @@ export class MemoryQosReconciler {
   /** Which protection was in the files at the last reconciliation. */
   get protection(): StandingProtection {
     return this.#protection;
+  }
+
+  /** What kept the pods' protection from being in force at the last reconciliation. */
+  get obstacles(): TreeObstacles {
+    return { unwritten: this.#unwritten, ancestors: this.#desired?.ancestors };
   }
 
   /** Reconciles all managed files once. Resolves once the writes have been started. */
@@ -397,6 +404,7 @@ export class MemoryQosReconciler {
       drift: this.#drift,
       paused,
     };
+    this.#unwritten = unwrittenText(this.#shortfalls.all, obstacles, atMs);
     await this.#deps.reporter.reportFailure('protection', overdue[0] && shortfallText(overdue[0], obstacles));
     return overdue.length;
   }

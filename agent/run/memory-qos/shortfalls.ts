@@ -45,9 +45,14 @@ export class Shortfalls {
     }
   }
 
+  /** Parents first. */
+  get all(): readonly Shortfall[] {
+    return [...this.#open.values()];
+  }
+
   /** The shortfalls that have lasted for a minute, parents first. */
   overdue(atMs: number): readonly Shortfall[] {
-    return [...this.#open.values()].filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
+    return this.all.filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
   }
 }
 
@@ -62,18 +67,43 @@ interface Obstacles {
 
 /** The failure message for protection that has stayed too low. It has no amounts, because every change of the text is logged. */
 export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
-  const { file, cgroup, namespace, pod } = entry;
-  const name = pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`;
-  return `not in force for over a minute, beginning with ${file} of ${name}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
+  return `not in force for over a minute, beginning with ${fileName(entry)}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
 }
 
-function causeOf(key: string, { lacksAccess, backoff, drift, paused }: Obstacles): string {
+/**
+ * Which value keeps the protection from being in force, and why. Values rise and pods start all the time, so a write that is merely
+ * waiting counts only if it is overdue, or if kubepods has no protection at all.
+ */
+export function unwrittenText(
+  shortfalls: readonly Shortfall[],
+  obstacles: Obstacles,
+  atMs: number,
+): string | undefined {
+  const first = shortfalls.find(({ entry, key, sinceMs }) => {
+    if (atMs - sinceMs >= GRACE_MS || blockerOf(key, obstacles) !== undefined) return true;
+    return entry.current === '0' && (entry.level === 'node' || obstacles.drift.histories.has(key));
+  });
+  return (
+    first && `${fileName(first.entry)} is below its planned value, because ${causeOf(first.key, obstacles)}`
+  );
+}
+
+function fileName({ file, cgroup, namespace, pod }: PlanEntry): string {
+  return `${file} of ${pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`}`;
+}
+
+function blockerOf(key: string, { lacksAccess, backoff, paused }: Obstacles): string | undefined {
   if (lacksAccess) return 'the lock, the journal or a writable cgroup mount is not available';
   if (paused.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
-  if (backoff.blocker !== undefined || backoff.targets.has(key)) return 'it cannot be written';
-  return drift.histories.has(key)
-    ? 'another writer undoes every repair at once'
-    : 'its write is still waiting';
+  return backoff.blocker !== undefined || backoff.targets.has(key) ? 'it cannot be written' : undefined;
+}
+
+function causeOf(key: string, obstacles: Obstacles): string {
+  const isUndone = obstacles.drift.histories.has(key);
+  return (
+    blockerOf(key, obstacles) ??
+    (isUndone ? 'another writer undoes every repair at once' : 'its write is still waiting')
+  );
 }
 
 /** An unknown value is not below anything. */

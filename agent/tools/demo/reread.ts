@@ -15,6 +15,8 @@ import type { SimulatedKernel } from './simulated-kernel.ts';
 
 const STEP_MS = 500;
 const BYTES_PER_STEP = 10n * MIB;
+/** The agent takes a sample well within this many steps. */
+const STEPS_PER_SAMPLE = 40n;
 
 export interface Rereader {
   /** `namespace/pod/container`. */
@@ -22,6 +24,8 @@ export interface Rereader {
   readonly cause: RereadCause;
   /** The usage at which that cause takes page cache. */
   readonly usedBytes: bigint;
+  /** What it loses and rereads in each step. */
+  readonly stepBytes: bigint;
 }
 
 /** Parses `NAME=CAUSE,...`. Throws Failure: 64 for its form, 65 for a container that cannot have that cause. */
@@ -41,7 +45,11 @@ export function rereadersOf(
     const container = containerNamed(name, node, '--reread');
     const usedBytes = usageFor(cause, container, node, kernel);
     if (typeof usedBytes === 'string') throw new Failure(EXIT.badData, `--reread ${entry}: ${usedBytes}`);
-    return { container, cause, usedBytes: wholePages(usedBytes) };
+    // A loss counts as within the request only up to the gap between the usage and 90% of that request.
+    const gapBytes = (requestOf(container, node) * 9n) / 10n - usedBytes;
+    const fittingBytes = greatest(wholePages(gapBytes / STEPS_PER_SAMPLE), PAGE_BYTES);
+    const stepBytes = cause === 'within-request' ? least(fittingBytes, BYTES_PER_STEP) : BYTES_PER_STEP;
+    return { container, cause, usedBytes: wholePages(usedBytes), stepBytes };
   });
 }
 
@@ -83,8 +91,8 @@ export async function rereadUntilStopped(
   clock: Pick<Clock, 'sleep'>,
 ): Promise<void> {
   const before = new Map(rereaders.map(({ container }) => [container, kernel.usageOf(container)]));
-  const rate = humanBytes((BYTES_PER_STEP * 1000n) / BigInt(STEP_MS));
-  for (const { container, cause, usedBytes } of rereaders) {
+  for (const { container, cause, usedBytes, stepBytes } of rereaders) {
+    const rate = humanBytes((stepBytes * 1000n) / BigInt(STEP_MS));
     kernel.setUsage(container, resized(kernel.usageOf(container), usedBytes));
     io.out(
       `${visible(container)} uses ${humanBytes(usedBytes)}, and rereads ${rate} a second (${cause}) until you stop this.\n`,
@@ -92,8 +100,8 @@ export async function rereadUntilStopped(
   }
   while (!io.signal.aborted) {
     kernel.removeKilledPods();
-    for (const { container, cause } of rereaders)
-      kernel.setUsage(container, addUsage(kernel.usageOf(container), stepOf(cause)));
+    for (const { container, cause, stepBytes } of rereaders)
+      kernel.setUsage(container, addUsage(kernel.usageOf(container), stepOf(cause, stepBytes)));
     await clock.sleep(STEP_MS, io.signal);
   }
   for (const [container, usage] of before)
@@ -113,8 +121,8 @@ function resized({ anonBytes, reclaims }: MemoryUsage, currentBytes: bigint): Me
   };
 }
 
-function stepOf(cause: RereadCause): MemoryUsage {
+function stepOf(cause: RereadCause, bytes: bigint): MemoryUsage {
   const events = (wanted: RereadCause): bigint => (cause === wanted ? 1n : 0n);
-  const pages = BYTES_PER_STEP / PAGE_BYTES;
+  const pages = bytes / PAGE_BYTES;
   return { ...NO_USAGE, reclaims: { pages, highEvents: events('throttled'), maxEvents: events('limit') } };
 }

@@ -110,15 +110,16 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
   node.edit(`${cgroup}/memory.stat`, (text) =>
     text.replace(/(?<=^workingset_refault_file )\d+/m, `${(70 * MI) / 4096}`),
   );
-  node.edit('sys/fs/cgroup/kubepods/burstable/podpipeline/c1/memory.events', (text) =>
-    text.replace('high 0', 'high 31'),
-  );
+  for (const file of ['memory.events', 'memory.events.local'])
+    node.edit(`sys/fs/cgroup/kubepods/burstable/podpipeline/c1/${file}`, (text) =>
+      text.replace('high 0', 'high 31'),
+    );
   const status = (await ask('status')).replaceAll('\n  ', ' ');
   expect(status.split('\n').slice(1, 9)).toEqual([
     `Memory QoS: reservation policy ${THROTTLING_SETUP.reservationPolicy}, throttling factor 0.8, protection safe`,
     expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
     expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
-    'Protection: holds, since no protected container has lately reread within its request',
+    expect.stringMatching(/^Protection: holds; no failures since the agent started watching at .* UTC$/),
     expect.stringMatching(/^Kept free: up to 491.5Mi above the kernel's watermarks/),
     expect.stringMatching(/^Throttled most: default\/pipeline \(c1\) 31 times[^;]*$/),
     expect.stringMatching(/^Reread most: default\/ledger \(c0\) 70Mi[^;]*$/),

@@ -14,16 +14,22 @@ it('status and doctor say that protection holds until a protected container rere
   node.turnOver({ mail: { reclaimedMib: 90, rereadMib: 80, meets: 'max' } });
   await node.untilCounted(80);
   expect(await node.ask('status')).toMatch(
-    /Protection: holds, .* Reread most: default\/mail \(app\) 80Mi[^;]* \(reclaimed at its limit\)/,
+    /Protection: holds; no failures since the agent started watching at \S+ \S+ UTC .* Reread most: default\/mail \(app\) 80Mi[^;]* \(reclaimed at its limit\)/,
   );
-  expect(await node.ask('doctor')).toContain('yes Protection (memory.min, low) holds, since');
+  expect(await node.ask('doctor')).toContain('yes Protection (memory.min, low) holds; no failures');
 
-  node.turnOver({ wiki: { reclaimedMib: 50, rereadMib: 45 } });
+  node.turnOver({ wiki: { reclaimedMib: 75, rereadMib: 45 } });
   await node.untilCounted(125);
   const verdict =
-    'does not hold, since protected containers have lately reread within their requests: default/wiki (app) 45Mi';
+    'does not hold; page cache was reclaimed within a request: default/wiki (app) lost 75Mi and reread 45Mi';
   expect(await node.ask('status')).toContain(`Protection: ${verdict} `);
   expect(await node.ask('doctor')).toContain(`no Protection (memory.min, low) ${verdict};`);
+
+  await node.agent.says(/protection does not hold; .*default\/wiki \(app\) lost 75Mi/);
+  const failures = (): readonly string[] =>
+    node.files.read('var/lib/nodeqos/audit.jsonl').match(/"kind":"protection-failed".*/g) ?? [];
+  await node.agent.until(() => failures().length > 0, 'the audit record');
+  expect(failures()).toEqual([expect.stringContaining('"pod":"default/wiki","container":"app"')]);
 
   await node.agent.kill();
   const { stdout } = await node.files.run('status');
@@ -33,10 +39,10 @@ it('status and doctor say that protection holds until a protected container rere
 it('a dry run without a factor passes doctor, which names the containers that enforcing would help', async () => {
   const settings = { memoryQos: { reservationPolicy: 'Soft', protection: 'safe' } };
   const node = await RereadingNode.start({ mode: 'dry-run', pods: PODS, settings });
-  node.turnOver({ wiki: { reclaimedMib: 50, rereadMib: 45 } });
+  node.turnOver({ wiki: { reclaimedMib: 75, rereadMib: 45 } });
   await node.untilCounted(45);
   expect(await node.ask('doctor')).toMatch(
-    /yes Protection \(memory.min, low\) not enforced in dry-run; it would help [^:]*: default\/wiki \(app\) 45Mi /,
+    /yes Protection \(memory.min, low\) not enforced in dry-run; these containers would benefit: default\/wiki \(app\) lost 75Mi and reread 45Mi /,
   );
   await node.setMode('enforce');
   expect(await node.ask('status')).toContain('Protection: holds');
@@ -60,7 +66,7 @@ it('status and doctor say that free memory does not help a pod that is bound to 
 it("explain names each cause with its remedy, and its override ends the pod's throttling", async () => {
   const pods = { ...PODS, feed: ROOMY, tiles: { ...ROOMY, request: '310Mi' } };
   const node = await RereadingNode.start({ mode: 'enforce', pods });
-  const churn = { reclaimedMib: 30, rereadMib: 20 };
+  const churn = { reclaimedMib: 60, rereadMib: 20 };
   node.turnOver({
     wiki: churn,
     tiles: churn,

@@ -316,7 +316,12 @@ const NODE_STATUS = z.looseObject({
     protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),
     protection: fields({
       state: text,
-      containers: z.array(fields({ pod: text, container: text, rereadBytes: bytes })),
+      containers: z.array(
+        fields({ pod: text, container: text, rereadBytes: bytes, lostBytes: bytes.optional() }),
+      ),
+      reason: fields({ code: text, message: text }).optional(),
+      watchingSince: text.optional(),
+      lastFailure: fields({ pod: text, container: text, at: text }).optional(),
     }).optional(),
     keepFree: fields({
       keptBytes: bytes,

@@ -94,7 +94,8 @@ export class RereadingNode {
           this.#add(`${cgroup}/memory.stat`, 'workingset_refault_file', rereadMib * PAGES_PER_MIB);
         }
         if (meets === 'max') this.#add(`${dirname(leaf)}/memory.events.local`, 'max', 1);
-        if (meets === 'high') this.#add(`${leaf}/memory.events`, 'high', 1);
+        if (meets === 'high')
+          for (const file of ['events', 'events.local']) this.#add(`${leaf}/memory.${file}`, 'high', 1);
       }
     });
   }

@@ -148,7 +148,8 @@ export class WatchedNode {
       const text = use && (isPeak ? `${(this.#peaksMi.get(name) ?? 0) * MI}\n` : fileOf(use, file));
       return text === undefined ? { kind: 'missing' } : { kind: 'read', text };
     },
-  } as FileTree;
+    readDirectory: () => ({ kind: 'missing' }),
+  } as unknown as FileTree;
 
   #sum(): Use {
     const sum = { ...NO_USE };

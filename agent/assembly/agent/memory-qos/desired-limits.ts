@@ -92,6 +92,7 @@ class DesiredLimits {
       ...unlistedSums(unlisted?.message, policy.scheme, layout),
       ...(kubelet && kubeletSizes(qosPods, kubelet, this.#inputs)),
       warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(planned)],
+      ancestors: this.#told,
       followUsage: (nowMs, leftNow = {}) =>
         this.#step(plans, inputs, leftNow, nowMs) ? toWrite() : undefined,
       isOverdrawn: (spareBytes) => isOverdrawn(this.#plan.usage.mins?.node, spareBytes),

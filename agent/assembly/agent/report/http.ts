@@ -63,7 +63,7 @@ async function attachHttp(
   const { agent, reporter, containers, stateDirectory: stateDir } = daemon;
   const metrics = await createMetrics(VERSION, {
     containers: () => containers.all,
-    protection: () => daemon.protectionSettings,
+    protection: () => ({ ...daemon.protectionSettings, outcome: daemon.protection.outcome }),
     serviceRefaults: () => readServiceRefaults(daemon.env.root.cgroups, daemon.inputs.node),
     profile: () => daemon.inputs.settings.profile,
     workloads: () => daemon.history?.recent(allocatableBytesOf(daemon.inputs.node)),

@@ -95,21 +95,26 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
 }
 
 const OTHER_OBSTACLES =
-  'unless a check below warns, look for what protection cannot outrun: a pod that leaks, a flood of over 2 GiB/s, or an agent that is short of CPU';
+  'if no check below has a warning, look for a pod that is leaking memory, file I/O above 2 GiB/s, or an agent that is short of CPU';
 
-/** The node and the settings only show what stands in the way. Whether protection holds is up to the running agent to say. */
+/** An enforcing agent gives the verdict. Without one, the node and the settings only show what would stand in the way. */
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const outcome = facts.own.outcome?.protection;
   const hindered = hinderedProtection(facts, writes);
-  if (outcome?.state === 'fails') {
-    const lead = hindered?.because ?? OTHER_OBSTACLES;
-    return no(PROTECTION, `${protectionText(outcome)}; ${lead}`);
-  }
-  if (hindered !== undefined) return hindered;
-  if (outcome?.state === 'unknown') return partly(PROTECTION, protectionText(outcome));
-  return outcome === undefined || outcome.state === 'none'
-    ? yes(PROTECTION, 'the node supports it; an enforcing agent shows whether it holds')
-    : yes(PROTECTION, protectionText(outcome));
+  if (outcome === undefined || outcome.state === 'none')
+    return (
+      hindered ??
+      yes(PROTECTION, 'the node supports it; run the agent in enforce mode to see whether it holds')
+    );
+  const verdict = protectionText(outcome);
+  if (outcome.reason !== undefined) return no(PROTECTION, verdict);
+  if (outcome.state === 'fails') return no(PROTECTION, `${verdict}; ${hindered?.because ?? OTHER_OBSTACLES}`);
+  // An agent that says since when it has been watching has also checked that its values are in force.
+  if (outcome.watchingSince !== undefined)
+    return hindered?.works === 'partly'
+      ? partly(PROTECTION, `${verdict}; however, ${hindered.because}`)
+      : yes(PROTECTION, verdict);
+  return hindered ?? (outcome.state === 'unknown' ? partly : yes)(PROTECTION, verdict);
 }
 
 function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {

@@ -153,9 +153,9 @@ async function explainActive(
   const hasAgent = await hasEnforcingAgent(node);
   const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const isHypothetical = await areEvictionsHypothetical(node, policy);
-  const { rereads, agentMode } = await readPodRereads(pod, happened.strain, node, context.signal);
   const reclaimedFrom = await readPodReclaim(pod, node);
-  const present = { pod, cgroups: facts.cgroups, agentMode };
+  const { rereads, agentMode, protection } = await readPodRereads(pod, happened.strain, node, context.signal);
+  const present = { pod, cgroups: facts.cgroups, agentMode, protection };
   const past = {
     heading: 'What happened',
     sentences: [

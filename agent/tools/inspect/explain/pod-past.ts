@@ -63,7 +63,7 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
       textOf(sampled.tree, `${processCgroup(sampled.tree, cgroup)}/${file}`);
     const [highBytes, highEvents] = [
       parseCounter(text('memory.high')),
-      flatKeyedValue(text('memory.events'), 'high'),
+      flatKeyedValue(text('memory.events.local') || text('memory.events'), 'high'),
     ];
     return {
       container: container.name,

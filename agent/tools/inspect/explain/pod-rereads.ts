@@ -3,6 +3,7 @@ import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { ProtectionOutcome } from '#agent/model/rereads.ts';
 import { stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import type { LoadedNode } from '#agent/tools/shared/load-node.ts';
 import { addressInLock, findRunningAgent } from '#agent/tools/shared/running-agent.ts';
@@ -15,6 +16,7 @@ interface PodRereads {
   readonly rereads: readonly ContainerRereads[];
   /** Absent unless a running agent has answered. */
   readonly agentMode?: AgentMode;
+  readonly protection?: ProtectionOutcome;
 }
 
 /** Adds what the running agent knows to the kernel's counts. The agent is not asked about a pod that has reread nothing. */
@@ -27,7 +29,7 @@ export async function readPodRereads(
   const counted = strain
     .map(({ container, refaultedBytes = 0n }) => ({ container, totalBytes: refaultedBytes }))
     .filter(({ totalBytes }) => totalBytes >= LEAST_REREAD_BYTES);
-  const overview = counted.length === 0 ? undefined : await agentOverview(node, signal);
+  const { overview, protection } = counted.length === 0 ? {} : await askAgent(node, signal);
   const shown = overview?.pods.find((one) => podName(one) === podName(pod) && one.uid === (pod.uid ?? null));
   const rereads = counted.map((one) => {
     const ofAgent = shown?.containers?.find(({ name }) => name === one.container);
@@ -38,14 +40,18 @@ export async function readPodRereads(
       cause: ofAgent?.rereadCause,
     };
   });
-  return { rereads, agentMode: overview?.agent?.mode };
+  return { rereads, agentMode: overview?.agent?.mode, protection };
 }
 
-async function agentOverview(node: LoadedNode, signal: AbortSignal): Promise<NodeOverview | undefined> {
+async function askAgent(
+  node: LoadedNode,
+  signal: AbortSignal,
+): Promise<{ readonly overview?: NodeOverview; readonly protection?: ProtectionOutcome }> {
   const stateDirectory = stateDirectoryOf(node);
   const address = stateDirectory && addressInLock(stateDirectory);
-  if (stateDirectory === undefined || address === undefined) return undefined;
+  if (stateDirectory === undefined || address === undefined) return {};
   const found = await findRunningAgent(stateDirectory, address);
-  const answer = found.kind === 'answers' ? await fetchOverview(address, signal) : undefined;
-  return typeof answer === 'string' ? undefined : answer;
+  if (found.kind !== 'answers') return {};
+  const overview = await fetchOverview(address, signal);
+  return typeof overview === 'string' ? {} : { overview, protection: found.memory.protection };
 }

@@ -4,11 +4,18 @@ import { byId, h, show } from './dom.ts';
 const HEADLINES: Readonly<Record<PageMemoryQos['state'], readonly [text: string, tone: string]>> = {
   holds: ['Protection holds', 'ok'],
   fails: ['Protection does not hold', 'met'],
+  'not-in-force': ['Protection is not in force', 'near'],
   'dry-run': ['Dry run: nothing is enforced', ''],
   none: ['No container is protected', ''],
   off: ['Memory QoS is off', ''],
   unknown: ['Whether protection holds is not known', 'near'],
 };
+
+/** The headline, if the verdict is bad enough for the title of the tab. */
+export function protectionAlarm(memoryQos: PageMemoryQos | undefined): string | undefined {
+  const state = memoryQos?.state;
+  return state === 'fails' || state === 'not-in-force' ? HEADLINES[state][0] : undefined;
+}
 
 /** The setup in force and whether it holds. It leads the page, unless a threshold is near or met, or nothing is known of it. */
 export function showMemoryQos({ memoryQos, overview }: PageSnapshot): void {

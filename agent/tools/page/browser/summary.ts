@@ -7,6 +7,7 @@ import { assumptionsText } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
+import { protectionAlarm } from './memory-qos.ts';
 
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
 const CALM = 'No shortage';
@@ -18,10 +19,7 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
   const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
   const urgency = urgencyOf(overview);
-  showTitle(
-    memoryQos?.state === 'fails' && next.severity === 'ok' ? 'Protection does not hold' : urgency,
-    name,
-  );
+  showTitle((next.severity === 'ok' ? protectionAlarm(memoryQos) : undefined) ?? urgency, name);
   show('node', name);
   const modes =
     agent === null ? [] : [agent.mode, ...(agent.mode === 'enforce' ? [EVICTIONS[agent.evictions]] : [])];

@@ -120,6 +120,7 @@ beforeEach(async () => {
   workloads = undefined;
   metrics = await createMetrics('1.2.3', {
     stats: () => FIGURES,
+    protection: () => ({ mode: 'dry-run', outcome: { state: 'dry-run', containers: [] } }),
     workloads: () => workloads,
     serviceRefaults: () => serviceRefaults,
     containers: () => [

@@ -131,7 +131,8 @@ describe('explain begins with what happened', () => {
       action: 'no-room',
     });
     const cgroup = 'sys/fs/cgroup/kubepods/burstable/pododd/c';
-    node.edit(`${cgroup}/memory.events`, (text) => text.replace('high 0', 'high 7000'));
+    for (const file of ['memory.events', 'memory.events.local'])
+      node.edit(`${cgroup}/${file}`, (text) => text.replace('high 0', 'high 7000'));
     for (const file of ['memory.high', 'memory.current']) node.edit(`${cgroup}/${file}`, () => `${GI}\n`);
     expect((await sentences(node.ask('explain', 'odd'))).slice(0, 2)).toEqual([
       'Since it started, container app was throttled at memory.high 7000 times. It is at its memory.high of 1Gi now.',

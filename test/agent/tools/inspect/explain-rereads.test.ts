@@ -19,7 +19,7 @@ function explained(
   context: Partial<RereadContext> = {},
   labels = {},
 ): string {
-  const pod = { namespace: 'books', labels: new Map<string, string>(Object.entries(labels)) };
+  const pod = { namespace: 'books', name: 'pg-0', labels: new Map<string, string>(Object.entries(labels)) };
   const all = [{ container: 'pg', totalBytes: 90n * MIB, ...rereads }];
   return rereadLines(all, { pod, cgroups: VALUES, agentMode: 'enforce', ...context }).join(' ');
 }
@@ -47,6 +47,26 @@ describe("explain's remedy for rereads", () => {
     expect(text).toContain(scope);
     expect(text).toContain(`{namespaces: ["books"], labels: ${matching}, set: {memory-high: max}}`);
   });
+
+  const LOSS = { pod: 'books/pg-0', container: 'pg', rereadBytes: 90 << 20 };
+  it.each<[string, NonNullable<RereadContext['protection']>]>([
+    ['So its protection does not hold.', { state: 'fails', containers: [LOSS] }],
+    ['so its protection holds.', { state: 'fails', containers: [{ ...LOSS, container: 'exporter' }] }],
+    ['so its protection holds.', { state: 'holds', containers: [] }],
+    [
+      'Protection is not in force; it is unwritten.',
+      { state: 'not-in-force', containers: [], reason: { code: 'unwritten', message: 'it is unwritten' } },
+    ],
+  ])('within the request says "%s" if the verdict of the agent is %j', (sentence, protection) => {
+    expect(explained({ cause: 'within-request' }, { protection })).toContain(sentence);
+  });
+
+  it.each(['within-request', 'beyond-request'] as const)(
+    'of the cause %s allows for a shortage of kubepods alone',
+    (cause) => {
+      expect(explained({ cause }, { agentMode: 'dry-run' })).toContain('The node or kubepods ran short');
+    },
+  );
 
   it("by another writer's throttling is to enforce, if nodeqos plans no memory.high", () => {
     const cgroups = [entry('memory.high', '8192', 'max')];

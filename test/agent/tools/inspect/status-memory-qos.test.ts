@@ -52,7 +52,7 @@ it('status gives what is free beside the goal, and does not say that protection 
   const keepFree = { keptBytes: 96n << 20n, freeBytes: 3n << 20n };
   const protection = { state: 'unknown', containers: [] } as const;
   expect(memoryQosLines({ setup, protection, keepFree }, { pid: 3 }).slice(1)).toEqual([
-    'Protection: not known, since the agent cannot observe its node',
+    'Protection: unknown; the agent cannot observe its node',
     "Kept free: up to 96Mi above the kernel's watermarks; 3Mi are free now",
   ]);
 });

@@ -1,11 +1,12 @@
 // Why a pod rereads its files, and the one remedy for that cause.
 
+import { podName } from '#agent/decide/pods/pod.ts';
 import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { REREAD_CAUSES, type RereadCause } from '#agent/model/rereads.ts';
+import { type ProtectionOutcome, REREAD_CAUSES, type RereadCause } from '#agent/model/rereads.ts';
 import { humanBytes } from '#agent/text/human.ts';
-import { CAUSE_LABELS } from '#agent/text/rereads.ts';
+import { CAUSE_LABELS, protectionText } from '#agent/text/rereads.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { ExplainedCgroup } from './explain.ts';
@@ -21,10 +22,12 @@ export interface ContainerRereads {
 }
 
 export interface RereadContext {
-  readonly pod: Pick<Pod, 'namespace' | 'labels'>;
+  readonly pod: Pick<Pod, 'namespace' | 'name' | 'labels'>;
   readonly cgroups: readonly ExplainedCgroup[];
   /** Absent unless a running agent has answered. */
   readonly agentMode?: AgentMode;
+  /** That agent's verdict. */
+  readonly protection?: ProtectionOutcome;
 }
 
 /** Labels that name a workload. */
@@ -53,7 +56,7 @@ function causeSentences(rereads: ContainerRereads, context: RereadContext): read
     ];
   if (cause === undefined)
     return [
-      'The cause is not known: its cache was taken before the agent started, or before it last changed its mode.',
+      'The cause is not known: its cache was reclaimed before the agent started, before the container was protected, or over a day ago.',
     ];
   const earlier = REREAD_CAUSES.filter(
     (other) => other !== cause && (bytesByCause[other] ?? 0) >= LEAST_REREAD_BYTES,
@@ -74,14 +77,28 @@ function remedy(cause: RereadCause, container: string, context: RereadContext): 
     case 'throttled':
       return throttlingRemedy({ ...context, cgroups });
     case 'beyond-request':
-      return 'The node was short of memory, or memory was kept free, and only the request is protected. Raise its memory request until the files that it keeps reading fit.';
+      return 'The node or kubepods ran short of memory, or the agent kept memory free, and only the request is protected. Raise its memory request until the files that it keeps reading fit.';
     case 'within-request':
       if (!cgroups.some(({ file, desired }) => isProtectionFile(file) && desired !== '0'))
-        return 'The node was short of memory, and the settings do not protect this pod. Protect its request; the section Memory QoS says why it has no memory.low.';
+        return 'The node or kubepods ran short of memory, and the settings do not protect this pod. Protect its request; the section Memory QoS says why it has no memory.low.';
       return context.agentMode === 'dry-run'
-        ? 'The node was short of memory, and a dry run protects nothing. Set mode: enforce.'
-        : 'So its protection does not hold. Run nodeqos doctor, which looks for what stands in the way.';
+        ? 'The node or kubepods ran short of memory, and a dry run protects nothing. Set mode: enforce.'
+        : verdictSentences(container, context);
   }
+}
+
+/** The agent's verdict on a protected container that has lost page cache within its request. */
+function verdictSentences(container: string, { pod, protection }: RereadContext): string {
+  const seeDoctor = 'Run nodeqos doctor to see what stands in the way.';
+  if (protection === undefined) return seeDoctor;
+  const { state, containers, reason } = protection;
+  if (containers.some((one) => one.pod === podName(pod) && one.container === container))
+    return `So its protection does not hold${reason === undefined ? '' : `: ${reason.message}`}. ${seeDoctor}`;
+  if (reason !== undefined)
+    return `Protection is ${protectionText({ ...protection, state: 'not-in-force' })}. ${seeDoctor}`;
+  return state === 'unknown'
+    ? seeDoctor
+    : 'That loss was too small or too long ago to count as a failure, so its protection holds.';
 }
 
 /** What ends the throttling of these cgroups, by their present and planned values. */

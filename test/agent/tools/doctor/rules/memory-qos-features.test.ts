@@ -209,7 +209,12 @@ describe('the report of which Memory QoS features will work', () => {
       V1,
       'no: cgroup v2: a cgroup v1 host: the memory controller is on the v1 hierarchy, and no cgroup2 is mounted',
     ],
-    ['protection', 'protection', {}, 'yes: the node supports it; an enforcing agent shows whether it holds'],
+    [
+      'protection',
+      'protection',
+      {},
+      'yes: the node supports it; run the agent in enforce mode to see whether it holds',
+    ],
     [
       'protection that is not asked for',
       'protection',
@@ -247,7 +252,7 @@ describe('the report of which Memory QoS features will work', () => {
           ],
         },
       },
-      'yes: the node supports it; an enforcing agent shows whether it holds',
+      'yes: the node supports it; run the agent in enforce mode to see whether it holds',
     ],
     [
       'protection without memory_recursiveprot',
