@@ -62,7 +62,9 @@ export function rolloutScripts(way: 'systemd' | 'Helm', moreValues = ''): Readon
   const scripts =
     way === 'Helm' ? helmScripts(moreValues) : BLOCKS.flatMap((block) => commandsOf(block, way) ?? []);
   if (scripts.length !== STEPS.length)
-    throw new Error(`docs/guide/install.md does not have each of these steps for ${way}: ${STEPS.join(', ')}`);
+    throw new Error(
+      `docs/guide/install.md does not have each of these steps for ${way}: ${STEPS.join(', ')}`,
+    );
   return Object.fromEntries(STEPS.map((step, index) => [step, scripts[index]])) as Record<Step, string>;
 }
 
