@@ -48,7 +48,7 @@ export interface Shortage {
   readonly atMs: number;
   readonly room: Room;
   readonly wantedBytes: bigint;
-  mayAsk(cgroup: string): boolean;
+  readonly mayAsk: (cgroup: string) => boolean;
 }
 
 export interface Payment {
