@@ -7,7 +7,6 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
-import { DEFAULT_STATE_DIRECTORY } from '../observe/agent/state-directory.ts';
 import {
   type ConfigurationTexts,
   type KubeletFilePaths,
@@ -126,6 +125,20 @@ export function loadSettingsLeniently(
   return { ...salvaged, manifestError: errors.map(formatDiagnostic)[0] ?? 'the configuration is invalid' };
 }
 
+/** The settings for `reset --after-stop`, which not even a missing or unreadable file may prevent. */
+export function settingsAfterStop(
+  files: ConfigurationFiles,
+  root: InputRoot,
+): { readonly settings: NodeQosSettings; readonly isValid: boolean; readonly isGuess: boolean } {
+  try {
+    const { settings, manifestError, isGuess = false } = loadSettingsLeniently(files, root);
+    return { settings, isValid: manifestError === undefined, isGuess };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return { settings: salvagedSettings(undefined, []).settings, isValid: false, isGuess: true };
+  }
+}
+
 /** Where a killed run has left its records, and whether to undo them. */
 export type UndoSettings = Pick<NodeQosSettings, 'mode' | 'stateDir'>;
 
@@ -134,13 +147,8 @@ export type UndoSettings = Pick<NodeQosSettings, 'mode' | 'stateDir'>;
  * files do not tell.
  */
 export function salvagedForUndo(files: ConfigurationFiles, root: InputRoot): UndoSettings {
-  try {
-    const { settings, isGuess = false } = loadSettingsLeniently(files, root);
-    return { mode: isGuess ? 'enforce' : settings.mode, stateDir: settings.stateDir };
-  } catch (error) {
-    if (!(error instanceof Failure)) throw error;
-    return { mode: 'enforce', stateDir: DEFAULT_STATE_DIRECTORY };
-  }
+  const { settings, isGuess } = settingsAfterStop(files, root);
+  return { mode: isGuess ? 'enforce' : settings.mode, stateDir: settings.stateDir };
 }
 
 /** The KubeletConfiguration alone, without its warnings. Throws Failure 65, 66 and 77. */

@@ -16,6 +16,8 @@ export interface PlanEntry extends Omit<DesiredValue, 'desired'> {
   /** As it is to be written. */
   readonly desired: string;
   readonly action: PlanAction;
+  /** The file has this memory.high already, and the write only puts it on record as nodeqos' own. */
+  readonly isAdoption?: true;
 }
 
 export interface PlanSummary {

@@ -14,6 +14,8 @@ export interface LimitWrite extends LimitTarget, ListedOriginal {
   readonly desired: string;
   readonly owner?: CgroupOwner;
   readonly isService?: true;
+  /** The file holds a memory.high of nodeqos whose record was lost, so its original is `max`. */
+  readonly isAdoption?: true;
 }
 
 /** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */
@@ -107,7 +109,7 @@ export async function prepareWrites<W extends LimitWrite>(
       const { writer, ...why } = write.isService ? DIRECT : ((await ports.files.routeOf?.(target)) ?? {});
       records.push({
         ...target,
-        before: read.text,
+        before: write.isAdoption ? 'max\n' : read.text,
         written: desired,
         ...writerIf(writer, 'systemd'),
         ...ownerField(write.owner),

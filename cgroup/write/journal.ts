@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 import { targetKey } from '../tree/limit-port.ts';
+import { MEMORY_FILES } from '../tree/memory-files.ts';
 import { isOwnValue, type JournalRecord, OWNER, RECORD } from './journal-record.ts';
 import { trackOriginal } from './originals.ts';
 
@@ -60,6 +61,17 @@ function addWrite(records: Map<string, JournalRecord>, write: JournalRecord): vo
   const key = targetKey(write);
   const earlier = records.get(key);
   records.set(key, earlier?.inode === write.inode ? writtenAgain(earlier, write) : write);
+  if (write.writer === 'systemd') markStoredAlong(records, write);
+}
+
+/** Setting one property makes systemd store the cgroup's other values too (`unitChange`), even those that were written directly. */
+function markStoredAlong(records: Map<string, JournalRecord>, { cgroup, inode }: JournalRecord): void {
+  for (const file of MEMORY_FILES) {
+    const key = targetKey({ cgroup, file });
+    const other = records.get(key);
+    if (other?.inode === inode && other.writer === undefined && other.isService !== true)
+      records.set(key, { ...other, writer: 'systemd' });
+  }
 }
 
 /**

@@ -1,9 +1,9 @@
 import { humanLimit } from '#config/numbers/bytes.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
-import type { Differences, PlanEntry } from '../plan/diff.ts';
+import { type Differences, entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { compareLimits, limitText, parseLimit } from '../tree/memory-files.ts';
+import { compareLimits, formatLimit, limitText, parseLimit } from '../tree/memory-files.ts';
 import type { Journal } from './journal.ts';
 import { isOwnValue, type JournalRecord } from './journal-record.ts';
 
@@ -82,6 +82,31 @@ export function endFormerThrottles(
     .filter((value) => value.file === 'memory.high' && value.desired === 'max' && cgroups.has(value.cgroup))
     .map((value): PlanEntry => ({ ...value, current: 'max', desired: 'max', action: 'write' }));
   return { ...differences, differing: [...differences.differing, ...ending] };
+}
+
+/**
+ * Adds a write of the same value for each memory.high that is as planned but not on record, as after the loss of the journal. Only a
+ * value on record is relieved and lifted.
+ */
+export function adoptThrottles(
+  differences: Differences,
+  desired: readonly DesiredValue[],
+  journal: Journal | undefined,
+  tree: Pick<FileTree, 'readFile'>,
+): Differences {
+  if (journal === undefined) return differences;
+  const adopted = desired.flatMap((value): PlanEntry[] => {
+    const { cgroup, file } = value;
+    if (cgroup === null || file !== 'memory.high' || value.desired === 'max') return [];
+    const [key, text] = [targetKey({ cgroup, file }), formatLimit(value.desired)];
+    if (journal.records.has(key) || limitText(textOf(tree, key)) !== text) return [];
+    const reason = `adopted: it was already as planned, but not in the journal; ${value.reason}`;
+    return [{ ...value, current: text, desired: text, action: 'write', reason, isAdoption: true }];
+  });
+  if (adopted.length === 0) return differences;
+  const keys = new Set(adopted.map(entryKey));
+  const others = differences.differing.filter((entry) => !keys.has(entryKey(entry)));
+  return { ...differences, differing: [...others, ...adopted] };
 }
 
 /** Whether a file with this content still has a memory.high of nodeqos. A record of `max` counts too, if a kill came before its write. */

@@ -9,7 +9,7 @@ import {
 } from '../eviction/thresholds.ts';
 import { diagnosticIn, mergePatch, positionIn, readSource, type Source, sortDiagnostics } from '../source.ts';
 import { defined } from '../text/defined.ts';
-import { type PlainRecord, valueIn } from '../text/plain-value.ts';
+import { type PlainRecord, type PlainValue, valueIn } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
 import { actProblems, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
 import { actsByProfile, halfProfileProblems, PROTECT, withProfile } from './profile.ts';
@@ -79,10 +79,9 @@ export function salvagedSettings(
   const sources = readableSources(main, dropIns);
   const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
   const patches: readonly PlainRecord[] = [
-    { stateDir: valueIn(stated, ['stateDir']) ?? null },
+    { stateDir: valueIn(stated, ['stateDir']) ?? stateDirLineIn(files) ?? null },
     { mode: valueIn(stated, ['mode']) ?? null },
     { profile: valueIn(stated, ['profile']) ?? null },
-    { memoryQos: { protection: valueIn(stated, ['memoryQos', 'protection']) ?? null } },
     { memoryQos: { writer: valueIn(stated, ['memoryQos', 'writer']) ?? null } },
     { kubeletConfiguration: valueIn(stated, ['kubeletConfiguration']) ?? null },
   ];
@@ -94,6 +93,15 @@ export function salvagedSettings(
     settings: settingsOf(document),
     isGuess: sources.length < files.length || !kept.some((patch) => 'stateDir' in patch),
   };
+}
+
+/** The last stateDir on a line of its own, which can still be read when the rest of its file cannot be parsed. */
+function stateDirLineIn(files: readonly TextFile[]): PlainValue | undefined {
+  const lines = files.flatMap((file) => {
+    const text = /^stateDir:.*/m.exec(file.text)?.[0];
+    return text === undefined ? [] : [{ ...file, text }];
+  });
+  return valueIn(readableSources(undefined, lines).at(-1)?.record ?? {}, ['stateDir']);
 }
 
 /** Locates a problem that was found after these files were read. */

@@ -5,6 +5,7 @@ import type { EvictionRules } from '#agent/run/eviction/rules.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
+import { THROTTLING_SETUP } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { hard, soft } from '../fakes/eviction/eviction.ts';
 import { policyOf } from '../fakes/eviction/policy.ts';
 import { kubeletSettings } from '../fakes/memory-qos/planning.ts';
@@ -98,16 +99,15 @@ export function randomSettings(
   };
 }
 
-const RECOMMENDED = { reservationPolicy: 'Soft', throttlingFactor: 0.8, protection: 'safe' };
-/** Half of the configurations have the recommended setup. */
+/** Half of the configurations have the recommended setup, with a factor so that there are throttles to lift. */
 const SETUPS = [
   ...[0.9, 0.5, undefined].map((throttlingFactor) => ({
     reservationPolicy: 'TieredReservation',
     throttlingFactor,
   })),
-  RECOMMENDED,
-  RECOMMENDED,
-  RECOMMENDED,
+  THROTTLING_SETUP,
+  THROTTLING_SETUP,
+  THROTTLING_SETUP,
 ];
 
 function memoryQosSetup(

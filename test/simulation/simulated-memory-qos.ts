@@ -1,6 +1,7 @@
 import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
+import { liftsAfterKill, liftsAtExit } from '#agent/decide/node/throttle-ending.ts';
 import { type MitigationRules, Mitigations } from '#agent/mitigation/mitigations.ts';
 import { MitigationReader } from '#agent/mitigation/reader.ts';
 import { WriteQueue } from '#agent/mitigation/write-queue.ts';
@@ -168,7 +169,7 @@ export async function resetAfterStop(parts: MemoryQosParts, settings: SimSetting
   const lifeline = new Lifeline(() => undefined, false);
   const check = new LiftCheck({ ...parts, limits: parts.limitGuarantees });
   const files = new SimLimits({ ...parts, lifeline, state: parts.limitState, observer: check });
-  if (liftsThrottles(settings))
+  if (liftsAfterKill({ ...settings.memoryQos.stated, mode: settings.mode }))
     await liftThrottles({ files, journal: files.journal }, 'stopped', new SimClock(parts.time, lifeline));
   if (mustLift(settings)) check.judge('a kill');
 }
@@ -178,17 +179,13 @@ function mustLift({ mode, memoryQos }: SimSettings): boolean {
   return mode === 'enforce' && memoryQos.stated.memoryQos.protection === 'safe';
 }
 
-function liftsThrottles({ mode, memoryQos }: SimSettings): boolean {
-  return mode === 'enforce' && memoryQos.policy.scheme.throttleEnd !== 'reset';
-}
-
 function mitigationRules(settings: SimSettings): MitigationRules {
   const {
     mode,
-    memoryQos: { stated, isEnabled },
+    memoryQos: { stated, isEnabled, policy },
   } = settings;
   const { reclaim, stuckContainers } = stated;
-  const lifts = { liftsThrottles: liftsThrottles(settings), isMemoryQosOff: !isEnabled };
+  const lifts = { liftsThrottles: liftsAtExit(mode, policy.scheme.throttleEnd), isMemoryQosOff: !isEnabled };
   return { mode, reclaim, stuckContainers, kubeletThresholds: [], ...lifts };
 }
 

@@ -2,6 +2,7 @@ import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
 import { kubeletRewritesSums, writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { isEvictionUnwanted } from '#agent/decide/node/eviction-mode.ts';
+import { liftsAtExit } from '#agent/decide/node/throttle-ending.ts';
 import { ladderInForce } from '#agent/mitigation/ladder.rules.ts';
 import type { MitigationRules } from '#agent/mitigation/mitigations.ts';
 import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
@@ -27,16 +28,19 @@ const MAX_SAMPLE_AGE_INTERVALS = 3;
 
 /** The reconciler's rules for these inputs. */
 export function memoryQosRules(
-  { node, settings }: AgentInputs,
+  { node, settings, resolvedMode }: AgentInputs,
   { root, params, io, kubelet: tracker }: AgentEnvironment,
 ): MemoryQosRules {
   const { kubelet, layout } = node;
   const thresholds = statedThresholds(kubelet, settings);
   const writing = writingKubelet(node);
+  const doesKubeletThrottle =
+    resolvedMode.node.hasKubelet && (writing?.policy.memoryThrottlingFactor ?? null) !== null;
   return {
     mode: settings.mode,
     // A single tick does all that there is to do.
     maxWritesPerTick: params.once ? Number.POSITIVE_INFINITY : settings.memoryQos.maxWritesPerTick,
+    adoptsThrottles: liftsAtExit(settings.mode, node.policy.scheme.throttleEnd) && !doesKubeletThrottle,
     desired: desiredLimits(
       { ...node, thresholds },
       root.cgroups,
@@ -66,8 +70,7 @@ export function mitigationRules(
     reclaim: ladderInForce(reclaim, canReclaim ? resolvedMode.evictions : 'off'),
     stuckContainers,
     mode: settings.mode,
-    liftsThrottles:
-      settings.mode === 'enforce' && (params.once ? throttleEnd === 'any-exit' : throttleEnd !== 'reset'),
+    liftsThrottles: liftsAtExit(settings.mode, throttleEnd, params.once),
     isMemoryQosOff: !settings.memoryQos.enabled,
     kubeletThresholds: isBesideKubelet ? node.kubelet.evictionThresholds : [],
   };

@@ -38,7 +38,7 @@ import {
 import { writesOfTick } from '#cgroup/write/reconcile.ts';
 import { isKubeletsWrite, outdatedThrottles, type PodSizes, refreshRecords } from '#cgroup/write/resizes.ts';
 import { withServiceFloors } from '#cgroup/write/service-floors.ts';
-import { endFormerThrottles, keepTemporaryValues } from '#cgroup/write/temporary.ts';
+import { adoptThrottles, endFormerThrottles, keepTemporaryValues } from '#cgroup/write/temporary.ts';
 import type { EventReporter } from '../event-reporter.ts';
 import { UNLISTED_GRACE_MS } from '../unlisted-check.ts';
 import { DriftAlarm } from './drift-alarm.ts';
@@ -77,6 +77,8 @@ export interface MemoryQosRules {
   readonly mode: AgentMode;
   /** How many writes one tick may start, not counting urgent lowerings of memory.min (recalls.ts). */
   readonly maxWritesPerTick: number;
+  /** Whether a memory.high that equals the plan counts as the agent's own even if the journal does not have it. */
+  readonly adoptsThrottles?: boolean;
   desired(pods: readonly Pod[], atMs: number, left?: MemoryLeft): Desired;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
@@ -279,10 +281,11 @@ export class MemoryQosReconciler {
     );
     // A service's floor changes its desired value, which all later steps compare with.
     const read = withServiceFloors(this.#cache.differences(values, atMs), { journal, tree });
-    // The next two steps add writes that only correct the journal. They come before the steps that remove writes, so that a
+    // The next three steps add writes that only correct the journal. They come before the steps that remove writes, so that a
     // temporary or postponed memory.high is not written just for the journal's sake.
     const due = this.#rules.mode === 'enforce' ? refreshRecords(read, values, wanted, journal) : read;
-    const lasting = keepTemporaryValues(endFormerThrottles(due, values, journal), journal, tree);
+    const owned = this.#rules.adoptsThrottles === true ? adoptThrottles(due, values, journal, tree) : due;
+    const lasting = keepTemporaryValues(endFormerThrottles(owned, values, journal), journal, tree);
     // Writes that merely wait go last: `lasting` keeps them, so that the drift alarm does not take them for another writer's.
     const outdated = outdatedThrottles(lasting.differing, wanted, journal, tree);
     const { differences, postponed } = postponeLowerings(withoutWrites(lasting, outdated), wanted.notLowered);
@@ -439,7 +442,9 @@ export class MemoryQosReconciler {
     const budget = allowance(this.#backoff, this.#rules.maxWritesPerTick, atMs);
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
     const isTakenOver = (entry: PlanEntry): boolean =>
-      entry.file === 'memory.high' && this.#deps.startsRelieved?.(entry) === true;
+      entry.file === 'memory.high' &&
+      entry.isAdoption !== true &&
+      this.#deps.startsRelieved?.(entry) === true;
     // A pod may have been resized while the reports were written.
     const outdated = outdatedThrottles(
       differing,

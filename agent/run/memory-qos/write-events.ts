@@ -72,6 +72,7 @@ export function requestedWrite(
           reason,
           isAdjustment,
           isService: entry.isService,
+          isAdoption: entry.isAdoption,
           ...listedOriginal(
             entry.file,
             sizes.ofKubelet?.get(targetKey(entry)),

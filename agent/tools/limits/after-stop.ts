@@ -11,15 +11,15 @@ import {
   withWriteSession,
   writablePaths,
 } from '#agent/assembly/limits/write-session.ts';
+import { liftsAfterKill } from '#agent/decide/node/throttle-ending.ts';
 import { EXIT } from '#agent/exit.ts';
-import { loadSettingsLeniently } from '#agent/inputs/configuration.ts';
+import { settingsAfterStop } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount } from '#cgroup/disk/mount.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
-import { throttleEnd } from '#config/scheme.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { resetEntry } from './reset.rules.ts';
 
@@ -31,12 +31,9 @@ export async function liftLeftThrottles(
   root: InputRoot,
   writer: Omit<Writer, 'limitWriter'>,
 ): Promise<ApplyReport> {
-  const { settings, isGuess = false } = loadSettingsLeniently(files, root);
+  const { settings, isValid } = settingsAfterStop(files, root);
   const paths = writablePaths(root, settings.stateDir);
-  const { mode, profile, memoryQos } = settings;
-  const liftsThrottles = mode === 'enforce' && throttleEnd(profile, memoryQos.protection) !== 'reset';
-  // With a file that cannot be parsed the agent does not come back, whatever it was meant to say.
-  const isDue = (isGuess || liftsThrottles) && !isAnotherAgentRunning(paths);
+  const isDue = liftsAfterKill(isValid ? settings : undefined) && !isAnotherAgentRunning(paths);
   const writes = isDue ? await dueWrites(root, paths) : [];
   if (dryRun) return { result: dryRunResult(writes.map(entryOf), {}, []), status: EXIT.ok };
   if (writes.length === 0) return { result: applyResult([], {}, []), status: EXIT.ok };

@@ -28,7 +28,8 @@ export const resetCommand = defineCommand({
     'after-stop': {
       type: 'boolean',
       default: false,
-      describe: 'Only thaw those pods, and lift memory.high if the settings enforce safe or protect',
+      describe:
+        'Only thaw those pods, and lift memory.high if the settings enforce safe or protect, or are invalid',
     },
     'dry-run': { type: 'boolean', default: false, describe: 'Print what would be written, write nothing' },
   },

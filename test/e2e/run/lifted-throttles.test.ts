@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
 import { type AgentOnNode, beside, onCalmNode } from '../support/agent-on-node.ts';
@@ -114,6 +114,10 @@ describe.concurrent('after the agent was killed', () => {
     ['protect', [ENFORCE, 'profile: protect', 'memoryQos: {protection: kubelet}']],
     ['safe beside a mistake', [ENFORCE, SAFE, 'loop: {interval: often}']],
     ['a file that cannot be parsed', ['mode: [enforce']],
+    ['a misspelt protection', [ENFORCE, `memoryQos: {${QOS}, protection: save}`]],
+    ['a misspelt profile', [ENFORCE, 'profile: protected']],
+    ['a misspelt mode', ['mode: on', SAFE]],
+    ['a misspelt section', [ENFORCE, SAFE.replace('memoryQos', 'memory-qos')]],
   ])('reset --after-stop lifts memory.high and nothing else, given %s', async (_, lines) => {
     await onCalmNode(async (on) => {
       const original = limits(on);
@@ -127,6 +131,26 @@ describe.concurrent('after the agent was killed', () => {
       expect(limits(on)).toEqual(original);
     })();
   });
+
+  it(
+    'reset --after-stop lifts memory.high although the file that it is given is gone',
+    onCalmNode(async (on) => {
+      await killed(on);
+      await command(on, 'reset', '--after-stop', '--config', on.node.path('etc/nodeqos/gone.yaml'));
+      expect(throttles(on)).toEqual([]);
+    }),
+  );
+
+  it(
+    'reset --after-stop finds the stateDir in a file that cannot be parsed',
+    onCalmNode(async (on) => {
+      await killed(on);
+      renameSync(on.node.path('var/lib/nodeqos'), on.node.path('var/lib/elsewhere'));
+      on.configure('stateDir: /var/lib/elsewhere', 'mode: [enforce');
+      await command(on, 'reset', '--after-stop');
+      expect(throttles(on)).toEqual([]);
+    }),
+  );
 
   it(
     'memory.high stays under --thaw-only, --dry-run, settings that do not enforce safe, and an agent in dry-run, which warns',
@@ -173,6 +197,43 @@ describe.concurrent('after the agent was killed', () => {
       on.node.writeCgroup(path, '734003200\n');
       await command(on, 'reset', '--after-stop');
       expect(throttles(on)).toEqual([[path, '734003200\n']]);
+    }),
+  );
+});
+
+describe.concurrent('an agent that has lost its journal', () => {
+  /** Kills an agent, removes its journal, and starts another beside a kubelet with these fields. */
+  async function restarted(on: AgentOnNode, kubeletFields: string): Promise<RunningNodeqos> {
+    const head =
+      'apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, cgroupDriver: systemd';
+    on.node.write('var/lib/kubelet/config.yaml', `{${head}, ${kubeletFields}}`);
+    on.node.write('proc/4321/comm', 'kubelet\n');
+    on.node.write('proc/4321/status', 'Uid:\t0\t0\t0\t0\n');
+    await (await throttling(on)).kill('SIGKILL');
+    rmSync(on.node.path('var/lib/nodeqos/journal.jsonl'));
+    return await throttling(on);
+  }
+
+  it(
+    'lifts the throttles that equal its plan, and reset does not bring them back',
+    onCalmNode(async (on) => {
+      const agent = await restarted(on, 'featureGates: {MemoryQoS: false}');
+      await agent.says(/adopted: it was already as planned/);
+      await on.written(agent);
+      await agent.kill('SIGTERM');
+      expect([throttles(on), on.records('drift')]).toEqual([[], []]);
+      await command(on, 'reset');
+      expect(throttles(on)).toEqual([]);
+    }),
+  );
+
+  it(
+    'leaves them to a kubelet that throttles too',
+    onCalmNode(async (on) => {
+      const agent = await restarted(on, 'featureGates: {MemoryQoS: true}, memoryThrottlingFactor: 0.8');
+      const found = throttles(on);
+      await agent.kill('SIGTERM');
+      expect(throttles(on)).toEqual(found);
     }),
   );
 });

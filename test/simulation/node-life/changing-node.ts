@@ -8,7 +8,7 @@ export type Credentials = 'certificate' | 'token' | 'none';
 export interface Setup {
   readonly name: string;
   readonly credentials: Credentials;
-  /** nodeqos.yaml keeps the recommended setup, and the node is full of page cache under the multi-generational LRU. */
+  /** nodeqos.yaml keeps the recommended setup with a throttling factor, and the node is full of page cache under the multi-generational LRU. */
   readonly isRecommended: boolean;
 }
 
@@ -24,7 +24,7 @@ const OTHER_FILE = '/etc/kubernetes/kubelet/config.json';
 const DROP_INS = '/etc/kubernetes/conf.d';
 const K3S_AGENT = '/var/lib/rancher/k3s/agent';
 const K3S_DROP_INS = `${K3S_AGENT}/etc/kubelet.conf.d`;
-const RECOMMENDED = 'memoryQos: {reservationPolicy: Soft, throttlingFactor: 0.8, protection: safe}';
+const SAFE = 'memoryQos: {reservationPolicy: Soft, throttlingFactor: 0.8, protection: safe}';
 const PROTECT = 'profile: protect';
 const ACT = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 700Mi}}}';
 
@@ -198,7 +198,7 @@ export class ChangingNode {
       'memoryQos: {reservationPolicy: TieredReservation}',
       'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8}',
       'memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.8, protection: safe}',
-      RECOMMENDED,
+      SAFE,
     ]);
     return [memoryQos, ...this.random.pick([[], [], [ACT], [PROTECT]])];
   }
@@ -218,7 +218,7 @@ export class ChangingNode {
       'mode: enforce',
       `pods: {source: "${source}"}`,
       ...(kubeconfig === undefined ? [] : [`api: {kubeconfig: ${kubeconfig}, conditions: true}`]),
-      ...(this.#isRecommended ? [RECOMMENDED] : this.#anySetup()),
+      ...(this.#isRecommended ? [SAFE] : this.#anySetup()),
     ];
     node.configure(...lines);
     this.#settings = lines;

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
 import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
 import { UnitLimits } from '#agent/act/systemd/unit-limits.ts';
 import type { LimitWriter, PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
@@ -399,5 +400,40 @@ describe('an optional file of a unit', () => {
     ]);
     expect(units.calls).toEqual([`${UNIT} MemoryLow=4096`, `${UNIT} MemoryLow=0`]);
     expect(texts()).toEqual(NEW_CGROUP);
+  });
+});
+
+describe('a memory.high that was written directly, and then stored along with MemoryLow', () => {
+  async function storedAlong() {
+    const journal = {
+      journal: emptyJournal(null),
+      record: async (records: readonly JournalRecord[]) => {
+        journal.journal = recordWrites(journal.journal, records);
+        return undefined;
+      },
+    };
+    const ports = { files: limits, journal, interrupted: () => false };
+    setting = 'cgroupfs';
+    await applyWrites([{ ...HIGH, desired: '40960' }], ports);
+    setting = 'auto';
+    await applyWrites([{ ...HIGH, file: 'memory.low', desired: '8192' }], ports);
+    expect(units.calls).toEqual([`${UNIT} MemoryLow=8192 MemoryHigh=40960`]);
+    return ports;
+  }
+
+  it('is lifted in systemd too, even if the writer has changed since', async () => {
+    const ports = await storedAlong();
+    setting = 'cgroupfs';
+    const { results } = await liftThrottles(ports, 'lifted', clock);
+    expect(results).toMatchObject([{ outcome: 'written', writer: 'systemd' }]);
+    expect(units.calls.at(-1)).toContain('MemoryHigh=');
+  });
+
+  it('is lifted in the file while the bus is away, which counts as a failure', async () => {
+    const ports = await storedAlong();
+    units.failure = AWAY;
+    const { results } = await liftThrottles(ports, 'lifted', clock);
+    expect(results).toMatchObject([{ outcome: 'failed', error: expect.stringContaining('write it again') }]);
+    expect(texts()['memory.high']).toBe('max\n');
   });
 });
