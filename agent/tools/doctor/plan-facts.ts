@@ -21,7 +21,7 @@ export async function planFacts(context: DoctorContext, io: LoadContext): Promis
     if (podSnapshot === undefined) return podsFailure && { whyUnavailable: podsFailure.message };
     // The warnings about the configuration have checks of their own.
     const node = await forPlanning({ ...loaded, warnings: [] }, params);
-    return { warnings: planOfNode(node).plan.warnings, podSource: podSnapshot.source };
+    return { warnings: planOfNode(node).plan.warnings, pods: loaded.pods, podSource: podSnapshot.source };
   } catch (error) {
     if (error instanceof Failure) return undefined;
     throw error;

@@ -98,7 +98,7 @@ function soundFacts(): DoctorFacts {
       node: { version: 'v20.19.2', isSupported: true },
       listen: { isTaken: false, isOpen: false },
     },
-    plan: { warnings: [] },
+    plan: { warnings: [], pods: [] },
   };
 }
 

@@ -5,6 +5,7 @@ import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
 import type { AgentView, MemoryQosOutcome } from '#agent/model/agent-state.ts';
 import type { Lru, Nesting } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
@@ -30,7 +31,7 @@ export interface DoctorFacts {
 
 /** The plan that `apply` would write. */
 export type PlanFacts =
-  | { readonly warnings: readonly Warning[]; readonly podSource?: string }
+  | { readonly warnings: readonly Warning[]; readonly pods: readonly Pod[]; readonly podSource?: string }
   | { readonly whyUnavailable: string };
 
 /** What was inspected: this host, a directory laid out like a node, or a capture. */

@@ -1,6 +1,7 @@
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
+import { criticalPodChecks } from './critical-pod-checks.ts';
 import { EVICTION_FEATURES, evictionFeatures, idleEvictions } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
 import { keepFreeChecks } from './keep-free-checks.ts';
@@ -60,6 +61,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
     ...planChecks(facts),
+    ...criticalPodChecks(facts),
     ...keepFreeChecks(facts),
   ].map((check) => checkUnlessUnread(check, facts));
   const because = blockerText(missingOf(checks, NEEDED));
