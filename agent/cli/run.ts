@@ -72,7 +72,7 @@ export const runCommand = defineCommand({
   },
 });
 
-interface RunArguments extends NodeArguments {
+export interface RunArguments extends NodeArguments {
   readonly dryRun: boolean;
   readonly enforce: boolean;
   readonly once: boolean;
@@ -85,7 +85,7 @@ interface RunArguments extends NodeArguments {
 const MIN_INTERVAL_MS = 10;
 
 /** Throws one Failure 64 that names every invalid option. */
-function runParams(args: RunArguments): RunParams {
+export function runParams(args: RunArguments): RunParams {
   if (args.offline === true) {
     throw new Failure(
       EXIT.usage,

@@ -88,6 +88,7 @@ const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   check: {
     'The settings of a node of your cluster': '--from-cluster worker-3',
     "A kubelet's configuration, before you roll it out": 'config.yaml --kubelet-version 1.34',
+    'The output of helm template or kubectl kustomize': 'manifests.yaml',
   },
   doctor: { 'On the node': '', 'A captured node': '--root node.tar.gz' },
   apply: {

@@ -33,7 +33,7 @@ export interface KubeletFilePaths {
   readonly dropInDir?: string;
 }
 
-const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
+export const NODEQOS_FILE = 'etc/nodeqos/nodeqos.yaml';
 
 /**
  * Reads nodeqos.yaml and the drop-ins in `FILE.d`. An explicitly named file must exist; the default may be missing. Throws

@@ -46,6 +46,7 @@ import { defined } from '#config/text/defined.ts';
 import { withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { checkInputs } from './inputs.ts';
+import { daemonSetSettings, type Manifests } from './manifests.ts';
 import { nodeDiagnostics } from './node-diagnostics.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { statePathWarnings } from './state-paths.ts';
@@ -67,7 +68,21 @@ export interface ConfigReport {
   readonly memoryRoom?: MemoryHeadroom | null;
   /** Present if a flag sets the kubelet's hard thresholds. */
   readonly hasEvictionHardFlag?: true;
+  /** Present for manifests. The errors and warnings above are then those of all DaemonSets, and each has its own effective settings. */
+  readonly daemonSets?: readonly DaemonSetReport[];
 }
+
+/** What is reported of one configuration. */
+export type SettingsReport = Omit<ConfigReport, 'apiVersion' | 'kind' | 'daemonSets'>;
+
+interface DaemonSetReport extends SettingsReport {
+  readonly namespace?: string;
+  readonly name: string;
+  /** Present with `effective`. */
+  readonly mode?: NodeQosSettings['mode'];
+}
+
+const HEAD = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
 
 export type EffectiveConfiguration = Readonly<ReturnType<typeof effective>>;
 
@@ -91,22 +106,79 @@ interface CheckResult {
 
 /** `nodeqos check`. Throws Failure 66 and 77 for unreadable files, and 69 for a cluster that does not answer. */
 export async function checkConfiguration(params: CheckParams, context: LoadContext): Promise<CheckResult> {
-  const { location, cluster, path } = params;
+  const { location, path } = params;
   const root = location && (await loadRoot(location));
   try {
-    const { files, nodeqos } = checkInputs(path, params.files, root);
-    const named = { ...params, files };
-    if (cluster === undefined) return await checkFiles(named, nodeqos, root, context);
-    const { withNodeAndConfigz } = await import('../shared/from-cluster.ts');
-    return await checkFiles(await withNodeAndConfigz(named, cluster, context), nodeqos, root, context);
+    const { files, nodeqos, manifests } = checkInputs(path, params.files, root);
+    const named = await withClusterNode({ ...params, files }, context);
+    if (manifests === undefined) return await checkFiles(named, nodeqos, root, context);
+    const paths = [path, files.kubelet, files.kubeletDropIns].filter((one) => one !== undefined);
+    return { report: await checkManifests(manifests, named, context), paths };
   } catch (error) {
     if (!(error instanceof OversizedInput)) throw error;
-    const report = configReport({ errors: [error.diagnostic], warnings: [] }, { errors: [], warnings: [] });
     return {
-      report,
+      report: refusalReport(error.diagnostic),
       paths: [error.diagnostic.file, ...configurationPaths(params, defaultSettings().kubeletConfiguration)],
     };
   }
+}
+
+async function withClusterNode(params: NodeParams, context: LoadContext): Promise<NodeParams> {
+  if (params.cluster === undefined) return params;
+  const { withNodeAndConfigz } = await import('../shared/from-cluster.ts');
+  return await withNodeAndConfigz(params, params.cluster, context);
+}
+
+/** The agents run on other machines, so this one is not looked at. Only the options can describe their nodes. */
+async function checkManifests(
+  manifests: Manifests,
+  params: NodeParams,
+  context: LoadContext,
+): Promise<ConfigReport> {
+  if ('diagnostic' in manifests) return refusalReport(manifests.diagnostic);
+  const daemonSets: DaemonSetReport[] = [];
+  // Manifests never include the kubelet's configuration, so assuming its defaults is worth no warning.
+  const warn = (message: string): void => {
+    if (message !== NO_KUBELET_CONFIGURATION) context.warn(message);
+  };
+  for (const agent of manifests.agents) {
+    const { namespace, name, texts, ...own } = await daemonSetSettings(agent);
+    const { report } = await checkFiles(params, texts, undefined, {
+      env: context.env,
+      signal: context.signal,
+      warn,
+    });
+    const [errors, warnings] = [
+      [...own.errors.map(ordered), ...report.errors],
+      [...own.warnings.map(ordered), ...report.warnings],
+    ];
+    const inForce =
+      errors.length > 0 ? undefined : readNodeQosConfiguration(texts.main, texts.dropIns).settings;
+    const { notes, kubeletVersion, effective: values, profile } = report;
+    const shown = inForce && { mode: inForce.mode, effective: values, profile };
+    daemonSets.push({
+      namespace,
+      name,
+      valid: errors.length === 0,
+      errors,
+      warnings,
+      notes,
+      kubeletVersion,
+      ...shown,
+    });
+  }
+  return {
+    ...HEAD,
+    valid: daemonSets.every(({ valid }) => valid),
+    errors: daemonSets.flatMap(({ errors }) => errors),
+    warnings: daemonSets.flatMap(({ warnings }) => warnings),
+    daemonSets,
+  };
+}
+
+/** The report on an input that cannot be checked at all. */
+function refusalReport(diagnostic: Diagnostic): ConfigReport {
+  return { ...HEAD, valid: false, errors: [ordered(diagnostic)], warnings: [] };
 }
 
 /** Ignores a host without kubepods: a workstation's memory says nothing about the node that the file is meant for. */
@@ -268,15 +340,14 @@ export function configReport(
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
   const notes = defined({ notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes });
-  const head = { apiVersion: API_VERSION, kind: 'ConfigReport' } as const;
   if (errors.length > 0 || kubelet.settings === undefined || nodeqos.settings === undefined) {
-    return { ...head, valid: false, errors, warnings, ...notes };
+    return { ...HEAD, valid: false, errors, warnings, ...notes };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
   const room =
     hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
   return {
-    ...head,
+    ...HEAD,
     valid: true,
     errors,
     warnings,

@@ -15,7 +15,13 @@ import { watchFiles } from '#config/watch.ts';
 import { basisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
-import { type ConfigReport, checkConfiguration, type EffectiveConfiguration } from './check.ts';
+import {
+  type ConfigReport,
+  checkConfiguration,
+  type EffectiveConfiguration,
+  type SettingsReport,
+} from './check.ts';
+import { qualified } from './manifests.rules.ts';
 import type { ProfileSetting } from './profile-report.rules.ts';
 
 interface CheckArguments extends NodeArguments {
@@ -31,7 +37,7 @@ export const checkCommand = defineCommand({
     file: {
       type: 'string',
       describe:
-        "A kubelet configuration, a directory of its drop-ins, a nodeqos.yaml, or one of its drop-ins [default: this node's]",
+        "A kubelet configuration, a directory of its drop-ins, a nodeqos.yaml, one of its drop-ins, or rendered manifests; - is stdin [default: this node's]",
     },
   },
   options: {
@@ -102,8 +108,18 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
 }
 
+/** For manifests, one part for each DaemonSet. */
+export function configReportText({ daemonSets, ...report }: ConfigReport): string {
+  if (daemonSets === undefined) return settingsText(report);
+  const parts = daemonSets.map((one) => {
+    const mode = one.mode === undefined ? '' : ` (${one.mode})`;
+    return `DaemonSet ${visible(qualified(one))}${mode}:\n${settingsText(one)}\n`;
+  });
+  return `${parts.join('')}The manifests are ${report.valid ? 'valid' : 'not valid'}.\n`;
+}
+
 /** The diagnostics, then the effective settings. */
-export function configReportText(report: ConfigReport): string {
+function settingsText(report: SettingsReport): string {
   const diagnostics = [
     ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${visible(note)}\n`),
     ...report.errors.map((diagnostic) => `error: ${visible(formatDiagnostic(diagnostic))}\n`),
@@ -125,13 +141,13 @@ export function configReportText(report: ConfigReport): string {
 const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;
 const VERSION_SOURCES = { option: '--kubelet-version', node: 'the Node', process: 'the running kubelet' };
 
-function versionNotes({ kubeletVersion: version }: ConfigReport): readonly string[] {
+function versionNotes({ kubeletVersion: version }: SettingsReport): readonly string[] {
   return version === undefined
     ? []
     : [`checked as kubelet ${version.rules} (from ${VERSION_SOURCES[version.source]})`];
 }
 
-function profileLines({ profile }: ConfigReport): string {
+function profileLines({ profile }: SettingsReport): string {
   if (profile === undefined) return '';
   if (profile.name === 'kubelet')
     return "\nProfile kubelet: the kubelet's own values and rules, unless nodeqos.yaml states others.\n";
@@ -149,7 +165,7 @@ function origin({ key, source, value, profileValue, file, line, needs }: Profile
   return value === profileValue ? place : `${place}, overrides ${String(profileValue)}`;
 }
 
-function headroomLines({ memoryRoom: headroom, hasEvictionHardFlag }: ConfigReport): string {
+function headroomLines({ memoryRoom: headroom, hasEvictionHardFlag }: SettingsReport): string {
   if (headroom === undefined || headroom === null) return '';
   const remedy = headroomRemedy(headroom, hasEvictionHardFlag);
   return `\nOn this node ${headroomText(headroom).replaceAll('; ', ';\n')}.\n${remedy === undefined ? '' : `That is too little: ${remedy}.\n`}`;

@@ -16,15 +16,18 @@ import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
 import { NODEQOS_SCHEMA } from '#config/nodeqos/schema.ts';
 import { readFirstDocument } from '#config/text/document.ts';
 import { asRecord } from '#config/text/plain-value.ts';
+import { type Manifests, readManifests } from './manifests.ts';
 
 interface CheckInputs {
   /** The files named by the options, with FILE in place of the option that it stands for. */
   readonly files: ConfigurationFiles;
   readonly nodeqos: ConfigurationTexts;
+  /** Set if FILE is rendered manifests, whose DaemonSets each have their own settings. */
+  readonly manifests?: Manifests;
 }
 
 /**
- * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or its drop-ins, or else a kubelet configuration.
+ * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or its drop-ins, manifests, or else a kubelet configuration.
  * The node's nodeqos.yaml is ignored if FILE is given, since it would override what the file says. Throws Failure 64, 66 and 77.
  */
 export function checkInputs(
@@ -49,6 +52,12 @@ export function checkInputs(
   }
   // Read once, since it may be a pipe.
   const text = readInputFile(path);
+  const manifests = readManifests(text);
+  if (manifests !== undefined) {
+    rejectOption('--config', files.nodeqos);
+    rejectOption('--profile', files.profile);
+    return { files, nodeqos, manifests };
+  }
   const role = nodeqosRole(text);
   if (role !== undefined) {
     rejectOption('--config', files.nodeqos);

@@ -1,0 +1,176 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { stringify } from 'yaml';
+import { TempFolder } from '#test/fakes/files/temp-folder.ts';
+import { run } from '#test/fakes/program/run-command.ts';
+
+const DROP_INS = '/etc/nodeqos/nodeqos.yaml.d';
+const HEAD = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
+const VALID = { 'a.yaml': 'memoryQos: {reservationPolicy: Soft, protection: safe}' };
+
+function configMap(data: object, name = 'settings', namespace = 'tools') {
+  return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace }, data };
+}
+
+function daemonSet(
+  container: object = {},
+  volume: object = { configMap: { name: 'settings' } },
+  name = 'agent',
+) {
+  const volumeMounts = [{ name: 'own', mountPath: DROP_INS }];
+  const containers = [
+    { name: 'logs', image: 'example.com/shipper', args: ['--tail'] },
+    { name: 'main', image: 'example.com:5000/nodeqos:1', args: ['run'], volumeMounts, ...container },
+  ];
+  const spec = { template: { spec: { containers, volumes: [{ name: 'own', ...volume }] } } };
+  return { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name, namespace: 'tools' }, spec };
+}
+
+function checkText(text: string, ...options: string[]) {
+  const folder = new TempFolder();
+  onTestFinished(() => {
+    folder.remove();
+  });
+  return run('check', folder.write('all.yaml', text), ...options);
+}
+
+const yamlOf = (objects: readonly object[]): string => objects.map((one) => stringify(one)).join('---\n');
+
+async function reportOn(...objects: readonly object[]) {
+  const { status, stdout, warnings } = await checkText(yamlOf(objects), '-o', 'json');
+  expect(warnings).toEqual([]);
+  return { status, ...JSON.parse(stdout) };
+}
+
+describe('check on manifests', () => {
+  it('reports each DaemonSet by itself, and names the ConfigMap, key and line of a mistake', async () => {
+    const { status, stdout } = await checkText(
+      yamlOf([
+        daemonSet(),
+        daemonSet({}, { configMap: { name: 'other' } }, 'pool'),
+        configMap(VALID),
+        configMap({ 'b.yaml': 'mode: enforce\nloop: {interval: soon}' }, 'other'),
+      ]),
+    );
+    expect(status).toBe(1);
+    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nThe configuration is valid/);
+    expect(stdout).toMatch(
+      /DaemonSet tools\/pool:\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
+    );
+    expect(stdout).toMatch(/The manifests are not valid.\n$/);
+  });
+
+  it('merges drop-ins by name, and lets the options win, with their variables expanded', async () => {
+    const env = [
+      { name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
+      { name: 'DIGIT', valueFrom: { configMapKeyRef: { name: 'values', key: 'digit' } } },
+      { name: 'FACTOR', value: '0.$(DIGIT)' },
+    ];
+    const args = ['run', '--enforce', '--node-name=$(NODE)', '--throttling-factor=$(FACTOR)'];
+    const data = { 'z.yaml': 'memoryQos: {reservationPolicy: None, throttlingFactor: 0.9}', ...VALID };
+    const report = await reportOn(
+      daemonSet({ args, env }),
+      configMap(data),
+      configMap({ digit: '6' }, 'values'),
+    );
+    expect(report).toMatchObject({ status: 0, valid: true, errors: [] });
+    expect(report.daemonSets).toMatchObject([
+      {
+        name: 'agent',
+        mode: 'enforce',
+        effective: { memoryThrottlingFactor: 0.6, memoryReservationPolicy: 'None' },
+      },
+    ]);
+  });
+
+  it.each([
+    [
+      'a subPath',
+      { volumeMounts: [{ name: 'own', mountPath: '/etc/nodeqos/nodeqos.yaml', subPath: 'main' }] },
+      undefined,
+    ],
+    [
+      'items and --config',
+      { args: ['run', '--config', '/conf/own.yaml'], volumeMounts: [{ name: 'own', mountPath: '/conf/' }] },
+      { configMap: { name: 'settings', items: [{ key: 'main', path: 'own.yaml' }] } },
+    ],
+    [
+      'a projected volume and a command',
+      { image: 'mirror', command: ['node', '/opt/nodeqos.mjs'] },
+      {
+        projected: {
+          sources: [{ configMap: { name: 'settings', items: [{ key: 'main', path: 'x.yaml' }] } }],
+        },
+      },
+    ],
+  ])('finds the settings through %s', async (_, container, volume) => {
+    const report = await reportOn(daemonSet(container, volume), configMap({ main: `${HEAD}mode: enforce` }));
+    expect(report).toMatchObject({ status: 0, warnings: [], daemonSets: [{ mode: 'enforce' }] });
+  });
+
+  it.each([
+    [{ args: ['run', '--enforec'] }, undefined, 'args', 'did you mean --enforce'],
+    [{ args: ['run', '--interval=often'] }, undefined, 'args', '--interval often'],
+    [{ args: ['status'] }, undefined, 'args', 'do not start the agent'],
+    [{ args: ['run', '--node-name=$(NODE)'] }, undefined, 'args', '$(NODE) is not defined'],
+    [{ args: ['run', '--config=/conf.yaml'] }, undefined, 'args', 'no volume has that file'],
+    [{ env: [{ name: 'NODEQOS_STATS', value: 'kubelt' }] }, undefined, 'args', 'kubelt'],
+    [{}, { configMap: { name: 'setings' } }, 'volumeMounts', 'needs ConfigMap setings'],
+    [
+      {},
+      { configMap: { name: 'settings', items: [{ key: 'b', path: 'b.yaml' }] } },
+      'volumeMounts',
+      'the key b',
+    ],
+  ])('rejects the container %j with the volume %j', async (container, volume, field, message) => {
+    const { status, errors } = await reportOn(daemonSet(container, volume), configMap(VALID));
+    const place = {
+      file: expect.stringMatching(/all.yaml$/),
+      line: expect.any(Number),
+      path: `DaemonSet tools/agent, ${field}`,
+    };
+    expect({ status, errors }).toMatchObject({
+      status: 1,
+      errors: [{ ...place, message: expect.stringContaining(message) }],
+    });
+  });
+
+  it('does not take a ConfigMap from another namespace', async () => {
+    const { errors } = await reportOn(daemonSet(), configMap(VALID, 'settings', 'elsewhere'));
+    expect(errors).toMatchObject([{ message: expect.stringContaining('needs ConfigMap settings') }]);
+  });
+
+  it.each([
+    [{}, { hostPath: { path: '/etc/nodeqos' } }, VALID, 'not in a ConfigMap'],
+    [{ command: ['sh', '-c', 'exec nodeqos run'] }, undefined, VALID, 'another program starts it'],
+    [{}, undefined, { 'a.yml': 'mode: enforce' }, 'has to end in .yaml'],
+  ])('warns of what it has not checked in %j with %j and %j', async (container, volume, data, message) => {
+    const report = await reportOn(daemonSet(container, volume), configMap(data));
+    expect(report).toMatchObject({ status: 0, warnings: [{ message: expect.stringContaining(message) }] });
+  });
+
+  it("does not look for the pod's files on this machine", async () => {
+    const data = {
+      'a.yaml': 'api: {kubeconfig: /mounted/kubeconfig}\npods: {source: "file:/mounted/pods.yaml"}',
+    };
+    expect(await reportOn(daemonSet(), configMap(data))).toMatchObject({ status: 0, warnings: [] });
+  });
+
+  it('reads a List in JSON', async () => {
+    const list = {
+      apiVersion: 'v1',
+      kind: 'List',
+      items: [configMap({ 'a.yaml': 'mode: on' }), daemonSet()],
+    };
+    expect((await checkText(JSON.stringify(list))).stdout).toMatch(
+      /error: ConfigMap tools\/settings, key a.yaml:1:1: mode/,
+    );
+  });
+
+  it.each([
+    ['no agent', yamlOf([daemonSet({ image: 'other' })]), 'none of its DaemonSets'],
+    ['a later document that is not YAML', `${yamlOf([daemonSet()])}---\ndata: [`, 'all.yaml:'],
+    ['nothing, as after a failed render', '', 'empty'],
+  ])('fails on an input with %s', async (_, text, message) => {
+    expect(await checkText(text)).toMatchObject({ status: 1, stdout: expect.stringContaining(message) });
+  });
+});
