@@ -202,8 +202,8 @@ export class KubeletNode {
   /** Does not wait for it to start. */
   async create({ name, spec, isStatic = false }: Workload): Promise<void> {
     const withImage = (container: Container): object => ({
-      ...container,
       image: 'localhost/busybox:1',
+      ...container,
       imagePullPolicy: 'Never',
     });
     const pod = {

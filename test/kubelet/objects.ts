@@ -8,6 +8,8 @@ export interface Resources {
 
 export interface Container {
   readonly name: string;
+  /** Busybox, unless it is given. */
+  readonly image?: string;
   readonly resources?: Resources;
   readonly restartPolicy?: 'Always';
   readonly command?: readonly string[];

@@ -23,6 +23,8 @@ export interface Job {
   readonly firstRun?: string;
   /** The script of an ephemeral container, which is added once the pod runs. */
   readonly debug?: string;
+  /** The image of nodeqos. If it is given, the scripts are programs for the Node.js in that image. */
+  readonly nodeImage?: string;
 }
 
 const read = (file = 'first') => `cat /data/${file} >/dev/null`;
@@ -75,12 +77,35 @@ export const JOBS: readonly Job[] = [
   burstable('burstable-reads', readTwice(), 128),
 ];
 
+/**
+ * Node.js sizes its heap from the smaller of memory.high and memory.max. This program's 450Mi fit the heap for its limit, but not the
+ * heap for the memory.high of a factor of 0.8.
+ */
+export function nodeJob(nodeImage: string): Job {
+  const program = `
+    assert.equal(process.constrainedMemory(), 2 ** 30);
+    const held = Array.from({ length: 450 }, () => new Array(2 ** 17).fill(0.5));
+    console.log('holds', held.length, 'Mi');`;
+  return { name: 'node-heap', requestMib: 128, limitMib: 1024, scripts: [program], nodeImage };
+}
+
+/** Starts the program in a new process once the file exists, as an entrypoint would, so that it sees the agent's values. */
+const nodeAfter = (file: string, program: string) => [
+  '/usr/lib/nodeqos/node',
+  '-e',
+  `setInterval(() => {
+    if (!fs.existsSync('${file}')) return;
+    const { status } = child_process.spawnSync(process.execPath, ['-e', ${JSON.stringify(program)}], { stdio: 'inherit' });
+    process.exit(status ?? 1);
+  }, 1000);`,
+];
+
 const shell = (script: string) => ['sh', '-eo', 'pipefail', '-c', script];
 const mounted = (volumes: readonly { readonly name: string }[]) =>
   volumes.map(({ name }) => ({ name, mountPath: `/${name}` }));
 
 function workloadOf(job: Job): Workload {
-  const { name, requestMib, limitMib, isGuaranteed, scripts, init, firstRun } = job;
+  const { name, requestMib, limitMib, isGuaranteed, scripts, init, firstRun, nodeImage } = job;
   const volumes = [
     { name: 'data', hostPath: { path: DATA } },
     { name: 'disk', emptyDir: {} },
@@ -102,9 +127,10 @@ function workloadOf(job: Job): Workload {
     firstRun === undefined ? '' : `[ -e /disk/ran ] || { ${firstRun}; touch /disk/ran; exit 1; }; `;
   const spec = {
     initContainers: init === undefined ? undefined : [container('init', init)],
-    containers: scripts.map((script, index) =>
-      container(`job-${index}`, `${failOnce}${awaiting(`/data/${name}.go`)}; ${script}`),
-    ),
+    containers: scripts.map((script, index) => ({
+      ...container(`job-${index}`, `${failOnce}${awaiting(`/data/${name}.go`)}; ${script}`),
+      ...(nodeImage !== undefined && { image: nodeImage, command: nodeAfter(`/data/${name}.go`, script) }),
+    })),
     volumes,
     restartPolicy: firstRun === undefined ? 'Never' : 'OnFailure',
   } as const;
@@ -199,16 +225,18 @@ export async function untilProtected(
   });
 }
 
-/** Runs one job after another, each once the agent has protected it. */
+/** Runs one job after another, each once the agent has protected it and `beforeRun` has returned. */
 export async function expectJobsToComplete(
   node: KubeletNode,
   jobs: readonly Job[],
   policy: 'Soft' | 'TieredReservation',
+  beforeRun?: (job: Job) => Promise<void>,
 ): Promise<void> {
   const phases: Record<string, string> = {};
   for (const job of jobs) {
     await startJob(node, job);
     await untilProtected(node, job, policy);
+    await beforeRun?.(job);
     phases[job.name] = await finishJob(node, job);
   }
   console.log(policy, phases);

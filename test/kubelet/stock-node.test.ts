@@ -1,7 +1,8 @@
-// The main job as a user sets it up: the systemd service with the default profile, on a node as kubeadm leaves it.
+// The main job as a user sets it up: the systemd service or the chart with the default profile, on a node as kubeadm leaves it.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlPlane } from '../cluster/control-plane.ts';
+import { CHART, helm } from '../cluster/helm.ts';
 import { readmeCommand, readmeSettings } from '../docs/readme.ts';
 import {
   allowForSlowMachine,
@@ -20,6 +21,8 @@ import {
   expectJobsToComplete,
   FILE_MIB,
   JOBS,
+  type Job,
+  nodeJob,
   writeDataFiles,
 } from './ordinary-jobs.ts';
 import { readValues } from './read-values.ts';
@@ -35,6 +38,7 @@ import {
   workloadOf,
   writeKubeletConf,
 } from './stock-node.ts';
+import { useWholeCluster } from './whole-cluster.ts';
 
 async function expectAgreementWithConfigz(plane: ControlPlane, node: KubeletNode): Promise<void> {
   const { stdout } = await plane.kubectl('get', '--raw', `/api/v1/nodes/${NODE.name}/proxy/configz`);
@@ -81,6 +85,18 @@ async function expectRanking(node: KubeletNode): Promise<void> {
   expect(order.map(({ name, request, priority }) => `${name} ${request / MIB} ${priority}`).sort()).toEqual(
     PODS.map(({ name, requestMib, priority }) => `${name} ${requestMib} ${priority}`).sort(),
   );
+}
+
+/** No pod or container has a memory.high, including those of this job. */
+async function expectNoThrottle(node: KubeletNode, { name }: Job): Promise<void> {
+  const { pods } = await readValues(node);
+  const highs = pods.flatMap(({ pod, cgroup, containers }) =>
+    Object.entries({ pod: cgroup, ...containers }).map(
+      ([part, { files }]) => `${pod.metadata.name} ${part} ${files['memory.high']}`,
+    ),
+  );
+  expect(highs).toContain(`${name} job-0 max`);
+  expect(highs.filter((line) => !line.endsWith(' max'))).toEqual([]);
 }
 
 function servicesLow({ machine }: KubeletNode): Promise<number> {
@@ -157,7 +173,9 @@ it(
         await expectRanking(node);
         await expectAgreementWithConfigz(plane, node);
         expect(await servicesLow(node)).toBeGreaterThan(0);
-        await expectJobsToComplete(node, IS_LONG ? JOBS : JOBS.slice(0, 1), 'Soft');
+        await expectJobsToComplete(node, IS_LONG ? JOBS : JOBS.slice(0, 1), 'Soft', (job) =>
+          expectNoThrottle(node, job),
+        );
         await typeIn(node, readmeCommand('install.js --remove'));
         expect(await servicesLow(node)).toBe(0);
         expect(await valuesOf(node)).toEqual(original);
@@ -175,6 +193,30 @@ it(
       } finally {
         console.log(await serviceLog(node));
       }
+    });
+  },
+  NODE_TIMEOUT_MS,
+);
+
+it.runIf(IS_LONG)(
+  'under the chart with the example values, no container has a memory.high, and every ordinary job and a Node.js program complete',
+  async () => {
+    const plane = await ControlPlane.startWhole();
+    onTestFinished(() => plane.stop());
+    await useWholeCluster(plane, 2048, async (node) => {
+      await writeDataFiles(node);
+      const options = [
+        '-n',
+        'nodeqos',
+        '--create-namespace',
+        '-f',
+        'examples/helm-values.yaml',
+        '--set',
+        'mode=enforce',
+      ];
+      const agent = await node.rollOut(() => helm(plane.folder, 'install', 'nodeqos', CHART, ...options));
+      const jobs = [...JOBS, nodeJob(agent.spec.containers[0].image)];
+      await expectJobsToComplete(node, jobs, 'Soft', (job) => expectNoThrottle(node, job));
     });
   },
   NODE_TIMEOUT_MS,
