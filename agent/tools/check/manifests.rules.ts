@@ -1,6 +1,5 @@
 // Finds the agents in rendered manifests, and works out the arguments, variables and files that their containers would get.
 
-import { posix } from 'node:path';
 import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { entriesAt, fieldAt, listAt, textAt } from '#config/kubelet/values.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
@@ -67,6 +66,15 @@ export function agentsIn(
 /** `namespace/name`, or the name alone if the manifest has no namespace. */
 export function qualified({ namespace, name }: Pick<ManifestAgent, 'namespace' | 'name'>): string {
   return namespace === undefined ? name : `${namespace}/${name}`;
+}
+
+export function isAtOrBelow(path: string, top: string): boolean {
+  return `${path}/`.startsWith(top === '/' ? top : `${top}/`);
+}
+
+function absolutePath(...parts: readonly string[]): string {
+  const names = parts.flatMap((part) => part.split('/')).filter((name) => name !== '' && name !== '.');
+  return `/${names.join('/')}`;
 }
 
 function objectsOf(document: StructuredDocument): readonly ManifestObject[] {
@@ -179,21 +187,21 @@ function mountOf(
   volumes: readonly PlainValue[],
   configMaps: ConfigMaps,
 ): Mount {
-  const path = posix.join('/', textAt(mount, 'mountPath'), '.').replace(/(?<=.)\/$/, '');
+  const path = absolutePath(textAt(mount, 'mountPath'));
   const name = textAt(mount, 'name');
   const volume = volumes.find((one) => textAt(one, 'name') === name);
   const sources = fieldAt(volume, 'projected') === undefined ? [volume] : listAt(volume, 'projected.sources');
   const references = sources.map((source) => fieldAt(source, 'configMap')).filter((one) => one !== undefined);
   const contents = references.map((reference) => contentOf(reference, configMaps));
-  const top = posix.join('/', textAt(mount, 'subPath'));
+  const top = absolutePath(textAt(mount, 'subPath'));
   const files = contents
     .flatMap((content) => content.files)
-    .map(([inVolume, text]) => [posix.relative(top, posix.join('/', inVolume)), text] as const)
-    .filter(([below]) => !below.startsWith('..'));
+    .map(([inVolume, text]) => [absolutePath(inVolume), text] as const)
+    .filter(([inVolume]) => isAtOrBelow(inVolume, top));
   return {
     path,
     index,
-    files: new Map(files.map(([below, text]) => [posix.join(path, below), text])),
+    files: new Map(files.map(([inVolume, text]) => [absolutePath(path, inVolume.slice(top.length)), text])),
     missing: volume === undefined ? [`the volume ${name}`] : contents.flatMap((content) => content.missing),
     isOpaque: volume !== undefined && references.length < sources.length,
   };

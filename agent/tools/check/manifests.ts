@@ -15,7 +15,7 @@ import type { InputTree } from '#agent/observe/files/input-file.ts';
 import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
 import { readObjectDocuments } from '#config/text/document.ts';
-import { agentsIn, type ManifestAgent, type Mount, qualified } from './manifests.rules.ts';
+import { agentsIn, isAtOrBelow, type ManifestAgent, type Mount, qualified } from './manifests.rules.ts';
 
 /** What the agents of one DaemonSet would load, and the mistakes in the DaemonSet itself. */
 export interface DaemonSetSettings extends Pick<ManifestAgent, 'namespace' | 'name'> {
@@ -132,10 +132,6 @@ function optionsAsDropIn(agent: ManifestAgent, { mode, policy }: RunParams): Tex
   const { throttlingFactor, reservationPolicy, protection } = policy;
   const text = JSON.stringify({ mode, memoryQos: { throttlingFactor, reservationPolicy, protection } });
   return { file: `the options of DaemonSet ${qualified(agent)}`, text };
-}
-
-function isAtOrBelow(path: string, top: string): boolean {
-  return `${path}/`.startsWith(top === '/' ? top : `${top}/`);
 }
 
 /** Whether a mount provides this nodeqos.yaml or any of its drop-ins. */
