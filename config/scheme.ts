@@ -29,7 +29,7 @@ export interface Scheme {
   readonly followsMin: boolean;
   /** The memory.low of kubepods and the Burstable tier follows what the pods use of their requests. */
   readonly followsLow: boolean;
-  /** That memory.low covers every request. It is capped if they do not fit, and `apply` plans it as the agent does. */
+  /** That memory.low covers every request. The agent caps it while they do not fit; `apply` never does, since nothing would remove the cap. */
   readonly capsLow: boolean;
   /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
   readonly protectsServices: boolean;

@@ -112,7 +112,7 @@ describe('rank', () => {
   });
   it('warns once that the cgroup tree has no disk usage', async () => {
     const { ranking, io } = await rank('-o', 'json', '--signal', 'nodefs.available');
-    expect(ranking().order.every(({ usage }) => usage === null)).toBe(true);
+    expect(new Set(ranking().order.map(({ usage }) => usage))).toEqual(new Set([null]));
     const sentence =
       'the cgroup tree has no disk or inode usage, so no pod is measured; give --stats summary:PATH';
     expect(io.warnings.filter((warning) => warning === sentence)).toHaveLength(1);
@@ -205,7 +205,9 @@ describe('rank', () => {
     const args = ['--root', broken.root, '--pods', broken.path('pods.json'), '-o', 'json'];
     expect(await runProgram(['rank', ...args], io)).toBe(0);
     const ranking = JSON.parse(io.stdout) as Ranking;
-    expect(ranking.order.every(({ usage, evictable }) => usage === null && !evictable)).toBe(true);
+    expect(new Set(ranking.order.map(({ usage, evictable }) => `${usage} ${evictable}`))).toEqual(
+      new Set(['null false']),
+    );
     expect(ranking.warnings.map(({ code }) => code).toSorted()).toEqual([
       'memory-stat-incomplete',
       'memory-stat-incomplete',
