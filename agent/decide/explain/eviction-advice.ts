@@ -2,6 +2,7 @@ import type { EvictionCandidate, Promoter, StorageLimit } from '#agent/model/evi
 import type { Taint } from '#agent/model/node.ts';
 import type { RecordedEviction, RecordedShortage } from '#agent/model/recorded-eviction.ts';
 import { humanBytes } from '#agent/text/human.ts';
+import { qosChangeNotes } from '#agent/text/qos-change.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import { evictionOrder, type RankKeys } from '../eviction/ranking/rank.ts';
@@ -111,7 +112,7 @@ function pageCacheAdvice({ pageCacheBytes }: EvictionCandidate): readonly Evicti
     {
       change: 'node',
       title: "Tell the node's operator",
-      detail: `${humanBytes(pageCacheBytes)} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, as profile: protect does, or reclaim it first with the reclaim settings.`,
+      detail: `${humanBytes(pageCacheBytes)} of the pod's usage was page cache, which counts as used although the kernel can reclaim it. The operator can leave it out with eviction.availability: honest, or reclaim it first with the reclaim settings.`,
     },
     {
       change: 'request',
@@ -183,10 +184,11 @@ function requestAdvice(
     limit === undefined
       ? 'If it has a lower limit, raise that too.'
       : `Its limit of ${humanBytes(limit)} can stay.`;
+  const classNotes = isMemory ? qosChangeNotes(contest.victim.request ?? 0n, mib * MIB, limit) : [];
   return {
     change: 'request',
     title: `Request ${value} of ${resource}`,
-    detail: `That is ${basis}, for all containers together (resources.requests.${resource}). ${limitNote} ${effect}${fit}${isMemory ? ` ${UNLESS_LEAKING}` : ''}`,
+    detail: `That is ${basis}, for all containers together (resources.requests.${resource}). ${[limitNote, ...classNotes].join(' ')} ${effect}${fit}${isMemory ? ` ${UNLESS_LEAKING}` : ''}`,
     value,
     firstInstead: first,
   };

@@ -26,14 +26,10 @@ export function thresholdsBehindKubelet(
     const capacity = own.signal === 'memory.available' ? capacityBytes : undefined;
     const first = kubelet.evictionThresholds.find((other) => covers(other, own, capacity));
     if (first === undefined) return [];
-    const forMemory =
-      profile === 'protect'
-        ? 'delete eviction.thresholds'
-        : 'set profile: protect in place of eviction.thresholds';
-    const remedy =
-      own.signal === 'memory.available'
-        ? `raise it, or ${forMemory} to have one derived`
-        : `${isDiskSignal(own.signal) ? '' : 'raise it, or '}leave this signal to the kubelet`;
+    const isDerivable = profile === 'protect' && own.signal === 'memory.available';
+    const remedy = isDerivable
+      ? 'raise it, or delete eviction.thresholds to have one derived'
+      : `${isDiskSignal(own.signal) ? '' : 'raise it, or '}leave this signal to the kubelet`;
     return {
       path: `eviction.thresholds.${own.type}`,
       message: `${own.signal} of ${statedText(own)} has no effect alongside the kubelet, whose own ${statedText(first)} is met no later; ${remedy}`,

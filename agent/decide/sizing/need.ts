@@ -1,12 +1,16 @@
 // What one running container needs. Page cache that is read once stays inactive and is never read back, so it raises no size.
 
 import type { Lru } from '#agent/model/node.ts';
+import type { LimitEvents } from '#agent/model/rereads.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { memoryLimitBytes } from '../pods/resources.ts';
 import { heldBytes, lastMinute } from './samples.ts';
 
 /** A container is thrashing if in one minute it rereads a quarter of its page cache, and at least `leastBytes`. */
 const THRASHING = { cacheDivisor: 4n, leastBytes: 8n * MIB } as const;
+/** A single reading has only the totals of the container's whole life, so it takes this many times its page cache. */
+const LIFETIME_THRASHING_TIMES = 8n;
 /** Refaults show that page cache is missing, and only roughly how much. The next week of history corrects the guess. */
 const MISSING = { timesCache: 3n, orBytes: 256n * MIB } as const;
 
@@ -29,11 +33,15 @@ export const NO_NEED: ContainerNeed = { heldBytes: 0n, neededBytes: 0n, mostByte
 /**
  * A container's memory needs. Advice raises a size to what the container has shown that it needs, and lowers one only to what it
  * may need: everything but its idle page cache. Only the classic LRU shows which cache is idle; under the multi-generational one,
- * even cache that is read all day stays inactive.
+ * even cache that is read all day stays inactive. `refaultedBytes` is what it has recently reread.
  */
-export function needOf(container: WatchedContainer, lru: Lru | undefined): ContainerNeed {
+export function needOf(
+  container: WatchedContainer,
+  lru: Lru | undefined,
+  refaultedBytes: bigint = lastMinute(container, container.latest.atMs).refaultedBytes,
+): ContainerNeed {
   const { latest, peakBytes, inheritedBytes = 0n, missedBytes = 0n } = container;
-  const shown = shownNeed(container);
+  const shown = shownNeed(latest, refaultedBytes);
   const inactiveBytes = latest.cacheBytes - latest.activeCacheBytes;
   const keptBytes = latest.currentBytes + latest.swapBytes - (lru === 'classic' ? inactiveBytes : 0n);
   return {
@@ -46,13 +54,25 @@ export function needOf(container: WatchedContainer, lru: Lru | undefined): Conta
   };
 }
 
-function shownNeed(container: WatchedContainer): ContainerNeed {
-  const { latest } = container;
+/**
+ * What stands in for the recent rereads of a container that no agent has watched: those of its whole life, if it is at its limit now,
+ * it or its pod has been held at that limit, and it has reread its page cache many times over. Otherwise 0.
+ */
+export function rereadsAtLimit({ container, latest }: WatchedContainer, ofPod: LimitEvents): bigint {
+  const { currentBytes, cacheBytes, refaultedBytes, maxEvents = 0n } = latest;
+  const limitBytes = memoryLimitBytes(container);
+  const isAtLimit = limitBytes !== null && currentBytes * 10n >= limitBytes * 9n;
+  const hasMetLimit = maxEvents + (ofPod.maxEvents ?? 0n) > 0n;
+  const isOften = refaultedBytes >= LIFETIME_THRASHING_TIMES * greatest(cacheBytes, THRASHING.leastBytes);
+  return isAtLimit && hasMetLimit && isOften ? refaultedBytes : 0n;
+}
+
+function shownNeed(latest: ContainerSample, refaultedBytes: bigint): ContainerNeed {
   const { cacheBytes, activeCacheBytes, reclaimedBytes, currentBytes } = latest;
   // What is in swap needs a request, but does not count towards the limit.
   const total = heldBytes(latest);
   const held = total - latest.swapBytes;
-  const rereadBytes = least(lastMinute(container, latest.atMs).refaultedBytes, reclaimedBytes);
+  const rereadBytes = least(refaultedBytes, reclaimedBytes);
   const isThrashing =
     rereadBytes >= greatest(cacheBytes / THRASHING.cacheDivisor, THRASHING.leastBytes) && reusesFiles(latest);
   if (!isThrashing) return { heldBytes: held, neededBytes: total + activeCacheBytes };

@@ -6,9 +6,7 @@ import type { LoadContext } from '#agent/inputs/params.ts';
 import { readNodeFacts, thresholdsOf } from '#agent/inputs/thresholds.ts';
 import { readHiddenMemory } from '#agent/observe/node/own-memory.ts';
 import { absoluteAllocatableBytes } from '#cgroup/memory-qos/allocatable.ts';
-import { derivedThresholds } from '#config/eviction/derived.ts';
-import { PROTECT } from '#config/nodeqos/profile.ts';
-import { amountIn } from '#config/numbers/percent.ts';
+import { sumOf } from '#config/numbers/bytes.ts';
 import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { loadOutsidePods } from '../shared/outside-containers.ts';
@@ -23,16 +21,9 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
   const capacityBytes = machine.memoryCapacityBytes ?? readings.get('memory.available')?.capacity;
   const facts = { ...readNodeFacts(node), capacityBytes };
   const hidden = root && readHiddenMemory(root);
-  const [derived] = derivedThresholds(
-    kubelet.evictionThresholds,
-    facts,
-    PROTECT.eviction.availability,
-  ).filter(({ signal }) => signal === 'memory.available');
-  const requests = pods.map(podMemoryRequestBytes).filter((bytes) => bytes > 0n);
-  const requestedBytes = requests.reduce((sum, bytes) => sum + bytes, 0n);
   return {
     kubelet,
-    requestedBytes,
+    requestedBytes: sumOf(pods, podMemoryRequestBytes),
     allocatableBytes:
       allocatableBytesOf(node) ?? (capacityBytes && absoluteAllocatableBytes(capacityBytes, kubelet)),
     ...loadOutsidePods(node),
@@ -42,14 +33,6 @@ export function loadNodeSizes(node: LoadedNode, context: LoadContext): Omit<Node
         ? undefined
         : memoryHeadroom(thresholdsOf(node, readings), { ...hidden, capacityBytes }, nodeqos.eviction),
     uselessThresholds: thresholdsBehindKubelet(kubelet, nodeqos, facts),
-    profile:
-      nodeqos.profile === 'protect' || derived === undefined
-        ? undefined
-        : {
-            protectedPods: requests.length,
-            protectedBytes: requestedBytes,
-            thresholdBytes: amountIn(derived.value, capacityBytes ?? 0n),
-          },
   };
 }
 

@@ -3,14 +3,14 @@ import { isFinished } from '#agent/decide/pods/pod.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '#agent/decide/sizing/history.ts';
 import { oldestFirst, statusKills, withListedPods } from '#agent/decide/sizing/listed-pods.ts';
-import { type ContainerNeed, needOf } from '#agent/decide/sizing/need.ts';
+import { type ContainerNeed, needOf, rereadsAtLimit } from '#agent/decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
 import { CAPTURED_HISTORY } from '#agent/observe/captured/manifest.ts';
 import { readLru } from '#agent/observe/node/lru.ts';
 import { HISTORY_DIRECTORY, historyFiles, readHistoryFile } from '#agent/observe/sizing/history-files.ts';
-import { readContainers } from '#agent/observe/sizing/read-sample.ts';
+import { readContainers, readPodEvents } from '#agent/observe/sizing/read-sample.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
 import type { Warning } from '#cgroup/warning.ts';
@@ -55,7 +55,7 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const stored = days.flatMap(({ histories }) => histories);
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
   const pods = loadPodMemory(node, node.pods);
-  const present = presentNeeds(node, pods).map(({ pod, container, need }) =>
+  const present = presentNeeds(node, pods, new Set(stored.map(workloadKey))).map(({ pod, container, need }) =>
     seenOnce(pod, container, need, nowMs),
   );
   // A capture without a history does not say when it was made.
@@ -103,13 +103,15 @@ interface PresentNeed {
   readonly need: ContainerNeed;
 }
 
-/** From the cgroup tree, else from the kubelet's statistics. */
-function presentNeeds(node: LoadedNode, wholes: readonly PodMemory[]): readonly PresentNeed[] {
+/** From the cgroup tree, else from the kubelet's statistics. `watched` has the `workloadKey`s for which an agent has kept a history. */
+function presentNeeds(
+  node: LoadedNode,
+  wholes: readonly PodMemory[],
+  watched: ReadonlySet<string>,
+): readonly PresentNeed[] {
   const { root, layout, machine, pods } = node;
-  const read =
-    root === undefined
-      ? []
-      : readContainers({ tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes }, pods, 0);
+  const sampled = root && { tree: root.cgroups, layout, pageSizeBytes: machine.pageSizeBytes };
+  const read = sampled === undefined ? [] : readContainers(sampled, pods, 0);
   const lru = root && readLru(root.files);
   // Count memory in other cgroups of the pod as needed by its containers, so that no request is lowered below it.
   const besideBytes = new Map(
@@ -118,7 +120,10 @@ function presentNeeds(node: LoadedNode, wholes: readonly PodMemory[]): readonly 
   const inTree = new Map(
     read.map((one) => {
       const inheritedBytes = (one.inheritedBytes ?? 0n) + (besideBytes.get(one.pod) ?? 0n);
-      return [one.container, needOf({ ...one, inheritedBytes }, lru)];
+      const isWatched = watched.has(workloadKey(workloadContainer(one.pod, one.container.name)));
+      const refaultedBytes =
+        isWatched || sampled === undefined ? 0n : rereadsAtLimit(one, readPodEvents(sampled, one.cgroup));
+      return [one.container, needOf({ ...one, inheritedBytes }, lru, refaultedBytes)];
     }),
   );
   const reported = loadReportedMemory(node);

@@ -172,7 +172,7 @@ describe('advise', () => {
       (await report('advise', '--root', node.root, ...argv)).advice.flatMap(({ code, pod }) =>
         pod === undefined ? code : [],
       );
-    expect(await ofNode()).toEqual(['overcommitted', 'threshold-too-low', 'profile-off']);
+    expect(await ofNode()).toEqual(['overcommitted', 'threshold-too-low']);
     expect(await ofNode('--profile', 'protect')).toEqual(['overcommitted']);
   });
 

@@ -11,6 +11,12 @@ import { isVirtualMachine } from './paste.ts';
 const WORTH_LOWERING = { bytes: 32n * MIB, toPercent: 80n } as const;
 
 /**
+ * What a lowered limit leaves for the program's code. Page cache is charged to whoever read it first, so a container that starts while
+ * its image is cached shows none of it. On a node that has not run it yet, that code has to fit within the limit.
+ */
+const PROGRAM_BYTES = 128n * MIB;
+
+/**
  * The memory that the container was seen to need, with either a lower size or the reason why none is suggested (a clause that
  * follows "but").
  */
@@ -28,9 +34,16 @@ export function adviseLowerRequest(history: ContainerHistory): LowerRequestAdvic
   // memory.peak also covers a startup that no agent watched, and spikes between two readings.
   const floorBytes = isGuaranteed || hasStart === undefined ? peakBytes : undefined;
   const forBytes = greatest(coveredBytes, mostBytes ?? 0n, floorBytes ?? 0n);
-  const resize = sizeFor(forBytes, history);
-  if (resize === undefined)
+  if (sizeFor(forBytes, history) === undefined)
     return { forBytes: neededBytes, because: mainReasonNotToLower(forBytes, history) };
+  const resize = sizeFor(
+    isGuaranteed ? greatest(forBytes, history.heldBytes + PROGRAM_BYTES) : forBytes,
+    history,
+  );
+  if (resize === undefined) {
+    const because = `its limit would have to fall too, and has to leave ${size(PROGRAM_BYTES)} for program code that may now be charged to another cgroup`;
+    return { forBytes, because };
+  }
   const because = missingEvidence(history);
   return because === undefined ? { forBytes, resize } : { forBytes, because };
 }

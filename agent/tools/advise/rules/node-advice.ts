@@ -1,4 +1,4 @@
-// Whether a node's reservations, thresholds and profile fit what runs on it.
+// Whether a node's reservations and thresholds fit what runs on it.
 
 import type { UselessThreshold } from '#agent/decide/node/behind-kubelet.ts';
 import { headroomRemedy, headroomText, type MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
@@ -30,12 +30,6 @@ export interface NodeSizes extends ReservingNode, OutsidePods {
   /** null: there is no hard memory threshold. */
   readonly headroom?: MemoryHeadroom | null;
   readonly uselessThresholds: readonly UselessThreshold[];
-  /** What `profile: protect` would bring; absent if it is on. */
-  readonly profile?: {
-    readonly protectedPods: number;
-    readonly protectedBytes: bigint;
-    readonly thresholdBytes: bigint;
-  };
 }
 
 export function nodeAdvice(node: NodeSizes): readonly Advice[] {
@@ -48,14 +42,9 @@ export function nodeAdvice(node: NodeSizes): readonly Advice[] {
       suggested: null,
     }),
   );
-  return [
-    overcommitted(node),
-    reservation(node),
-    unaccounted(node),
-    threshold(node),
-    ...useless,
-    profile(node),
-  ].filter((one) => one !== undefined);
+  return [overcommitted(node), reservation(node), unaccounted(node), threshold(node), ...useless].filter(
+    (one) => one !== undefined,
+  );
 }
 
 function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | undefined {
@@ -126,10 +115,10 @@ function unaccounted({ unaccountedBytes, outsideBytes = 0n, reserved }: NodeSize
   };
 }
 
-function threshold({ headroom, profile: protect }: NodeSizes): Advice | undefined {
+function threshold({ headroom }: NodeSizes): Advice | undefined {
   const remedy =
     headroom === null
-      ? 'set memory.available in eviction.thresholds.hard of nodeqos.yaml'
+      ? "set memory.available in the kubelet's evictionHard, or in eviction.thresholds.hard of nodeqos.yaml if nodeqos does the evicting"
       : headroom && headroomRemedy(headroom);
   if (headroom === undefined || remedy === undefined) return undefined;
   const problem =
@@ -139,25 +128,12 @@ function threshold({ headroom, profile: protect }: NodeSizes): Advice | undefine
   return {
     code: 'threshold-too-low',
     severity: 'medium',
-    sentence: `On this node ${problem}. To evict in time, ${protect === undefined ? remedy : 'turn on the profile'}.`,
+    sentence: `On this node ${problem}. To evict in time, ${remedy}.`,
     evidence: {
       thresholdBytes: headroom?.thresholdBytes,
       kernelBytes: headroom?.kernelBytes,
       roomBytes: headroom?.roomBytes,
     },
-    suggested: protect === undefined ? null : PROFILE,
-  };
-}
-
-const PROFILE = { paste: 'profile: protect' } as const;
-
-function profile({ profile: protect }: NodeSizes): Advice | undefined {
-  if (protect === undefined) return undefined;
-  return {
-    code: 'profile-off',
-    severity: 'low',
-    sentence: `The optional profile protect would evict a leaking pod once less than ${size(protect.thresholdBytes)} is available. In nodeqos.yaml or the chart's values:`,
-    evidence: protect,
-    suggested: PROFILE,
+    suggested: null,
   };
 }

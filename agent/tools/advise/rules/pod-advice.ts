@@ -1,11 +1,14 @@
 // Advice for pods that need more memory as a whole than the advice for their containers covers.
 
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { podMemoryLimitBytes, podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import { sizeOf, workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { Advice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
+import { BECOMES_BURSTABLE } from '#agent/text/qos-change.ts';
 import { outsideContainersText, type PodMemory } from '#agent/tools/shared/outside-containers.rules.ts';
+import { least, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, quantityText, roundedUp } from './amounts.ts';
 import { NEAR_LIMIT_PERCENT } from './container-advice.ts';
 
@@ -65,22 +68,30 @@ function adviceOf(memory: PodMemory): Advice | undefined {
   };
 }
 
+function isNear(heldBytes: bigint, limitBytes: bigint): boolean {
+  return heldBytes >= percentOf(limitBytes, NEAR_LIMIT_PERCENT);
+}
+
 function nearLimit(
   memory: PodMemory,
   requestBytes: bigint,
   limitBytes: bigint | undefined,
 ): PodSizingProblem | undefined {
   const { heldBytes } = memory;
-  if (limitBytes === undefined || heldBytes < percentOf(limitBytes, NEAR_LIMIT_PERCENT)) return undefined;
+  if (limitBytes === undefined || !isNear(heldBytes, limitBytes)) return undefined;
   return {
     code: 'limit-too-low',
     severity: 'high',
     what: `held ${size(heldBytes)} that cannot be reclaimed, and would be OOM-killed at ${size(limitBytes)}`,
-    remedy: [
-      raiseText(memory, 'limit'),
-      ...(heldBytes > requestBytes ? [raiseText(memory, 'request')] : []),
-    ].join(' '),
+    remedy: limitRemedy(memory, requestBytes),
   };
+}
+
+function limitRemedy(memory: PodMemory, requestBytes: bigint): string {
+  const ofLimit = raiseText(memory, 'limit');
+  if (qosClassInForce(memory.pod) === 'Guaranteed')
+    return `${ofLimit} Keep the requests equal to the limits, so that the pod stays Guaranteed.`;
+  return memory.heldBytes > requestBytes ? `${ofLimit} ${raiseText(memory, 'request')}` : ofLimit;
 }
 
 function overRequest(memory: PodMemory, requestBytes: bigint): PodSizingProblem | undefined {
@@ -91,7 +102,10 @@ function overRequest(memory: PodMemory, requestBytes: bigint): PodSizingProblem 
       code: 'request-too-low',
       severity: 'medium',
       what: `held ${size(heldBytes)} and ${requests}, so the scheduler also promises that memory to other pods`,
-      remedy: raiseText(memory, 'request'),
+      remedy: [
+        raiseText(memory, 'request'),
+        ...(qosClassInForce(memory.pod) === 'BestEffort' ? [BECOMES_BURSTABLE] : []),
+      ].join(' '),
     };
   if (workingSetBytes <= requestBytes) return undefined;
   return {
@@ -103,7 +117,11 @@ function overRequest(memory: PodMemory, requestBytes: bigint): PodSizingProblem 
 }
 
 function raiseText({ pod, heldBytes }: PodMemory, setting: 'request' | 'limit'): string {
-  const amount = quantityText(roundedUp(percentOf(heldBytes, MARGINS[setting])));
+  const wantedBytes = roundedUp(percentOf(heldBytes, MARGINS[setting]));
+  const limitBytes = podMemoryLimitBytes(pod);
+  // A request above the limit is invalid, and an equal one can change the QoS class. A limit that the pod is near rises too.
+  const staysBelowLimit = setting === 'request' && limitBytes !== null && !isNear(heldBytes, limitBytes);
+  const amount = quantityText(staysBelowLimit ? least(wantedBytes, limitBytes - MIB) : wantedBytes);
   return pod.podLevel?.[`${setting}s`].has('memory') === true
     ? `Raise the pod-level ${setting} in spec.resources to ${amount}.`
     : `Raise the ${setting}s of its containers until they add up to ${amount}.`;

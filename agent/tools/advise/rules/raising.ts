@@ -2,6 +2,7 @@
 
 import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
+import { qosChangeNotes } from '#agent/text/qos-change.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { unjudgedCache } from './lowering.ts';
@@ -61,7 +62,17 @@ export function suggestMemoryIncrease(history: ContainerHistory, problem: Sizing
     };
   if (requestBytes === undefined && resize.limitBytes !== undefined)
     notes.push('If the pod has a limit of its own, raise that too: none of its containers may have more.');
-  return { resize, notes: [...notes, ...cacheNotes(history)] };
+  return { resize, notes: [...notes, ...classNotes(history, resize), ...cacheNotes(history)] };
+}
+
+function classNotes(
+  { isGuaranteed, requestBytes, limitBytes }: ContainerHistory,
+  resize: Resize,
+): readonly string[] {
+  if (requestBytes === undefined)
+    return isGuaranteed ? ['Raise the requests with the limits, or the pod is no longer Guaranteed.'] : [];
+  if (isGuaranteed || resize.requestBytes === undefined) return [];
+  return qosChangeNotes(requestBytes, resize.requestBytes, resize.limitBytes ?? limitBytes);
 }
 
 /** Notes on page cache that may or may not be in use: how much of it the advice counts, and how much it leaves out. */

@@ -132,6 +132,13 @@ describe('the advice of an eviction report', () => {
     );
   });
 
+  it.each([
+    ['without a request or a limit', memoryPod('a', 100), 'makes a BestEffort pod Burstable'],
+    ['that is to request its whole limit', limitedPod('110Mi'), 'becomes Guaranteed'],
+  ])('says that the QoS class can change for a pod %s', (_, pod, note) => {
+    expect(reportOfFirst([pod], 'memory.available').advice[0]?.detail).toContain(note);
+  });
+
   it('for a taint is a toleration that would let the pod stay', () => {
     const taint = { key: 'example.com/repair', value: 'now', effect: 'NoExecute' };
     const [advice] = reportOf({ trigger: { kind: 'taint', taint, message: '' }, candidates: [] }).advice;

@@ -94,7 +94,7 @@ describe('the advice for a container', () => {
       'low cache-not-covered 16/-',
     ],
     ['requests far too much', { requestBytes: mi(4096), limitBytes: mi(8192) }, 'low request-too-high 464/-'],
-    ['is Guaranteed and requests far too much', guaranteed(4096), 'low request-too-high 544/544'],
+    ['is Guaranteed and requests far too much', guaranteed(4096), 'low request-too-high 704/704'],
     ['requests too much, but has only one reading', { requestBytes: mi(4096), watchedMs: 0 }, undefined],
     [
       'requests too much, but was watched for only an hour',
@@ -163,6 +163,11 @@ describe('the advice for a container', () => {
       'is Guaranteed and had a short peak',
       { ...guaranteed(4096), peakBytes: mi(3400) },
       'memory.peak is 3400Mi',
+    ],
+    [
+      'is Guaranteed and shows no page cache for its program',
+      { ...guaranteed(200), heldBytes: mi(20) },
+      'charged to another cgroup',
     ],
     ['is Guaranteed on an old kernel', { ...guaranteed(4096), peakBytes: undefined }, 'no memory.peak'],
   ])('suggests no lower request, and says why, if the container %s', (_, parts, why) => {
@@ -234,11 +239,35 @@ describe('the advice for a container', () => {
     expect(sentence(1500)).toMatch(/counts 1Gi of inactive page cache.*up to 476Mi more/);
   });
 
+  it('after an eviction by the kubelet is not repeated once it is followed', () => {
+    const evicted = { evictedAtBytes: mi(900), neededBytes: mi(900) };
+    expect(told(evicted)).toBe('high evicted 1088/-');
+    expect(told({ ...evicted, requestBytes: mi(1088) })).toBeUndefined();
+  });
+
   it('mentions the pod-level limit for a pod with pod-level resources', () => {
     const sentence = (requestBytes?: bigint) =>
       containerAdvice(history({ requestBytes, limitBytes: mi(410) }), DAY_MS)?.sentence;
     expect(sentence(undefined)).toContain('If the pod has a limit of its own, raise that too');
     expect(sentence(mi(410))).not.toContain('of its own');
+  });
+
+  it.each<[string, Partial<ContainerHistory>, RegExp]>([
+    ['has no request', { requestBytes: 0n }, /makes a BestEffort pod Burstable\.$/],
+    [
+      'is to request its whole limit',
+      { heldBytes: mi(890), limitBytes: mi(1000) },
+      /becomes Guaranteed[^.]*\.$/,
+    ],
+    [
+      'is Guaranteed with pod-level resources',
+      { ...guaranteed(410), requestBytes: undefined },
+      /no longer Guaranteed\.$/,
+    ],
+    ['stays Guaranteed', guaranteed(410), /\(watched for [^)]*\)\.$/],
+    ['stays Burstable', { heldBytes: mi(600), limitBytes: mi(2000) }, /\(watched for [^)]*\)\.$/],
+  ])('mentions the QoS class only if that can change, for a container that %s', (_, parts, ending) => {
+    expect(containerAdvice(history(parts), DAY_MS)?.sentence).toMatch(ending);
   });
 
   it('says how long the container was watched, and warns of a leak', () => {
