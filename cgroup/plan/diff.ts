@@ -207,3 +207,20 @@ function read(
 export function entryKey({ cgroup, file }: PlanEntry): string {
   return targetKey({ cgroup: cgroup ?? '', file });
 }
+
+/** Returns a lookup of desired values by `targetKey`. It is rarely needed, so its index is built on first use. */
+export function desiredLookup(values: readonly DesiredValue[]): (key: string) => string | undefined {
+  let byTarget: ReadonlyMap<string, string> | undefined;
+  return (key) => {
+    byTarget ??= indexByTarget(values);
+    return byTarget.get(key);
+  };
+}
+
+function indexByTarget(values: readonly DesiredValue[]): ReadonlyMap<string, string> {
+  return new Map(
+    values.flatMap(({ cgroup, file, desired }) =>
+      cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(desired)] as const],
+    ),
+  );
+}

@@ -12,7 +12,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
 import type { LimitWatch } from '#agent/ports.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { type Differences, entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
+import { type Differences, desiredLookup, entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
 import {
   type PostponedLowerings,
   postponeLowerings,
@@ -20,7 +20,6 @@ import {
 } from '#cgroup/plan/postponed-lowerings.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import { formatLimit } from '#cgroup/tree/memory-files.ts';
 import {
   allowance,
   NO_WRITE_BACKOFF,
@@ -346,10 +345,10 @@ export class MemoryQosReconciler {
       atMs - known.atMs < DESIRED_TTL_MS;
     if (isValid) {
       const values = known.followUsage?.(atMs, left);
-      return values === undefined ? known : { ...known, values, valueAt: lazyIndex(values) };
+      return values === undefined ? known : { ...known, values, valueAt: desiredLookup(values) };
     }
     const desired = this.#rules.desired(pods, atMs, left);
-    return { ...desired, pods, rules: this.#rules, atMs, valueAt: lazyIndex(desired.values) };
+    return { ...desired, pods, rules: this.#rules, atMs, valueAt: desiredLookup(desired.values) };
   }
 
   #obstacleOr({ warnings }: Differences): string | undefined {
@@ -482,21 +481,4 @@ export class MemoryQosReconciler {
     const counts = this.#totals.add(taken);
     await reporter.events(writeEvents(toReport, counts));
   }
-}
-
-/** Returns a lookup of desired values by `targetKey`. It is rarely needed, so its index is built on first use. */
-function lazyIndex(values: readonly DesiredValue[]): CachedDesired['valueAt'] {
-  let byTarget: ReadonlyMap<string, string> | undefined;
-  return (key) => {
-    byTarget ??= indexByTarget(values);
-    return byTarget.get(key);
-  };
-}
-
-function indexByTarget(values: readonly DesiredValue[]): ReadonlyMap<string, string> {
-  return new Map(
-    values.flatMap(({ cgroup, file, desired }) =>
-      cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(desired)] as const],
-    ),
-  );
 }
