@@ -75,7 +75,7 @@ it("explain names each cause with its remedy, and its override ends the pod's th
   });
   await node.untilCounted(80);
   expect(await node.ask('explain', 'mail')).toMatch(
-    /It has had its present memory.low.* since \d{4}-\S+ \S+ UTC\..* Container app has reread 20Mi .* reclaimed at its limit. Raise its memory limit/,
+    /It has had its current memory.low.* since \d{4}-\S+ \S+ UTC\..* Container app has reread 20Mi .* reclaimed at its limit. Raise its memory limit/,
   );
   expect(await node.ask('explain', 'tiles')).toMatch(
     /reclaimed beyond its request.* Raise its memory request/,
@@ -84,7 +84,7 @@ it("explain names each cause with its remedy, and its override ends the pod's th
     'reclaimed within its request. So its protection does not hold.',
   );
 
-  const pasted = /reclaimed by throttling.* add this to nodeqos.yaml: (overrides: .*?\]\})/.exec(
+  const pasted = /reclaimed by throttling.* add this to nodeqos.yaml.*?: (overrides: .*?\]\})/.exec(
     await node.ask('explain', 'feed'),
   );
   const head = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration';

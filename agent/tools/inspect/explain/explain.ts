@@ -32,6 +32,7 @@ import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
 import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
 import { readPodReclaim, reclaimSections } from './pod-reclaim.ts';
@@ -155,7 +156,13 @@ async function explainActive(
   const isHypothetical = await areEvictionsHypothetical(node, policy);
   const reclaimedFrom = await readPodReclaim(pod, node);
   const { rereads, agentMode, protection } = await readPodRereads(pod, happened.strain, node, context.signal);
-  const present = { pod, cgroups: facts.cgroups, agentMode, protection };
+  const present = {
+    pod,
+    cgroups: facts.cgroups,
+    protectsRequests: protectsRequests(node.policy.scheme),
+    agentMode,
+    protection,
+  };
   const past = {
     heading: 'What happened',
     sentences: [

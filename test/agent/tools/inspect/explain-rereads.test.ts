@@ -8,6 +8,7 @@ import {
 } from '#agent/tools/inspect/explain/rules/rereads.ts';
 import { valuesSinceLines } from '#agent/tools/inspect/explain/rules/values-since.ts';
 import { MIB } from '#config/numbers/bytes.ts';
+import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 
 const entry = (file: string, current: string, desired = current) =>
@@ -19,9 +20,19 @@ function explained(
   context: Partial<RereadContext> = {},
   labels = {},
 ): string {
-  const pod = { namespace: 'books', name: 'pg-0', labels: new Map<string, string>(Object.entries(labels)) };
+  const pod = podOf({
+    name: 'pg-0',
+    metadata: { namespace: 'books', labels },
+    spec: { containers: [container('pg', { memory: '1Gi' })] },
+  });
   const all = [{ container: 'pg', totalBytes: 90n * MIB, ...rereads }];
-  return rereadLines(all, { pod, cgroups: VALUES, agentMode: 'enforce', ...context }).join(' ');
+  return rereadLines(all, {
+    pod,
+    cgroups: VALUES,
+    protectsRequests: true,
+    agentMode: 'enforce',
+    ...context,
+  }).join(' ');
 }
 
 describe("explain's remedy for rereads", () => {
@@ -40,7 +51,6 @@ describe("explain's remedy for rereads", () => {
 
   it.each([
     [{ app: '12', team: 'x', 'pod-template-hash': 'f7' }, 'its workload', '{app: "12"}'],
-    [{ team: 'x', 'statefulset.kubernetes.io/pod-name': 'pg-0' }, 'its workload', '{team: "x"}'],
     [{ 'controller-revision-hash': 'f7' }, 'its whole namespace', '{}'],
   ])('by throttling is an override that outlasts a pod with the labels %o', (labels, scope, matching) => {
     const text = explained({ cause: 'throttled' }, {}, labels);
@@ -102,7 +112,7 @@ describe('since when a pod has had its values', () => {
     [
       'a repair',
       [write(3, 'memory.low', '4096')],
-      /present memory.low and memory.high since 2026-05-01 08:00:00 UTC/,
+      /current memory.low and memory.high since 2026-05-01 08:00:00 UTC/,
     ],
     ['a dry run', [write(3, 'memory.high', '1', 'wanted')], /memory.low and memory.high since 2026-05-01/],
     [
@@ -113,7 +123,7 @@ describe('since when a pod has had its values', () => {
     [
       'a value that another writer has replaced',
       [write(3, 'memory.high', '1')],
-      /does not say since when it has had its present memory.high/,
+      /does not show when its current memory.high took effect/,
     ],
   ])('follows from the audit log after %s', async (_, later, expected) => {
     const place = new TempFolder();

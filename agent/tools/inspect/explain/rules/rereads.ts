@@ -1,14 +1,18 @@
 // Why a pod rereads its files, and the one remedy for that cause.
 
 import { podName } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
+import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { type ProtectionOutcome, REREAD_CAUSES, type RereadCause } from '#agent/model/rereads.ts';
 import { humanBytes } from '#agent/text/human.ts';
+import { BECOMES_BURSTABLE } from '#agent/text/qos-change.ts';
 import { CAUSE_LABELS, protectionText } from '#agent/text/rereads.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { ExplainedCgroup } from './explain.ts';
 
 /** What a container has reread since it started. The rest is known only to a running agent. */
@@ -22,7 +26,9 @@ export interface ContainerRereads {
 }
 
 export interface RereadContext {
-  readonly pod: Pick<Pod, 'namespace' | 'name' | 'labels'>;
+  readonly pod: Pod;
+  /** Whether the node's settings protect requests at all. */
+  readonly protectsRequests: boolean;
   readonly cgroups: readonly ExplainedCgroup[];
   /** Absent unless a running agent has answered. */
   readonly agentMode?: AgentMode;
@@ -30,10 +36,13 @@ export interface RereadContext {
   readonly protection?: ProtectionOutcome;
 }
 
-/** Labels that name a workload. */
-const NAME_LABELS = ['app.kubernetes.io/instance', 'app.kubernetes.io/name', 'app', 'k8s-app'];
-/** Labels that a pod's replacement does not share. */
-const PASSING_LABEL = /(?:-hash|pod-name|-index|-uid|job-name|-generation)$/;
+/**
+ * The labels that name an application, or a cluster that an operator runs. Any other label may change with a rollout or a failover, as
+ * a revision's hash or a replica's role does.
+ */
+const NAME_LABEL = /^(?:app|k8s-app|app\.kubernetes\.io\/(?:name|instance))$|(?:^|\/)cluster(?:-name)?$/;
+
+const SHORTAGE = 'The node or kubepods ran short of memory';
 
 /** For each container, how much it has reread, why, and what helps. */
 export function rereadLines(all: readonly ContainerRereads[], context: RereadContext): readonly string[] {
@@ -73,18 +82,50 @@ function remedy(cause: RereadCause, container: string, context: RereadContext): 
   const cgroups = context.cgroups.filter((one) => one.container === null || one.container === container);
   switch (cause) {
     case 'limit':
-      return 'Raise its memory limit until the files that it keeps reading fit.';
+      return raisingRemedy('limit', context.pod);
     case 'throttled':
       return throttlingRemedy({ ...context, cgroups });
     case 'beyond-request':
-      return 'The node or kubepods ran short of memory, or the agent kept memory free, and only the request is protected. Raise its memory request until the files that it keeps reading fit.';
-    case 'within-request':
-      if (!cgroups.some(({ file, desired }) => isProtectionFile(file) && desired !== '0'))
-        return 'The node or kubepods ran short of memory, and the settings do not protect this pod. Protect its request; the section Memory QoS says why it has no memory.low.';
-      return context.agentMode === 'dry-run'
-        ? 'The node or kubepods ran short of memory, and a dry run protects nothing. Set mode: enforce.'
-        : verdictSentences(container, context);
+      return [
+        `${SHORTAGE}, or the agent was keeping memory free, and only memory within the request can be protected.`,
+        raisingRemedy('request', context.pod),
+        ...protectionSteps(context),
+      ].join(' ');
+    case 'within-request': {
+      const isPlanned = cgroups.some(({ file, desired }) => isProtectionFile(file) && desired !== '0');
+      if (!isPlanned && context.protectsRequests)
+        return `${SHORTAGE}, and the settings do not protect this pod. The Memory QoS section below says why it has no memory.low.`;
+      const steps = protectionSteps({ ...context, protectsRequests: isPlanned });
+      return steps.length === 0 ? verdictSentences(container, context) : [`${SHORTAGE}.`, ...steps].join(' ');
+    }
   }
+}
+
+/** How to raise the request or the limit without changing the pod's QoS class, or else how that changes. */
+function raisingRemedy(setting: 'request' | 'limit', pod: Pod): string {
+  const ofPod =
+    pod.podLevel?.[`${setting}s`].has('memory') === true ? ", and the pod's in spec.resources," : '';
+  const raise = (what: string): string =>
+    `Raise its memory ${what}${ofPod} until the files that it keeps reading fit.`;
+  const qosClass = qosClassInForce(pod);
+  if (qosClass === 'Guaranteed')
+    return `${raise('request and limit')} Keep the two equal, so that the pod stays Guaranteed.`;
+  if (setting === 'limit') return raise(setting);
+  return qosClass === 'BestEffort'
+    ? `Give it a memory request that covers the files that it keeps reading. ${BECOMES_BURSTABLE}`
+    : `${raise(setting)} If it has a limit, keep that above the request.`;
+}
+
+/** What has to change in nodeqos.yaml before a request protects anything. */
+function protectionSteps({ protectsRequests, agentMode }: RereadContext): readonly string[] {
+  return [
+    ...(protectsRequests
+      ? []
+      : [`Protection is off on this node; to turn it on, set ${recommendedSettings()} in nodeqos.yaml.`]),
+    ...(agentMode === 'dry-run'
+      ? ['The agent is in dry-run, which protects nothing. Set mode: enforce.']
+      : []),
+  ];
 }
 
 /** The agent's verdict on a protected container that has lost page cache within its request. */
@@ -104,18 +145,23 @@ function verdictSentences(container: string, { pod, protection }: RereadContext)
 /** What ends the throttling of these cgroups, by their present and planned values. */
 export function throttlingRemedy({ pod, cgroups }: RereadContext): string {
   const highs = cgroups.filter(({ file, current }) => file === 'memory.high' && current !== 'max');
-  if (highs.length === 0) return 'It has no memory.high any more, so its throttling is over.';
+  if (highs.length === 0) return 'It has no memory.high any more, so it is no longer throttled.';
   if (highs.every(({ desired }) => desired === 'max'))
-    return 'Its memory.high is planned as max, so its throttling ends once nodeqos enforces.';
-  const labels = workloadLabels(pod.labels);
+    return 'nodeqos plans no memory.high for it, so the throttling ends once nodeqos enforces.';
+  const labels = workloadLabels(pod);
   const matching = labels.map(([key, value]) => `${key}: ${JSON.stringify(value)}`).join(', ');
-  const scope = labels.length === 0 ? 'its whole namespace, since it has no lasting labels' : 'its workload';
+  const scope =
+    labels.length === 0 ? 'its whole namespace, since none of its labels names its workload' : 'its workload';
   const rule = `{namespaces: [${JSON.stringify(pod.namespace)}], labels: {${matching}}, set: {memory-high: max}}`;
-  return `To end throttling for ${scope}, add this to nodeqos.yaml: overrides: {rules: [${rule}]}`;
+  return `To stop throttling ${scope}, add this to nodeqos.yaml, or append the rule to the ones you have: overrides: {rules: [${rule}]}`;
 }
 
-function workloadLabels(labels: Pod['labels']): readonly (readonly [string, string])[] {
-  const lasting = [...labels].filter(([key]) => !PASSING_LABEL.test(key));
-  const names = lasting.filter(([key]) => NAME_LABELS.includes(key));
-  return names.length > 0 ? names : lasting;
+/** The labels that the pod's replacements and its sibling replicas also have. Without a known key, those that hold the workload's name. */
+function workloadLabels(pod: Pod): readonly (readonly [string, string])[] {
+  const { kind, workload } = workloadContainer(pod, '');
+  const shared = [...pod.labels].filter(([, value]) => kind === 'Pod' || value !== pod.name);
+  const names = shared.filter(([key]) => NAME_LABEL.test(key));
+  // A Job or a bare ReplicaSet usually gets a new name each time.
+  const isNameKept = kind !== 'Job' && kind !== 'ReplicaSet';
+  return names.length > 0 ? names : shared.filter(([, value]) => isNameKept && value === workload);
 }
