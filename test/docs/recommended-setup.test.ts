@@ -96,7 +96,7 @@ describe('on a healthy node', () => {
     };
 
     expect(await inspect()).toEqual([]);
-    const { status, stdout, stderr, warnings } = await nodeqos('run --once');
+    const { status, stdout, stderr, warnings } = await nodeqos('run --once --listen none');
     expect({ status, stderr, warnings }).toEqual({ status: 0, stderr: '', warnings: [] });
     expect(stdout).toMatch(/memory.low of system.slice/);
     expect(stdout).not.toMatch(/warning|error/);

@@ -94,15 +94,15 @@ describe('on a node', () => {
     expect(stdout).toMatch(/high +max -> 1000Mi +1110Mi \(111%\) +\S+ \+ 0\.\d+ ×/);
     expect(stdout).toMatch(/high +max -> 1000Mi +not known +\S+ \+ 0\.\d+ ×/);
     expect(stdout.split('\n\n').at(-1)).toBe(`4 containers would be throttled at once:
-  default/mapped (app) would stall: its memory.current is 1200Mi, of which it cannot give up 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
-  default/over (app) would stall: its memory.current is 1110Mi, of which it cannot give up 1100Mi, so it cannot reclaim its way below a memory.high of 1000Mi
-  default/tight (app) would stall: its memory.current is 980Mi, of which it cannot give up 980Mi, which leaves it no room to work under a memory.high of 1000Mi
-  default/cache (app) would lose 200Mi of page cache, and may have to reread 200Mi of it: its memory.current is 1200Mi, of which it cannot give up 200Mi under a memory.high of 1000Mi
+  default/mapped (app) would stall: its memory.current is 1200Mi (it needs 1100Mi of that), so reclaim cannot bring it below a memory.high of 1000Mi
+  default/over (app) would stall: its memory.current is 1110Mi (it needs 1100Mi of that), so reclaim cannot bring it below a memory.high of 1000Mi
+  default/tight (app) would stall: its memory.current is 980Mi (it needs 980Mi of that), which leaves it no room to work under a memory.high of 1000Mi
+  default/cache (app) would lose 200Mi of page cache, and may have to reread 200Mi of it: its memory.current is 1200Mi (it needs 200Mi of that) under a memory.high of 1000Mi
 1 container would be near memory.high, at 90% or more:
-  default/near (app) is close to being throttled: its memory.current is 900Mi, of which it cannot give up 900Mi under a memory.high of 1000Mi
+  default/near (app) is close to being throttled: its memory.current is 900Mi (it needs 900Mi of that) under a memory.high of 1000Mi
 1 container would stay below memory.high: default/idle (app).
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
-Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.
+While the agent runs, none of them stalls, because it gives such a container a higher memory.high from the start.
 `);
   });
 
@@ -137,7 +137,7 @@ Under nodeqos run none of them stalls: it gives such a container a higher memory
       'inactive mapped files',
       800,
       950,
-      'may stall: its memory.current is 1200Mi, of which it cannot give up at least 400Mi',
+      'may stall: its memory.current is 1200Mi (it needs at least 400Mi of that)',
     ],
   ])('plan says what a container with %s has to expect', async (_, inactive, mapped, sentence) => {
     const node = await busyNode();

@@ -103,6 +103,12 @@ describe('reset with a mistake in nodeqos.yaml', () => {
     return { node, configure };
   }
 
+  it('restores from the journal that a file names even if the rest of it is no YAML', async () => {
+    const { node, configure } = await applied();
+    configure('loop: {');
+    expect([(await node.run('reset')).status, node.cgroupValue('burstable/memory.low')]).toEqual([0, 0]);
+  });
+
   it('restores from the journal that the file names', async () => {
     const { node, configure } = await applied();
     configure('profil: protect');
@@ -112,8 +118,8 @@ describe('reset with a mistake in nodeqos.yaml', () => {
   });
 
   it('reports no success where the file is no YAML and the journal is not found, and --neutral still works', async () => {
-    const { node, configure } = await applied();
-    configure('loop: {');
+    const { node } = await applied();
+    node.write('etc/nodeqos/nodeqos.yaml', '{stateDir: /var/lib/other, loop: {');
     const { status, stderr } = await node.run('reset');
     expect([status, stderr]).toEqual([65, expect.stringContaining('may name another stateDir')]);
     expect((await node.run('reset', '--neutral')).status).toBe(0);

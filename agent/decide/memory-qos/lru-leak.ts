@@ -102,8 +102,8 @@ export function lruLeak(node: ProtectedNode): Obstacle | undefined {
 /** What a node's LRU means for protection. */
 export function lruConsequence(kernel: Kernel): string {
   return reclaimsBelowMemoryLow(kernel)
-    ? 'on a full node, memory.low keeps page cache only while the agent keeps memory free'
-    : 'memory.low keeps page cache';
+    ? 'on a full node, memory.low protects page cache only while the agent keeps memory free'
+    : 'memory.low protects page cache';
 }
 
 /**

@@ -95,7 +95,7 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
 
 function reliefText(relief: boolean): string {
   return relief
-    ? 'Under nodeqos run none of them stalls: it gives such a container a higher memory.high from the start.'
+    ? 'While the agent runs, none of them stalls, because it gives such a container a higher memory.high from the start.'
     : "Nothing would relieve a container that stalls: delete stuckContainers.mode, or raise the container's limit.";
 }
 
@@ -105,15 +105,14 @@ function outlookText(one: Located): string {
   const high = `a memory.high of ${preciseBytes(highBytes)}`;
   if (usedBytes === undefined) return `would have ${high}; its usage is not known`;
   const atLeast = neededAtMostBytes === undefined ? '' : 'at least ';
-  const needs =
-    neededBytes === undefined ? '' : `, of which it cannot give up ${atLeast}${preciseBytes(neededBytes)}`;
+  const needs = neededBytes === undefined ? '' : ` (it needs ${atLeast}${preciseBytes(neededBytes)} of that)`;
   const uses = `its memory.current is ${preciseBytes(usedBytes)}${needs}`;
   const [stalls, mayStall] =
     one.hasRelief === true ? ['needs relief', 'may need relief'] : ['would stall', 'may stall'];
   switch (outcome) {
     case 'stalls':
       return (neededBytes ?? 0n) > highBytes
-        ? `${stalls}: ${uses}, so it cannot reclaim its way below ${high}`
+        ? `${stalls}: ${uses}, so reclaim cannot bring it below ${high}`
         : `${stalls}: ${uses}, which leaves it no room to work under ${high}`;
     case 'may-stall':
       return `${mayStall}: ${uses} under ${high}, and how much of it is idle page cache is not known`;

@@ -148,7 +148,7 @@ describe('doctor', () => {
     expect(ids.map((id) => told(all, id))).toEqual([
       'ok: enforce: nodeqos run writes, but evicts no pod',
       'warning: port 10255 answers without credentials',
-      'not-known: its gate is enabled in the KubeletConfiguration',
+      'not-known: its MemoryQoS feature gate is enabled in the KubeletConfiguration',
       'missing: /nowhere/token is not there',
       'ok: v1.36.0',
       'no: there are no credentials: /nowhere/config',

@@ -174,7 +174,7 @@ const MOUNT_OPTIONS = [
     option: 'memory_recursiveprot',
     on: 'unclaimed protection is shared among child cgroups',
     consequence:
-      'without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own',
+      'without it, memory.min and memory.low protect only the cgroup that they are set on, not the cgroups inside it',
     since: 'kernel 5.7 or newer; systemd does it at boot',
   },
   {
@@ -283,6 +283,6 @@ function unprotectedAncestorAdvice(facts: DoctorFacts): ReturnType<typeof ancest
     cgroup,
     found: `${cgroup} has memory.min and memory.low 0, and needs the sum of the pods' requests${most}`,
     consequence: `protection of ${facts.cgroup.kubepods} would not hold against node-wide reclaim`,
-    remedy: 'nodeqos plan names the values for the present pods, and how to set them',
+    remedy: 'run nodeqos plan to see which values the current pods need, and how to set them',
   }));
 }

@@ -45,7 +45,7 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
     const found =
       release === undefined ? 'its release cannot be read' : `the release ${release} is not a version`;
     return problem(RELEASE, 'not-known', found, {
-      consequence: 'what memory.high, memory.min and memory.low do depends on it',
+      consequence: 'the behaviour of memory.high, memory.min and memory.low depends on the kernel version',
       remedy: 'make /proc/sys/kernel/osrelease readable',
     });
   }
@@ -110,7 +110,7 @@ function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
   return pageSizeBytes === undefined
     ? problem(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
         consequence:
-          'the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again',
+          'the kernel rounds limits to whole pages, so with a wrong page size nodeqos would keep rewriting the same values',
         remedy: 'give --page-size N if the node has a different page size (getconf PAGESIZE)',
       })
     : ok(PAGE_SIZE, `${pageSizeBytes} bytes`);
@@ -123,7 +123,7 @@ function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly D
   const { lruLeak, areServicesProtected = false } = own;
   if (lruLeak === undefined) return [ok(LRU, found)];
   return [
-    problem(LRU, 'warning', `${found}, and nothing does because ${lruLeak.because}`, {
+    problem(LRU, 'warning', `${found}, and no memory is kept free because ${lruLeak.because}`, {
       consequence: 'a pod that reads or writes many files can push out the page cache of protected pods',
       remedy: lruRemedy(lruLeak, areServicesProtected),
     }),
@@ -134,7 +134,7 @@ function swapCheck({ swapTotalBytes }: KernelFacts, own: NodeqosFacts): DoctorCh
   if (swapTotalBytes === undefined) {
     return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
       consequence:
-        'without swap, memory.high can reclaim only page cache from a process, and throttles it instead',
+        'without swap, the kernel can only reclaim page cache at memory.high, and slows the process down once that is gone',
       remedy: 'look at SwapTotal in /proc/meminfo on the node',
     });
   }
@@ -149,12 +149,13 @@ function swapCheck({ swapTotalBytes }: KernelFacts, own: NodeqosFacts): DoctorCh
       },
     );
   }
-  const withoutSwap = 'memory.high reclaims page cache, and throttles a process that has none';
+  const withoutSwap =
+    'at memory.high the kernel reclaims page cache, and slows down a process that has none left';
   if (swapTotalBytes === 0n) return ok(SWAP, `none: ${withoutSwap}`);
   const size = humanBytes(swapTotalBytes);
   return own.podsMaySwap === true
     ? ok(SWAP, `${size}: memory.high moves anonymous memory there, in the containers that may swap`)
-    : ok(SWAP, `${size}, which NoSwap keeps from pods: ${withoutSwap}`);
+    : ok(SWAP, `${size}, which pods cannot use under NoSwap: ${withoutSwap}`);
 }
 
 function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolean): DoctorCheck {

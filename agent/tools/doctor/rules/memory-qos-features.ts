@@ -90,7 +90,10 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
     return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
   }
   return kernel.swapTotalBytes === 0n || own.podsMaySwap !== true
-    ? yes(THROTTLING, 'without swap it reclaims page cache, and throttles a process that has none')
+    ? yes(
+        THROTTLING,
+        'without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
+      )
     : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }
 
@@ -119,8 +122,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
 
 function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
-  if (!own.policy.protects)
-    return no(PROTECTION, `none is planned; to turn it on, set ${recommendedSettings()}`);
+  if (!own.policy.protects) return no(PROTECTION, `it is off; to turn it on, set ${recommendedSettings()}`);
   if (writes.works === 'no') return no(PROTECTION, writes.because);
   const [open] = unprotectedAncestors(facts);
   if (open !== undefined) {
@@ -140,10 +142,10 @@ function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFe
   if (own.agent?.troubles?.some((trouble) => trouble.includes(REQUESTS_DO_NOT_FIT.message)) === true)
     return partly(PROTECTION, REQUESTS_DO_NOT_FIT.message);
   if (cgroup.options === undefined)
-    return partly(PROTECTION, 'whether the mount has memory_recursiveprot is not known');
+    return partly(PROTECTION, 'it is not known whether the cgroup mount has memory_recursiveprot');
   return cgroup.options.includes('memory_recursiveprot')
     ? undefined
-    : partly(PROTECTION, 'without memory_recursiveprot it does not reach cgroups inside a container');
+    : partly(PROTECTION, 'without memory_recursiveprot, cgroups inside a container are not protected');
 }
 
 function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
@@ -156,9 +158,9 @@ function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature 
     ...(facts.writers.agents ?? []).filter(({ does }) => does === 'limits').map(({ name }) => name),
   ];
   return others.length === 0
-    ? yes(DRIFT, 'nodeqos run reads each value again, and repairs any that changed')
+    ? yes(DRIFT, 'the agent checks every value regularly, and restores any that another program has changed')
     : partly(
         DRIFT,
-        `${others.join(' and ')} may write the same values; repair of a contested value backs off`,
+        `${others.join(' and ')} may write the same files; if a value keeps changing, the agent repairs it less and less often`,
       );
 }

@@ -55,9 +55,14 @@ export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts)
 
 function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
   const { alive, gate, version } = kubelet;
-  if (gate === false) return ok(KUBELET, 'its gate is false: it leaves memory.min, low and high alone');
+  if (gate === false)
+    return ok(
+      KUBELET,
+      'its MemoryQoS feature gate is off, so it does not write memory.min, memory.low or memory.high',
+    );
   if (alive === null) return ok(KUBELET, 'no kubelet is running');
-  if (isOffByVersion(kubelet)) return ok(KUBELET, `its gate is off, as ${version ?? ''} has it by default`);
+  if (isOffByVersion(kubelet))
+    return ok(KUBELET, `its MemoryQoS feature gate is off by default in ${version ?? ''}`);
   if (!kubeletRewrites(kubelet)) {
     return ok(
       KUBELET,
@@ -68,17 +73,18 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
     return ok(KUBELET, 'Memory QoS is left to it (memoryQos.enabled is false)');
   const found =
     gate === true
-      ? 'its gate is enabled in the KubeletConfiguration'
-      : 'its gate is not set to false, and it is enabled by default since 1.37';
+      ? 'its MemoryQoS feature gate is enabled in the KubeletConfiguration'
+      : 'its MemoryQoS feature gate is not turned off, and has been on by default since 1.37';
   return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
-    consequence: 'it may rewrite the protection of kubepods each minute, which the agent then leaves to it',
+    consequence:
+      'the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values',
     remedy: `${kubelet.handOver ?? 'turn off Memory QoS in the KubeletConfiguration'}, or leave Memory QoS to the kubelet (memoryQos.enabled: false)`,
   });
 }
 
 function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
-  const consequence = 'a limit in a drop-in overwrites that of nodeqos at each daemon-reload';
+  const consequence = 'a limit in a drop-in overwrites the value from nodeqos at every daemon-reload';
   if (units === undefined) return onlyOnNode(UNITS, consequence);
   if (units.length > 0) {
     const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
@@ -127,7 +133,9 @@ function whatAgentsDo(agents: readonly OtherAgent[]): string {
   const kills = agents.some(({ does }) => does === 'kills');
   const limits = agents.some(({ does }) => does === 'limits');
   const first = kills ? ['it kills processes under memory pressure, so one shortage can kill two pods'] : [];
-  const second = limits ? ['it writes limits of pods, so values are changed back and forth'] : [];
+  const second = limits
+    ? ['it also writes the memory limits of pods, so the two would keep overwriting each other']
+    : [];
   return [...first, ...second].join('; ');
 }
 
@@ -150,7 +158,7 @@ function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): Doct
 function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const { found, own, journalError } = facts.writers.values;
   const consequence =
-    'another writer set them: nodeqos takes them over with apply and run, and reset puts them back';
+    'another program set them; nodeqos apply and nodeqos run overwrite them, and nodeqos reset restores them';
   if (found === undefined) {
     return problem(VALUES, 'not-known', 'the pod cgroups were not read', {
       consequence,

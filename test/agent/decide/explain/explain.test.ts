@@ -150,7 +150,7 @@ describe('the text that explains a pod', () => {
     const protection = { effective: { min: 1024n, low: 2048n }, effectiveNow: { min: 0n, low: 0n } };
     const cgroups = [ENTRY, { ...ENTRY, container: null, ...protection }];
     expect(said({ pod: withoutContainers, cgroups }).slice(4)).toEqual([
-      'When the node reclaims memory, the pod keeps nothing for certain; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki even if nothing else can be reclaimed.',
+      'When the node reclaims memory, the pod has no protection; with the planned values it would keep 2Ki as long as memory can be reclaimed elsewhere, and 1Ki even if nothing else can be reclaimed.',
     ]);
   });
   it.each([
@@ -172,7 +172,7 @@ describe('the text that explains a pod', () => {
           effectiveNow: effective,
         },
       ];
-      expect(said({ pod: withoutContainers, cgroups }).join().includes("other pods' unused protection")).toBe(
+      expect(said({ pod: withoutContainers, cgroups }).join().includes('other pods are not using')).toBe(
         isShare,
       );
     },

@@ -158,7 +158,7 @@ it("marks a container's limit that comes from the pod-level limit", async () => 
   const inherited = { memoryLimitBytes: null, memoryLimitFromPodBytes: 200 * MI };
   expect(entry).toMatchObject({ containers: [inherited, inherited] });
   expect(sentences).toContain(
-    'The pod-level limit of 200Mi applies to a and b, for lack of a container limit.',
+    'The pod-level limit of 200Mi applies to a and b, since no container limit is set.',
   );
   const { stdout } = await inputs.run(['qos', ...OFFLINE]);
   expect(stdout.split('\n').filter((line) => line.includes('Mi*'))).toEqual([

@@ -181,7 +181,9 @@ function podLimitLine({ containers }: PodEntry): readonly string[] {
   const bytes = sharing[0]?.memoryLimitFromPodBytes;
   if (bytes === undefined) return [];
   const names = listed(sharing.map(({ name }) => name));
-  return [`The pod-level limit of ${humanBytes(bytes)} applies to ${names}, for lack of a container limit.`];
+  return [
+    `The pod-level limit of ${humanBytes(bytes)} applies to ${names}, since no container limit is set.`,
+  ];
 }
 
 /** A sentence for each value that is or will be set, and one for each reason to set none. */
@@ -230,14 +232,16 @@ function protectionLine(entries: readonly ExplainedCgroup[]): readonly string[] 
   const { effective, effectiveNow } = entries.find(({ container }) => container === null) ?? {};
   if (effective === undefined) return [];
   const [now, planned] = [keptText(effectiveNow ?? effective), keptText(effective)];
-  const change = now === planned ? '' : `; with the planned values it would keep ${planned}`;
+  const outcome = now === undefined ? 'the pod has no protection' : `the pod keeps ${now}`;
+  const plannedOutcome = planned === undefined ? 'have no protection' : `keep ${planned}`;
+  const change = now === planned ? '' : `; with the planned values it would ${plannedOutcome}`;
   return entries.some(hasParentsShare)
-    ? [`If the node reclaims memory now, the pod keeps ${now}${change}.`, PARENTS_SHARE]
-    : [`When the node reclaims memory, the pod keeps ${now}${change}.`];
+    ? [`If the node reclaims memory now, ${outcome}${change}.`, PARENTS_SHARE]
+    : [`When the node reclaims memory, ${outcome}${change}.`];
 }
 
 const PARENTS_SHARE =
-  "What it keeps beyond its own values is other pods' unused protection, which the kernel shares out (memory_recursiveprot). That share shrinks as they grow.";
+  'That is more than its own values, because the kernel lends it protection that other pods are not using (memory_recursiveprot). It gets less as those pods grow.';
 
 /** Whether a pod's effective protection exceeds its own value, now or as planned. */
 function hasParentsShare({
@@ -256,13 +260,13 @@ function hasParentsShare({
   return exceeds(effectiveNow, current) || exceeds(effective, desired);
 }
 
-/** memory.min is unconditional, so memory.low is mentioned only if it is higher. */
-function keptText({ min, low }: Protection): string {
+/** memory.min is unconditional, so memory.low is mentioned only if it is higher. Undefined without any protection. */
+function keptText({ min, low }: Protection): string | undefined {
   const parts = [
     ...(low > min ? [`${humanBytes(low)} as long as memory can be reclaimed elsewhere`] : []),
     ...(min > 0n ? [`${humanBytes(min)} even if nothing else can be reclaimed`] : []),
   ];
-  return parts.length === 0 ? 'nothing for certain' : parts.join(', and ');
+  return parts.length === 0 ? undefined : parts.join(', and ');
 }
 
 /** Signals with the same answer share a sentence. */

@@ -25,7 +25,7 @@ export function valuesSinceLines(
   return [...groupedBy(files, ({ since }) => since ?? '')].map(([since, all]) => {
     const names = listed(all.map(({ file }) => file));
     return since === ''
-      ? `The audit log does not say since when it has had its present ${names}.`
-      : `It has had its present ${names} since ${since}.`;
+      ? `The audit log does not show when its current ${names} took effect.`
+      : `It has had its current ${names} since ${since}.`;
   });
 }

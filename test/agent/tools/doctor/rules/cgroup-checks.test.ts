@@ -237,19 +237,19 @@ describe('the cgroup v2 checks', () => {
       'no recursive protection',
       'memory-recursiveprot',
       { cgroup: { options: ['rw'] } },
-      'warning: off | without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own | mount -o remount,memory_recursiveprot /sys/fs/cgroup (kernel 5.7 or newer; systemd does it at boot)',
+      'warning: off | without it, memory.min and memory.low protect only the cgroup that they are set on, not the cgroups inside it | mount -o remount,memory_recursiveprot /sys/fs/cgroup (kernel 5.7 or newer; systemd does it at boot)',
     ],
     [
       'unknown mount options',
       'memory-recursiveprot',
       { cgroup: { options: undefined } },
-      'not-known: the options of the mount are not known | without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own | look at the line of cgroup2 in /proc/mounts on the node',
+      'not-known: the options of the mount are not known | without it, memory.min and memory.low protect only the cgroup that they are set on, not the cgroups inside it | look at the line of cgroup2 in /proc/mounts on the node',
     ],
     [
       'recursive protection of a v1 host',
       'memory-recursiveprot',
       { cgroup: { options: undefined, hierarchy: 'v1' } },
-      'missing: no cgroup2 mount is in use | without it memory.min and memory.low protect the cgroup that has them and nothing inside it that has none of its own | boot with systemd.unified_cgroup_hierarchy=1',
+      'missing: no cgroup2 mount is in use | without it, memory.min and memory.low protect only the cgroup that they are set on, not the cgroups inside it | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     ['delegation', 'nsdelegate', {}, 'ok: on: a cgroup namespace cannot change the limits of its own root'],
     [

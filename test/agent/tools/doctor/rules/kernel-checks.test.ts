@@ -55,13 +55,13 @@ describe('the kernel checks', () => {
       'a release that is not a version',
       'kernel-release',
       { kernel: { release: 'gvisor' } },
-      'not-known: the release gvisor is not a version | what memory.high, memory.min and memory.low do depends on it | make /proc/sys/kernel/osrelease readable',
+      'not-known: the release gvisor is not a version | the behaviour of memory.high, memory.min and memory.low depends on the kernel version | make /proc/sys/kernel/osrelease readable',
     ],
     [
       'no release',
       'kernel-release',
       { kernel: { release: undefined } },
-      'not-known: its release cannot be read | what memory.high, memory.min and memory.low do depends on it | make /proc/sys/kernel/osrelease readable',
+      'not-known: its release cannot be read | the behaviour of memory.high, memory.min and memory.low depends on the kernel version | make /proc/sys/kernel/osrelease readable',
     ],
     ['memory', 'memory-capacity', {}, 'ok: 16Gi'],
     [
@@ -75,13 +75,13 @@ describe('the kernel checks', () => {
       'pages of unknown size',
       'page-size',
       { kernel: { pageSizeBytes: undefined } },
-      'not-known: 4096 bytes are assumed | the kernel keeps limits in whole pages, so a wrong size plans the same writes again and again | give --page-size N if the node has a different page size (getconf PAGESIZE)',
+      'not-known: 4096 bytes are assumed | the kernel rounds limits to whole pages, so with a wrong page size nodeqos would keep rewriting the same values | give --page-size N if the node has a different page size (getconf PAGESIZE)',
     ],
     [
       'no swap',
       'swap',
       {},
-      'ok: none: memory.high reclaims page cache, and throttles a process that has none',
+      'ok: none: at memory.high the kernel reclaims page cache, and slows down a process that has none left',
     ],
     [
       'swap',
@@ -93,13 +93,13 @@ describe('the kernel checks', () => {
       'swap under NoSwap',
       'swap',
       { kernel: { swapTotalBytes: 2147483648n } },
-      'ok: 2Gi, which NoSwap keeps from pods: memory.high reclaims page cache, and throttles a process that has none',
+      'ok: 2Gi, which pods cannot use under NoSwap: at memory.high the kernel reclaims page cache, and slows down a process that has none left',
     ],
     [
       'swap of unknown size',
       'swap',
       { kernel: { swapTotalBytes: undefined } },
-      'not-known: proc/meminfo has no SwapTotal | without swap, memory.high can reclaim only page cache from a process, and throttles it instead | look at SwapTotal in /proc/meminfo on the node',
+      'not-known: proc/meminfo has no SwapTotal | without swap, the kernel can only reclaim page cache at memory.high, and slows the process down once that is gone | look at SwapTotal in /proc/meminfo on the node',
     ],
     ['pidfds', 'pidfd', {}, 'ok: pidfd_open works'],
     [

@@ -177,7 +177,7 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling',
       'throttling',
       {},
-      'yes: without swap it reclaims page cache, and throttles a process that has none',
+      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
     ],
     [
       'throttling with swap',
@@ -201,7 +201,7 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling on a kernel that is not known',
       'throttling',
       { kernel: { release: undefined } },
-      'yes: without swap it reclaims page cache, and throttles a process that has none',
+      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
     ],
     [
       'no throttling without writes',
@@ -219,7 +219,7 @@ describe('the report of which Memory QoS features will work', () => {
       'protection that is not asked for',
       'protection',
       { own: { policy: { throttles: true, protects: false } } },
-      'no: none is planned; to turn it on, set memoryQos: {reservationPolicy: Soft, protection: safe}',
+      'no: it is off; to turn it on, set memoryQos: {reservationPolicy: Soft, protection: safe}',
     ],
     [
       'no protection without writes',
@@ -258,19 +258,19 @@ describe('the report of which Memory QoS features will work', () => {
       'protection without memory_recursiveprot',
       'protection',
       { cgroup: { options: ['rw'] } },
-      'partly: without memory_recursiveprot it does not reach cgroups inside a container',
+      'partly: without memory_recursiveprot, cgroups inside a container are not protected',
     ],
     [
       'protection with unknown mount options',
       'protection',
       { cgroup: { options: undefined } },
-      'partly: whether the mount has memory_recursiveprot is not known',
+      'partly: it is not known whether the cgroup mount has memory_recursiveprot',
     ],
     [
       'drift repair',
       'drift-repair',
       {},
-      'yes: nodeqos run reads each value again, and repairs any that changed',
+      'yes: the agent checks every value regularly, and restores any that another program has changed',
     ],
     [
       'no drift repair without writes',
@@ -282,13 +282,13 @@ describe('the report of which Memory QoS features will work', () => {
       'drift repair beside a kubelet that may write',
       'drift-repair',
       { kubelet: { alive: 'process 1 is a kubelet', gate: true } },
-      'partly: the kubelet may write the same values; repair of a contested value backs off',
+      'partly: the kubelet may write the same files; if a value keeps changing, the agent repairs it less and less often',
     ],
     [
       'not knowing whether a kubelet runs',
       'drift-repair',
       { kubelet: { alive: undefined, gate: true } },
-      'yes: nodeqos run reads each value again, and repairs any that changed',
+      'yes: the agent checks every value regularly, and restores any that another program has changed',
     ],
     [
       'drift repair beside others',
@@ -302,13 +302,13 @@ describe('the report of which Memory QoS features will work', () => {
           ],
         },
       },
-      'partly: systemd and koordlet may write the same values; repair of a contested value backs off',
+      'partly: systemd and koordlet may write the same files; if a value keeps changing, the agent repairs it less and less often',
     ],
     [
       'other writers that were not inspected',
       'drift-repair',
       { writers: { units: undefined, agents: undefined } },
-      'yes: nodeqos run reads each value again, and repairs any that changed',
+      'yes: the agent checks every value regularly, and restores any that another program has changed',
     ],
   ])('%s: $1 reports $3', (_sentence, id, change, told) => {
     expect(toldOf(id, change)).toBe(told);
