@@ -115,6 +115,17 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     },
   );
 
+  it('leaves out the alerts that are disabled, with both their severities', async () => {
+    const alertsWith = async (values: string): Promise<readonly string[]> =>
+      (await template(`monitoring.alerts=true${values}`)).match(/(?<=alert: )\w+/g) ?? [];
+    const disabled =
+      ',monitoring.disabledAlerts.NodeqosDown=true,monitoring.disabledAlerts.NodeqosDrift=false';
+    const all = await alertsWith('');
+    expect(all.filter((name) => name === 'NodeqosDown')).toHaveLength(2);
+    expect(await alertsWith(disabled)).toEqual(all.filter((name) => name !== 'NodeqosDown'));
+    await expect(alertsWith(',monitoring.disabledAlerts.NodeqosDwon=true')).rejects.toThrow('NodeqosDwon');
+  });
+
   it('leaves the dashboard to its overlay, which holds nothing else', () => {
     expect(parse(kustomize(['dashboard'], []))).toMatchObject({
       kind: 'ConfigMap',

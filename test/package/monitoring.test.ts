@@ -10,20 +10,18 @@ import { lacking } from './support/tools.ts';
 
 const shipped = (path: string): string => readFileSync(`systemd/kustomize/overlays/${path}`, 'utf8');
 const { spec } = parse(shipped('alerts/rules.yaml')) as {
-  spec: { groups: { rules: { alert: string; expr: string }[] }[] };
+  spec: { groups: { rules: { alert: string; expr: string; annotations: { summary: string } }[] }[] };
 };
 const { panels } = JSON.parse(shipped('dashboard/nodeqos.json')) as {
   panels: { targets?: { expr: string; legendFormat?: string }[] }[];
 };
 const RULES = spec.groups.flatMap(({ rules }) => rules);
+const ALERTS = [...new Set(RULES.map(({ alert }) => alert))];
 const QUERIES = panels.flatMap(({ targets = [] }) => targets);
 const METRICS = await registeredMetrics();
 
-/** What every case runs beside: a protected container, and a goal for free memory. */
-const STEADY = [
-  { series: 'nodeqos_container_memory_protected{pod="db-0"}', values: '1x90' },
-  { series: 'nodeqos_keep_free_goal_bytes', values: '200x90' },
-];
+/** What every case runs beside: a goal for free memory. */
+const STEADY = [{ series: 'nodeqos_keep_free_goal_bytes', values: '200x90' }];
 
 /** For each alert: a series, a value a minute that fires it by the 90th minute, and a near miss. */
 const SERIES: Readonly<Record<string, readonly [series: string, firing: string, silent: string]>> = {
@@ -34,12 +32,12 @@ const SERIES: Readonly<Record<string, readonly [series: string, firing: string, 
   NodeqosDown: ['up{job="nodeqos/nodeqos"}', '1x80 0x9', '1x87 0x2'],
   NodeqosEvictionsRefused: ['nodeqos_evictions_total{outcome="refused"}', '0x85 1x4', '3x90'],
   NodeqosProtectionNotInForce: ['nodeqos_memory_qos_protection_not_in_force', '0x86 3x3', '0x88 3x1'],
-  NodeqosProtectionFails: [
-    'nodeqos_container_memory_reread_bytes_total{pod="db-0",cause="within-request"}',
-    '0x77 60000000+60000000x12',
-    '0x79 60000000+60000000x2 180000000x8',
+  NodeqosProtectionFails: ['nodeqos_container_memory_protection_failing{pod="db-0"}', '0x89 1', '0x79 1x9 0'],
+  NodeqosCannotKeepMemoryFree: [
+    'nodeqos_keep_free_actual_bytes',
+    '200x77 99x12',
+    '200x80 10x3 100 10x2 100x1',
   ],
-  NodeqosCannotKeepMemoryFree: ['nodeqos_keep_free_actual_bytes', '200x77 99x12', '10x84 100 10x4'],
   NodeqosDrift: ['nodeqos_memory_qos_drifts_total{file="memory.low"}', '0+1x90', '0x80 300x9'],
   NodeqosDriftNotRepaired: [
     'nodeqos_memory_qos_values{state="left_alone"}',
@@ -97,9 +95,25 @@ describe('the shipped alerts and dashboard', () => {
     expect(shipped('podmonitor/podmonitor.yaml')).toContain('targetLabel: node');
   });
 
-  it('has every alert documented', () => {
-    const page = readFileSync('docs/guide/watching.md', 'utf8').replaceAll('\\|', '|');
-    for (const { expr } of RULES) expect(page).toContain(`\`${expr}\``);
+  it('have every alert documented', () => {
+    const page = readFileSync('docs/reference/metrics.md', 'utf8');
+    expect(captures(page, /^\| `(Nodeqos\w+)` \|/gm)).toEqual(ALERTS);
+  });
+
+  it('are the same in the chart, whose schema lets each alert be turned off', () => {
+    const inChart = (path: string): string => readFileSync(`systemd/helm/nodeqos/${path}`, 'utf8');
+    expect(inChart('files/alerts.yaml')).toBe(shipped('alerts/rules.yaml'));
+    expect(captures(inChart('values.schema.json'), /"(Nodeqos\w+)"/g)).toEqual(ALERTS);
+  });
+
+  it('name the node in every summary, and the pod in those about a container', () => {
+    const naming = (label: string): readonly string[] =>
+      RULES.filter(({ annotations }) => annotations.summary.includes(`$labels.${label} `)).map(
+        ({ expr }) => expr,
+      );
+    const expressions = RULES.map(({ expr }) => expr);
+    expect(naming('node')).toEqual(expressions);
+    expect(naming('pod')).toEqual(expressions.filter((expr) => expr.includes('nodeqos_container_')));
   });
 });
 
@@ -109,7 +123,7 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
   });
 
   it('fires each alert for its cause, and no other', () => {
-    expect(Object.keys(SERIES)).toEqual(RULES.map(({ alert }) => alert));
+    expect(Object.keys(SERIES)).toEqual(ALERTS);
     const test = (series: string, values: string, alerts: readonly string[]): object => ({
       interval: '1m',
       input_series: [{ series, values }, ...STEADY],
@@ -128,12 +142,100 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
           test(series, firing, [alert]),
           test(series, silent, []),
         ]),
+        test('nodeqos_keep_free_actual_bytes', '10x78 100 10x6 100 10x2', ['NodeqosCannotKeepMemoryFree']),
+        test('nodeqos_protection_verdict{state="not-in-force"}', '0x80 1x9', ['NodeqosProtectionNotInForce']),
+        test('nodeqos_protection_verdict{state="holds"}', '1x90', []),
         test('nodeqos_trouble{part="keep-free"}', '0x77 1x12', ['NodeqosCannotKeepMemoryFree']),
         test('nodeqos_trouble{part="keep-free"}', '1x77 0x12', []),
         test('nodeqos_keep_free_limited{reason="unreachable-cache"}', '1x90', [
           'NodeqosCannotKeepMemoryFree',
         ]),
         test('nodeqos_keep_free_limited{reason="little-cache"}', '1x90', []),
+      ],
+    });
+  });
+
+  it.each([
+    ['on', 'critical'],
+    ['dry', 'warning'],
+    ['off', 'warning'],
+  ])('gives an agent whose evictions are %s alerts that are at most %s', (evictions, severity) => {
+    const target = (node: string): string => `job="nodeqos",instance="${node}:9477",node="${node}"`;
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [
+            { series: `nodeqos_agent_info{${target('healthy')},evictions="on"}`, values: '1x90' },
+            { series: `nodeqos_agent_info{${target('a')},evictions="${evictions}"}`, values: '1x90' },
+            { series: `nodeqos_trouble{${target('a')},part="blindness"}`, values: '1x90' },
+            { series: `nodeqos_trouble{${target('a')},part="evictor"}`, values: '1x90' },
+            { series: `nodeqos_agent_info{${target('b')},evictions="${evictions}"}`, values: '1x9 stale' },
+            { series: `up{${target('b')}}`, values: '1x9 0x80' },
+          ],
+          promql_expr_test: [
+            {
+              expr: 'count by (severity) (ALERTS{alertstate="firing"})',
+              eval_time: '90m',
+              exp_samples: [{ labels: `{severity="${severity}"}`, value: 3 }],
+            },
+          ],
+        },
+      ],
+    });
+  });
+
+  it('fills in the node and the pod of a summary', () => {
+    const labels = { node: 'n7', namespace: 'shop', pod: 'db-0', container: 'pg' };
+    const series =
+      'nodeqos_container_memory_protection_failing{node="n7",namespace="shop",pod="db-0",container="pg"}';
+    const summary =
+      'Container shop/db-0 (pg) on n7 lost page cache within its request and had to read it back; run nodeqos doctor on that node';
+    const expected = { exp_labels: { ...labels, severity: 'warning' }, exp_annotations: { summary } };
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [{ series, values: '0 1' }],
+          alert_rule_test: [{ alertname: 'NodeqosProtectionFails', eval_time: '1m', exp_alerts: [expected] }],
+        },
+      ],
+    });
+  });
+
+  it("shows a container's first burst of rereads on the dashboard", () => {
+    const query = (QUERIES[0]?.expr ?? '').replaceAll('$node', '.*').replaceAll('$__rate_interval', '2m');
+    const of = (pod: string): string => `instance="a",namespace="shop",pod="${pod}",container="pg"`;
+    const within = (pod: string): string =>
+      `nodeqos_container_memory_reread_bytes_total{${of(pod)},cause="within-request"}`;
+    promtool('test', {
+      tests: [
+        {
+          interval: '30s',
+          input_series: [
+            { series: 'nodeqos_agent_info{instance="a",mode="dry-run"}', values: '1x20' },
+            {
+              series: `nodeqos_container_memory_refaulted_bytes_total{${of('db-0')}}`,
+              values: '5x17 9005x2',
+            },
+            { series: within('db-0'), values: '_x18 9000x2' },
+            // Prometheus first sees this container with rereads that are long past.
+            {
+              series: `nodeqos_container_memory_refaulted_bytes_total{${of('old-0')}}`,
+              values: '_x18 700x2',
+            },
+            { series: within('old-0'), values: '_x18 700x2' },
+          ],
+          promql_expr_test: [
+            {
+              expr: `count by (workload) (${query})`,
+              eval_time: '10m',
+              exp_samples: [{ labels: '{workload="db"}', value: 1 }],
+            },
+          ],
+        },
       ],
     });
   });

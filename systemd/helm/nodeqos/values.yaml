@@ -57,6 +57,8 @@ unmarkHook: true
 monitoring:
   podMonitor: false
   alerts: false
+  # Alerts to leave out, such as {NodeqosOomKills: true}.
+  disabledAlerts: {}
   # The labels that your Prometheus selects them by.
   labels: {}
 

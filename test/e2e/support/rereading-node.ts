@@ -1,6 +1,7 @@
 // A fake node under the recommended setup and a throttling factor, with its agent. The test plays the kernel's counters of reclaim and rereads.
 import { dirname } from 'node:path';
 import { onTestFinished } from 'vitest';
+import { PODS_FILE } from '#agent/observe/node/root.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podDocument } from '#test/fakes/cluster/pods.ts';
 import { THROTTLING_SETUP } from '#test/fakes/memory-qos/throttling-setup.ts';
@@ -79,6 +80,23 @@ export class RereadingNode {
     await this.#untilMode(mode);
   }
 
+  /** Changes a pod's request in place, and waits until the agent protects the new one. */
+  async resize(pod: string, requestMib: number): Promise<void> {
+    const items = Object.entries(this.#recipe.pods).map(([name, size]) =>
+      podOfSize(name, name === pod ? { ...size, request: `${requestMib}Mi` } : size),
+    );
+    this.files.write(PODS_FILE, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+    const low = `${this.cgroupOf(pod)}/memory.low`;
+    await this.agent.until(() => Number(this.files.read(low)) === requestMib * MI, 'the new memory.low');
+  }
+
+  /** Replaces the recipe's settings, and waits for the ticks that follow the reload. */
+  async reconfigure(mode: Mode, settings: PlainRecord): Promise<void> {
+    this.#writeSettings(mode, settings);
+    await this.agent.says(/reloaded/);
+    await this.#untilMode(mode);
+  }
+
   /** The path of a pod's container below the node's root. */
   cgroupOf(pod: string): string {
     const tier = this.#recipe.pods[pod]?.request === undefined ? 'besteffort' : 'burstable';
@@ -120,10 +138,10 @@ export class RereadingNode {
     return text;
   }
 
-  #writeSettings(mode: Mode): void {
+  #writeSettings(mode: Mode, own = this.#recipe.settings): void {
     const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
     const addresses = { listen: `unix:${this.socket}`, page: { listen: `unix:${this.pageSocket}` } };
-    const settings = { ...head, mode, ...addresses, memoryQos: THROTTLING_SETUP, ...this.#recipe.settings };
+    const settings = { ...head, mode, ...addresses, memoryQos: THROTTLING_SETUP, ...own };
     this.files.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
   }
 
