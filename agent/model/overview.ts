@@ -141,7 +141,7 @@ const container = z.object({
   highHitsPerMinute: known,
 });
 
-/** The amounts are of memory, whichever signal the pods are ranked for. */
+/** Except for `ranked`, the amounts are of memory, whichever signal the pods are ranked for. */
 export type OverviewPod = z.output<typeof pod>;
 const pod = z.object({
   namespace: text,
@@ -165,6 +165,8 @@ const pod = z.object({
   /** Negative within its request. */
   overRequestBytes: known,
   changeBytesPerMinute: known,
+  /** Its usage and request of what the pods are ranked for, such as PIDs; absent if that is memory. */
+  ranked: z.object({ usage: known, request: number }).optional(),
   /** How often the pod and its containers were throttled at memory.high: in all, and lately. */
   highHits: known,
   highHitsPerMinute: known,

@@ -22,7 +22,14 @@ export interface PageMemoryQos {
 
 export type PageOrigin =
   | { readonly kind: 'agent' }
-  | { readonly kind: 'capture'; readonly file: string }
+  | {
+      readonly kind: 'capture';
+      readonly file: string;
+      /** Absent for a fake node, and for a capture by an older release. */
+      readonly takenAtMs?: number;
+      /** When the file was last written, which a copy changes. Absent for a directory. */
+      readonly modifiedAtMs?: number;
+    }
   | {
       readonly kind: 'trace';
       readonly file: string;
@@ -41,7 +48,8 @@ export interface MemorySample {
 }
 
 export interface PageDecision {
-  readonly atMs: number;
+  /** Absent for an eviction whose status has no time. */
+  readonly atMs?: number;
   readonly text: string;
   /** Set for an eviction: `namespace/name`, the signal or other cause, and the key of its report, if there is one. */
   readonly eviction?: { readonly pod: string; readonly cause: string; readonly report?: string };
@@ -52,6 +60,8 @@ export interface PagePlan {
   readonly summary: { readonly write: number; readonly keep: number; readonly missing: number };
   /** In write order; only the first ones of a long plan. */
   readonly writes: readonly PlannedWrite[];
+  /** Each memory.high that the agent has raised above its planned value, to end a stall. */
+  readonly raised: readonly Pick<PlannedWrite, 'target' | 'from' | 'to'>[];
 }
 
 export interface PlannedWrite {

@@ -10,7 +10,8 @@ import { truncatedList } from './sentences.ts';
 
 const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
   'little-cache': 'there is too little unprotected page cache to reclaim',
-  'unreachable-cache': 'most page cache lies where the agent cannot reclaim it, such as in the root cgroup',
+  'unreachable-cache':
+    'most page cache is in cgroups that the agent cannot reclaim from, such as the root cgroup',
   'unprotected-pods': "the pods' protection has not been written yet",
 };
 
@@ -22,7 +23,7 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
     Values: values && valuesText(values, isDryRun),
     Protected:
       amounts &&
-      `${humanBytes(amounts.podsBytes)} that pods use, and ${humanBytes(amounts.servicesBytes)} that system services use`,
+      `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
     Protection: outcomeText(summary),
     'Kept free': keepFree && keptFreeText(keepFree),
     'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
@@ -40,14 +41,16 @@ function valuesText(
   { asPlanned, toWrite }: NonNullable<MemoryQosSummary['values']>,
   isDryRun: boolean,
 ): string {
-  const why = isDryRun ? ', but the mode is dry-run' : '';
-  const rest = toWrite === 0 ? '' : `; ${toWrite} to write${why}`;
-  return `${asPlanned} of ${asPlanned + toWrite} are as planned${rest}`;
+  const pending = isDryRun ? 'would be written, but the agent is in dry-run' : 'still to be written';
+  const rest = toWrite === 0 ? '' : `; ${toWrite} ${pending}`;
+  return `${asPlanned} of ${asPlanned + toWrite} match the plan${rest}`;
 }
 
 function outcomeText({ protection, protected: amounts }: MemoryQosSummary): string | undefined {
   if (protection !== undefined) return protectionText(protection);
-  return (amounts?.podsBytes ?? 0n) > 0n ? 'only a running agent can tell whether it holds' : undefined;
+  return (amounts?.podsBytes ?? 0n) > 0n
+    ? 'unknown; only a running agent can tell whether it holds'
+    : undefined;
 }
 
 /** The goal, and beside it what is free. undefined unless the agent keeps memory free. */
@@ -60,12 +63,12 @@ export function keptFreeText({
   if (keptBytes === undefined) return undefined;
   const goal = keptBytes === 0n ? 'nothing' : `up to ${humanBytes(keptBytes)} above the kernel's watermarks`;
   return [
-    limitedBy === undefined ? goal : `${goal}, since ${KEEP_FREE_LIMITS[limitedBy]}`,
-    ...(freeBytes === undefined ? [] : [`${humanBytes(freeBytes)} are free now`]),
+    limitedBy === undefined ? goal : `${goal}, because ${KEEP_FREE_LIMITS[limitedBy]}`,
+    ...(freeBytes === undefined ? [] : [`${humanBytes(freeBytes)} is free now`]),
     ...(boundPods === undefined
       ? []
       : [
-          `this does not help pods that are bound to a NUMA node, which can be full by itself: ${truncatedList(boundPods)}`,
+          `this does not help pods that are pinned to one NUMA node, which can fill up while others have room: ${truncatedList(boundPods)}`,
         ]),
   ].join('; ');
 }

@@ -1,5 +1,6 @@
+import { mkdirSync, rmSync } from 'node:fs';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { humanBytes } from '#agent/text/human.ts';
 import { type PodSize, RereadingNode } from '../e2e/support/rereading-node.ts';
 import { run } from '../fakes/program/run-command.ts';
@@ -99,7 +100,7 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
       // The verdict is that of the last tick. The table comes from the overview, which the agent reuses for a few seconds.
       await shows(page, '#containers tbody tr:nth-child(1)', /orders-0.*535Mi.*within its request/s);
       const status = await node.ask('status');
-      expect(status).toContain(`${await factsOf(page)} Throttled most`);
+      expect(status).toContain(`${await factsOf(page)} Most throttled`);
       const rows = await rowsOf(page);
       const planned = await plannedValues(node);
       expect(columns(rows, 1, 3)).toEqual(planned);
@@ -134,12 +135,73 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
         'orders-0',
         expect.arrayContaining(['535Mi', 'not known']),
       ]);
+      await shows(captured, 'body', /Capture node.tar.gz, file last written at \d{4}-\S+ \S+ UTC/);
       await shows(captured, '#containers', 'throttled 1× so far');
       const facts = await factsOf(captured);
       expect(facts).toMatch(
-        /^Memory QoS: reservation policy Soft, .* Protection: only a running agent can tell/,
+        /^Memory QoS: reservation policy Soft, .* Protection: unknown; only a running agent can tell/,
       );
       expect((await run('status', '--root', archive)).stdout.replaceAll(/\s+/g, ' ')).toContain(facts);
+    });
+
+    describe('says that protection is not in force', () => {
+      const pods = { 'orders-0': { used: '500Mi', request: '1Gi' } };
+      const KUBEPODS_LOW = 'sys/fs/cgroup/kubepods/memory.low';
+      const CANCELLED = /orders-0.*\snone\s+low 1Gi is written, but not in force/s;
+
+      async function expectNotInForce(node: RereadingNode, reason: string): Promise<Page> {
+        const { page } = await openTab(browser, await forwarded(node.pageSocket));
+        await shows(
+          page,
+          '#memory-qos.near',
+          new RegExp(`Protection is not in force.*not in force; .*${reason}`, 's'),
+        );
+        expect(await page.title()).toMatch(/^Protection is not in force/);
+        expect(await node.ask('doctor')).toMatch(
+          new RegExp(`no Protection \\(memory.min, low\\) not in force; .*${reason}`),
+        );
+        return page;
+      }
+
+      it('below a cgroupRoot without protection', async () => {
+        const node = await RereadingNode.start({
+          mode: 'enforce',
+          pods,
+          kubelet: { cgroupRoot: '/tenants' },
+        });
+        await shows(await expectNotInForce(node, 'tenants has memory.low 0'), '#containers', CANCELLED);
+      });
+
+      it('if a file cannot be written', async () => {
+        // Unlike a read-only file, a directory stops root too.
+        const prepare = ({ files }: RereadingNode): void => {
+          rmSync(files.path(KUBEPODS_LOW));
+          mkdirSync(files.path(KUBEPODS_LOW));
+        };
+        const node = await RereadingNode.start({ mode: 'enforce', pods, prepare, isObstructed: true });
+        await expectNotInForce(node, 'memory.low of kubepods .* it cannot be written');
+      });
+
+      it('beside another writer', async () => {
+        const node = await RereadingNode.start({ mode: 'enforce', pods });
+        const writer = setInterval(() => node.files.write(KUBEPODS_LOW, '0\n'), 20);
+        onTestFinished(() => {
+          clearInterval(writer);
+        });
+        await shows(await expectNotInForce(node, 'another writer'), '#containers', CANCELLED);
+      });
+
+      it('if the LRU leaks and no memory is kept free', async () => {
+        const prepare = ({ files }: RereadingNode): void => {
+          files.write({
+            'sys/kernel/mm/lru_gen/enabled': '0x0007\n',
+            'proc/sys/kernel/osrelease': '6.14.2\n',
+          });
+        };
+        const settings = { memoryQos: { reservationPolicy: 'Soft', protection: 'safe', keepFree: 0 } };
+        const node = await RereadingNode.start({ mode: 'enforce', pods, prepare, settings });
+        await expectNotInForce(node, 'memoryQos.keepFree is 0');
+      });
     });
 
     it.each([

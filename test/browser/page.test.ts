@@ -49,7 +49,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       expect(on.kernel.killed).toEqual([]);
 
       on.kernel.use(FLOUR.leaf, 400);
-      await shows(page, '#decisions', /flour-report\S* was evicted for \w*memory.available/i);
+      await shows(page, '#decisions', /flour-report\S* was evicted by nodeqos for \w*memory.available/i);
       await shows(page, '#chart-summary', /[1-9] decisions? to evict/);
       await shows(page, '#decisions', /\d:\d\d UTC/);
       on.kernel.stop();
@@ -115,7 +115,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await picture('leak');
     expect(await leadingCard(page)).toBe('next');
 
-    await shows(page, '#decisions', 'was evicted for allocatableMemory.available');
+    await shows(page, '#decisions', 'was evicted by nodeqos for allocatableMemory.available');
     await shows(page, '#badges', /MemoryPressure clears in \d+ (?:min|s)/);
     await shows(page, '#history-title', 'allocatableMemory.available');
     await shows(page, '#next', /Recovered\s+No shortage/);

@@ -79,7 +79,7 @@ async function followRollout(
     await untilValues(node, recommended);
     await expect
       .poll(status, PATIENTLY)
-      .toMatch(/^Values: (\d+) of \1 are as planned$.*^Protection: holds/ms);
+      .toMatch(/^Values: (\d+) of \1 match the plan$.*^Protection: holds/ms);
   }
 
   await take('trial of evictions');

@@ -127,6 +127,15 @@ describe('forecasts', () => {
     ]);
   });
 
+  it.each([
+    ['a smooth leak', 0],
+    ['a leak in noise', 4],
+  ])('end within seconds when %s stops just short of the threshold', (_, noiseMib) => {
+    const { forecastAtMs } = run({ app: step(960, 0, 403), system: noise(noiseMib, 3) }, 30);
+    expect(forecastAtMs).toContain(400_000);
+    expect(forecastAtMs.filter((atMs) => atMs > 423_000)).toEqual([]);
+  });
+
   it('are not repeated for every cycle of a load that is slower than the window', () => {
     expect(run({ app: sawtooth(650, 1200) }, 65).notices.map(({ over }) => over)).toEqual([false, true]);
   });

@@ -1,15 +1,15 @@
 import type { RequestListener } from 'node:http';
+import { isContinuedBy } from '#agent/decide/explain/eviction-outcome.ts';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
 import type { MemorySample, PageDecision, PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
-import { evictionDecision, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
+import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
 import type { History } from '#agent/report/page/history.ts';
 import type { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { pageRoutes } from '#agent/report/page/routes.ts';
-import type { Agent } from '#agent/run/agent.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import { memoryQosOutcome } from '../agent/report/memory-qos-outcome.ts';
 import { inAgentSpareTime, measuredInputs, type OverviewReader } from '../overview/agent-view.ts';
@@ -33,8 +33,8 @@ export function agentRoutes(
         overview,
         memoryQos: memoryQosOf(daemon, agent.last, overview),
         memory: memoryUntil(overview, history, agent.last),
-        decisions: decisions(recorder, overview),
-        plan: plan(agent),
+        decisions: decisions(recorder, overview, agent.last.agent.startedAtMs),
+        plan: plan(daemon),
       };
     },
     whatIf: async (availableBytes) => {
@@ -85,21 +85,25 @@ function memoryUntil(
 function decisions(
   { evictions, others }: DecisionRecorder,
   { recent }: NodeOverview,
+  startedAtMs: number,
 ): readonly PageDecision[] {
-  const earlier = (recent?.evictions ?? []).filter(({ uid, pod }) => !evictions.has(uid ?? pod));
+  const earlier = (recent?.evictions ?? []).filter(
+    (one) => one.atMs < startedAtMs && ![...evictions.values()].some((later) => isContinuedBy(one, later)),
+  );
   return [
     ...others,
     ...earlier.map((eviction) => evictionDecision(eviction)),
     ...[...evictions].map(([key, eviction]) => evictionDecision(eviction, key)),
   ]
-    .sort((a, b) => a.atMs - b.atMs)
-    .reverse();
+    .reverse()
+    .sort(newestFirst);
 }
 
-function plan({ config: { memoryQos } }: Agent): PageSnapshot['plan'] {
+function plan({ agent, access }: Daemon): PageSnapshot['plan'] {
+  const { memoryQos } = agent.config;
   if (memoryQos === undefined) return { unavailable: 'Memory QoS is off (memoryQos.enabled).' };
   const { differences } = memoryQos;
   return differences === undefined
     ? { unavailable: 'There is no list of pods to plan for.' }
-    : pagePlan(differences.differing, differences.summary);
+    : pagePlan(differences.differing, differences.summary, access.limits?.journal.journal);
 }

@@ -31,7 +31,8 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
     },
     tick: ({ atMs, wallMs, readings, decision }) => {
       const { observation } = daemon.evictions;
-      if (observation !== undefined) recorder.followPods(observation, wallMs, decision.conditions.length > 0);
+      const isShort = decision.thresholds.some(({ met }) => met === true);
+      if (observation !== undefined) recorder.followPods(observation, wallMs, isShort);
       const { accounting } = daemon.agent.config.eviction.policy;
       history.add(memorySample(atMs, countedReadings(readings, accounting)));
     },

@@ -14,6 +14,12 @@ export function overviewEviction(record: unknown): OverviewEviction | undefined 
     : { atMs, pod: podName({ namespace, name }), cause, outcome, ...rest };
 }
 
+/** Whether a later record is about the same eviction: an outcome replaces the start, and a retry the attempt before it. */
+export function isContinuedBy(earlier: OverviewEviction, later: OverviewEviction): boolean {
+  const isOver = earlier.outcome === 'gone' || earlier.outcome === 'dry-run';
+  return !isOver && earlier.pod === later.pod && earlier.uid === later.uid;
+}
+
 /** The outcome for `top` and the page. A pod can be `gone` without nodeqos having ended it. */
 export function shownOutcome({ outcome, oomKilled, alreadyDeleted }: Omit<OverviewEviction, 'uid'>): string {
   if (oomKilled === true) return 'oom-killed';

@@ -36,13 +36,17 @@ interface Approach {
 /** The counterpart of NOISE_BYTES for inodes and process IDs. */
 const NOISE_COUNT = 16;
 
+function noiseOf(signal: Signal): number {
+  return isInBytes(signal) ? Number(NOISE_BYTES) : NOISE_COUNT;
+}
+
 /** Predicts when thresholds will be met, and which pods cause it. The same observations give the same forecasts. */
 export class Forecaster {
   readonly #rules: ForecastRules;
   readonly #trends = new Map<Signal, Trend>();
   readonly #watched = new Map<Signal, { readonly growth: ForecastPodGrowth; readonly untilMs: number }>();
   #bucket: number | undefined;
-  #forecasts: readonly Forecast[] = [];
+  #forecasts: readonly { readonly forecast: Forecast; readonly decline: Decline }[] = [];
 
   constructor(rules: ForecastRules) {
     this.#rules = rules;
@@ -65,16 +69,21 @@ export class Forecaster {
       const suspected = thresholds.flatMap((one) => this.#approach(one, input, GROWTH_SEGMENTS) ?? []);
       this.#measurePods([...forecasts, ...suspected], input);
       this.#forecasts = forecasts
-        .flatMap((one) => this.#withPods(one) ?? [])
-        .sort((a, b) => a.timeLeftMs - b.timeLeftMs);
+        .flatMap((one) => {
+          const forecast = this.#withPods(one);
+          return forecast === undefined ? [] : { forecast, decline: one.decline };
+        })
+        .sort((a, b) => a.forecast.timeLeftMs - b.forecast.timeLeftMs);
     }
-    return this.#forecasts.filter(({ threshold }) => {
+    return this.#forecasts.flatMap(({ forecast, decline }) => {
+      const { threshold } = forecast;
       const reading = readings.get(threshold.signal);
-      return (
+      const isAhead =
         reading !== undefined &&
         !isMet(threshold, reading) &&
-        thresholds.some(({ id }) => id === threshold.id)
-      );
+        thresholds.some(({ id }) => id === threshold.id) &&
+        this.#trends.get(threshold.signal)?.hasEnded(decline, noiseOf(threshold.signal)) !== true;
+      return isAhead ? forecast : [];
     });
   }
 
@@ -82,9 +91,7 @@ export class Forecaster {
     const { signal, value } = threshold;
     const reading = readings.get(signal);
     if (reading === undefined || isMet(threshold, reading)) return undefined;
-    const decline = this.#trends
-      .get(signal)
-      ?.decline(isInBytes(signal) ? Number(NOISE_BYTES) : NOISE_COUNT, segments);
+    const decline = this.#trends.get(signal)?.decline(noiseOf(signal), segments);
     if (decline === undefined) return undefined;
     const amount = Number(amountIn(value, reading.capacity));
     return {
@@ -116,7 +123,7 @@ export class Forecaster {
    */
   #withPods({ threshold, timeLeftMs, decline, headroom }: Approach): Forecast | undefined {
     const growth = this.#watched.get(threshold.signal)?.growth;
-    const delayMs = growth?.delayByLimitsMs(decline, headroom) ?? 0;
+    const delayMs = growth?.delayMs(decline, headroom) ?? 0;
     if (delayMs === Infinity) return undefined;
     const fallPerSecond = decline.perMs * 1000;
     const growing = growth?.fastest(fallPerSecond);

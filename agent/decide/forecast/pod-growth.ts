@@ -30,7 +30,7 @@ interface TrackedPod {
 }
 
 /** Growth that a limit will stop. */
-interface LimitedGrowth {
+export interface LimitedGrowth {
   readonly perMs: number;
   readonly headroomBytes: number;
 }
@@ -89,20 +89,12 @@ export class ForecastPodGrowth {
     return named.length === 0 && hasSuspect ? undefined : named;
   }
 
-  /**
-   * How much later the threshold is reached because each pod stops growing at its memory limit; Infinity if it is never reached. A
-   * remaining decline that is too small to blame on any pod counts as noise.
-   */
-  delayByLimitsMs(decline: Decline, headroomBytes: number): number {
-    const limited = [...this.#pods.values()].flatMap((one) => limitedGrowth(one, decline) ?? []);
-    let [nowMs, perMs, leftBytes] = [0, decline.perMs, headroomBytes];
-    for (const growth of limited.toSorted(byNumber(timeToLimitMs))) {
-      const untilStopBytes = (timeToLimitMs(growth) - nowMs) * perMs;
-      if (untilStopBytes >= leftBytes) break;
-      [nowMs, perMs, leftBytes] = [timeToLimitMs(growth), perMs - growth.perMs, leftBytes - untilStopBytes];
-      if (perMs < decline.perMs * MIN_SHARE) return Infinity;
-    }
-    return nowMs + leftBytes / perMs - headroomBytes / decline.perMs;
+  /** `delayByLimitsMs` for the pods that have grown during this decline. */
+  delayMs(decline: Decline, headroomBytes: number): number {
+    const limited = [...this.#pods.values()].flatMap(
+      ({ pod, trend, residentBytes }) => limitedGrowth(pod, trend.shareOf(decline), residentBytes) ?? [],
+    );
+    return delayByLimitsMs(limited, decline.perMs, headroomBytes);
   }
 
   #segmentsSince(sinceMs: number): number {
@@ -110,11 +102,31 @@ export class ForecastPodGrowth {
   }
 }
 
-function limitedGrowth(
-  { pod, trend, residentBytes }: TrackedPod,
-  decline: Decline,
+/**
+ * How much later a threshold is reached because each pod stops growing at its memory limit; Infinity if it is never reached. A
+ * remaining decline that is too small to blame on any pod counts as noise.
+ */
+export function delayByLimitsMs(
+  limited: readonly LimitedGrowth[],
+  fallPerMs: number,
+  headroomBytes: number,
+): number {
+  let [nowMs, perMs, leftBytes] = [0, fallPerMs, headroomBytes];
+  for (const growth of limited.toSorted(byNumber(timeToLimitMs))) {
+    const untilStopBytes = (timeToLimitMs(growth) - nowMs) * perMs;
+    if (untilStopBytes >= leftBytes) break;
+    [nowMs, perMs, leftBytes] = [timeToLimitMs(growth), perMs - growth.perMs, leftBytes - untilStopBytes];
+    if (perMs < fallPerMs * MIN_SHARE) return Infinity;
+  }
+  return nowMs + leftBytes / perMs - headroomBytes / fallPerMs;
+}
+
+/** undefined if the pod is not growing, or has no limit. */
+export function limitedGrowth(
+  pod: Pod,
+  perMs: number,
+  residentBytes: bigint | undefined,
 ): LimitedGrowth | undefined {
-  const perMs = trend.shareOf(decline);
   if (perMs <= 0 || residentBytes === undefined) return undefined;
   const limitBytes = podMemoryLimitBytes(withStatusLimits(pod).pod);
   return limitBytes === null

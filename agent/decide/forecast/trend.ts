@@ -7,6 +7,8 @@ export const BUCKETS = SEGMENTS * BUCKETS_PER_SEGMENT;
 const SCALES = [1, 3, 9, 27];
 /** A segment that falls by less than this share of the typical fall is a pause. */
 const STEADY_SHARE = 0.25;
+/** The segments that lie wholly within a decline, counted back from the newest. */
+const SETTLED_AGES = [2, 3, 4];
 
 interface Sample {
   readonly atMs: number;
@@ -81,6 +83,26 @@ export class Trend {
       if (decline !== undefined) return { ...decline, multiple: scale.multiple };
     }
     return undefined;
+  }
+
+  /**
+   * Whether a decline has ended. Its segments would take minutes to show that, while its extrapolation runs on to the threshold. It
+   * has ended if the series is no longer falling, and is further above its trend than it has strayed in the earlier segments.
+   */
+  hasEnded({ perMs, multiple }: Decline, noise: number): boolean {
+    const [last, finest] = [this.#last, this.#scales[0]];
+    const scale = this.#scales.find((one) => one.multiple === multiple);
+    if (last === undefined || finest === undefined || scale === undefined) return false;
+    const previous = [...finest.buckets.values()].at(-2)?.low ?? last;
+    if (previous.value - last.value > STEADY_SHARE * perMs * (last.atMs - previous.atMs)) return false;
+    const newest = Math.floor(last.atMs / scale.bucketMs);
+    const levels = [...scale.buckets]
+      .filter(([index]) => SETTLED_AGES.includes(Math.floor((newest - index) / BUCKETS_PER_SEGMENT)))
+      .flatMap(([, { high, low }]) => [high, low])
+      .map(({ atMs, value }) => value - perMs * (last.atMs - atMs));
+    if (levels.length === 0) return false;
+    const [top, bottom] = [Math.max(...levels), Math.min(...levels)];
+    return last.value - top > Math.max(noise, top - bottom);
   }
 
   /** This series' median rate of fall, steady or not, during another series' decline; 0 if it is unknown. */

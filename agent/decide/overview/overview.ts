@@ -236,6 +236,10 @@ function overviewPods(
       requestBytes: Number(memory.request ?? 0n),
       overRequestBytes: memory.usage === undefined ? null : Number(memory.over),
       changeBytesPerMinute: pod.cgroupUid === undefined ? null : growthOf(pod.cgroupUid),
+      ranked: memoryRules && {
+        usage: numberOrNull(candidate.usage),
+        request: Number(candidate.request ?? 0n),
+      },
       ...cgroupFields(pod, tree, cgroups, samples),
       containers: containersByPod.get(podKey(pod)) ?? [],
     };

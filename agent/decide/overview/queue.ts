@@ -53,7 +53,7 @@ export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>
   );
   const evaluated = { ...before, firstSeenMs, pastGrace, history, layout: observation.layout };
   const state = inputs.state ?? withDeletions({ state: evaluated, observation, policy });
-  const trends = { ...inputs, memoryTrend: before.history.trend };
+  const trends = { ...inputs, accounting: policy.accounting, memoryTrend: before.history.trend };
   const outlooks = thresholdOutlooks(statuses, observation, trends, before.history.samples);
   return { state, observation, policy, outlooks, conditions, conditionSeenMs };
 }

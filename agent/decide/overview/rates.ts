@@ -57,14 +57,36 @@ export function samplesMatchingRate(
   return windows[errors.findIndex((error) => error <= allowed)] ?? [];
 }
 
-/** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, and no rise undoes much of it. */
+/** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, no rise undoes much of it, and it has not stopped. */
 export function keepsFalling(samples: readonly Sample[], name: string): boolean {
   const series = samples.flatMap(({ values }) => values.get(name) ?? []);
-  return series.length >= FIRST_SAMPLES && isLastingFall(series);
+  return series.length >= FIRST_SAMPLES && isLastingFall(series) && !hasLevelledOff(series);
+}
+
+/** Whether the present pause has outlasted every earlier one. The newest step may be very short, so it gets one step of grace. */
+function hasLevelledOff(series: readonly bigint[]): boolean {
+  const drops = dropsOf(series);
+  const leastDrop = (0.1 * drops.reduce((sum, drop) => sum + drop, 0)) / drops.length;
+  const falls = drops.flatMap((drop, index) => (drop > leastDrop ? index : []));
+  const pauses = falls.map((index, at) => (falls[at + 1] ?? drops.length) - index - 1);
+  return (pauses.at(-1) ?? 0) > Math.max(0, ...pauses.slice(0, -1)) + 1;
+}
+
+function dropsOf(series: readonly bigint[]): readonly number[] {
+  return series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
+}
+
+/** How much one value has risen for each unit that another has fallen, since both were first seen; 0 if that has not fallen. */
+export function shareOfFall(samples: readonly Sample[], rising: string, falling: string): number {
+  const both = samples.filter(
+    ({ values }) => values.get(rising) !== undefined && values.get(falling) !== undefined,
+  );
+  const [rise, change] = [changePerMinute(both, rising, 1) ?? 0, changePerMinute(both, falling, 1) ?? 0];
+  return change < 0 ? rise / -change : 0;
 }
 
 export function isLastingFall(series: readonly bigint[]): boolean {
-  const drops = series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
+  const drops = dropsOf(series);
   const fall = drops.reduce((sum, drop) => sum + drop, 0);
   return drops.every((drop) => drop < 0.75 * fall && -drop < 0.1 * fall);
 }

@@ -1,6 +1,7 @@
 import type { Confirmation, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Forecast } from '#agent/model/forecast.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import type { OverviewSignal, OverviewThreshold, Severity } from '#agent/model/overview.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
@@ -9,12 +10,15 @@ import { isProtectThreshold, type Signal, type Threshold } from '#config/signal.
 import type { GrowthSample } from '../eviction/history/history.ts';
 import { type Headroom, headroomOf } from '../eviction/protect/headroom.ts';
 import { untilDue } from '../eviction/protect/rule.ts';
+import { usageOf } from '../eviction/state/state.ts';
 import type { TimedReadings } from '../eviction/thresholds/evaluate.ts';
 import { urgencyOrder } from '../eviction/thresholds/thresholds.ts';
+import { delayByLimitsMs, limitedGrowth } from '../forecast/pod-growth.ts';
+import { type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
 import { type MemoryTrend, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { availableForThresholds } from '../signals/own-pages.ts';
-import { starvedResource } from '../signals/usage.ts';
-import { changePerMinute, isLastingFall, keepsFalling, type Sample } from './rates.ts';
+import { measuredUsage, starvedResource } from '../signals/usage.ts';
+import { changePerMinute, isLastingFall, keepsFalling, type Sample, shareOfFall } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
@@ -35,6 +39,12 @@ export interface Trends {
   readonly memoryTrend?: MemoryTrend;
 }
 
+/** Trends, with the pods whose limits may stop them. */
+interface PodTrends extends Trends {
+  readonly observation: Pick<Observation, 'pods' | 'usage' | 'layout'>;
+  readonly accounting?: MemoryAccounting;
+}
+
 /** Where a threshold stands and where it is heading. */
 export interface ThresholdOutlook extends OverviewThreshold {
   readonly threshold: Threshold;
@@ -53,7 +63,7 @@ export interface ThresholdOutlook extends OverviewThreshold {
 export function thresholdOutlooks(
   statuses: readonly ThresholdStatus[],
   { readings, atMs }: TimedReadings,
-  trends: Trends,
+  trends: PodTrends,
   growthSamples: readonly GrowthSample[],
 ): readonly ThresholdOutlook[] {
   const thresholds = statuses.map(({ threshold }) => threshold);
@@ -142,6 +152,7 @@ function timeAtRateMs(distance: number, ratePerMinute: number): number {
 /**
  * The time until a threshold is crossed. It never exceeds what the shown amount and rate imply, since a forecast at first takes a
  * sudden drop for a spike. A fall that is too uneven for a forecast gets a time once the threshold is near.
+ * Pods stop growing at their limits, which can put the crossing off, or rule it out.
  */
 function timeToCrossMs(
   {
@@ -149,15 +160,29 @@ function timeToCrossMs(
     distance,
     ratePerMinute,
   }: Pick<ThresholdOutlook, 'threshold' | 'distance' | 'ratePerMinute'>,
-  trends: Trends,
+  trends: PodTrends,
 ): number | null {
   if (distance < 0) return null;
   const { forecasts = [], samples = [] } = trends;
   const atRateMs = timeAtRateMs(distance, ratePerMinute ?? 0);
   const forecast = forecasts.find(({ threshold }) => threshold.id === id);
-  if (forecast !== undefined) return Math.min(forecast.timeLeftMs, atRateMs);
   const isFalling = ratePerMinute === latestRatePerMinute(signal, trends) || keepsFalling(samples, signal);
-  return atRateMs < NEAR_MS && isFalling ? atRateMs : null;
+  if (forecast === undefined && !(atRateMs < NEAR_MS && isFalling)) return null;
+  const delayMs = Math.round(limitDelayMs(signal, distance, -(ratePerMinute ?? 0) / MINUTE_MS, trends));
+  return delayMs === Infinity ? null : Math.min(forecast?.timeLeftMs ?? Infinity, atRateMs) + delayMs;
+}
+
+/** Each pod is taken to keep the share of the fall that it has had in the samples. */
+function limitDelayMs(signal: Signal, distance: number, fallPerMs: number, trends: PodTrends): number {
+  if (starvedResource(signal) !== 'memory' || fallPerMs <= 0) return 0;
+  const { samples = [], observation, accounting } = trends;
+  const { pods, usage = new Map(), layout } = observation;
+  const resident = { signal, layout, compat: 'nodeqos', accounting: residentOnly(accounting) } as const;
+  const limited = pods.flatMap((pod) => {
+    const perMs = fallPerMs * shareOfFall(samples, pod.cgroupUid ?? '', signal);
+    return limitedGrowth(pod, perMs, measuredUsage(usageOf(pod, usage), resident)) ?? [];
+  });
+  return delayByLimitsMs(limited, fallPerMs, distance);
 }
 
 /** `untilDue` for a signal that changes at this rate per minute. */
@@ -169,7 +194,7 @@ export function untilDueAt(headroom: Headroom, ratePerMinute: number | null): Re
 function timeUntilDueMs(
   outlook: Omit<ThresholdOutlook, 'severity' | 'evictsInMs'>,
   headroom: Headroom,
-  trends: Trends,
+  trends: PodTrends,
 ): number | null {
   const { distance, crossedInMs, ratePerMinute } = outlook;
   const fall = Number(untilDueAt(headroom, ratePerMinute).bytes);

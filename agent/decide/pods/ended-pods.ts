@@ -16,7 +16,7 @@ export function endedPods(before: readonly Pod[], now: readonly Pod[]): readonly
 }
 
 /** The page's entry for a pod whose status says that the kubelet has evicted it; undefined for any other pod. */
-export function kubeletEvictionEntry(pod: Pod, atMs: number): PageDecision | undefined {
+export function kubeletEvictionEntry(pod: Pod, atMs: number | undefined): PageDecision | undefined {
   const eviction = kubeletEviction(pod);
   if (eviction === undefined || eviction.kind === 'rejected') return undefined;
   const why = pod.disruption?.message === undefined ? '' : `: ${pod.disruption.message}`;

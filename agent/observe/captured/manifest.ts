@@ -96,6 +96,8 @@ const MANIFEST = z.object({
     )
     .transform((byRole): NodeFilesystems => new Map(Object.entries(byRole)))
     .optional(),
+  /** RFC 3339. Absent if the captured node was not a real host, or if an older release captured it. */
+  takenAt: lenient(z.iso.datetime()),
   /** Informational; absent if the captured node was not a real host. */
   host: lenient(
     z.object({
@@ -112,7 +114,7 @@ const MANIFEST = z.object({
 
 /**
  * `nodeqos-capture.json`, at the top of an archive or its unpacked directory: the facts that the captured files do not
- * contain. It has no timestamp, so an unchanged node yields an identical archive.
+ * contain. Only a real host's has a timestamp, so an unchanged fake node yields an identical archive.
  */
 export type CaptureManifest = z.output<typeof MANIFEST>;
 

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
+import { isContinuedBy, overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
 import type { OverviewEviction, OverviewWrite, RecentActions } from '#agent/model/overview.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -86,8 +86,7 @@ export class AuditTail {
       const eviction =
         kind === undefined || kind === 'write' ? undefined : overviewEviction(parseAs(z.unknown(), line));
       if (eviction === undefined) continue;
-      // The outcome replaces the start, and a retry the attempt before it.
-      const others = this.#evictions.filter(({ pod, uid }) => pod !== eviction.pod || uid !== eviction.uid);
+      const others = this.#evictions.filter((earlier) => !isContinuedBy(earlier, eviction));
       this.#evictions = [eviction, ...others].slice(0, KEPT);
     }
     const latest = writes.slice(-KEPT).flatMap((line) => parseAs(WRITE, line) ?? []);

@@ -6,16 +6,19 @@ import type { PageDecision, PageMemoryQos, PagePlan } from '#agent/model/page.ts
 import { memoryQosFacts } from '#agent/text/memory-qos.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
+import type { JournalRecord } from '#cgroup/write/journal-record.ts';
+import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
 
 const MAX_WRITES = 200;
 
 const OUTCOMES = new Map([
-  ['evicting', 'is being evicted'],
-  ['gone', 'was evicted'],
-  ['oom-killed', 'was OOM-killed during its eviction'],
-  ['already-deleted', 'was already deleted when it was chosen'],
-  ['dry-run', 'would have been evicted'],
-  ['still-there', 'outlived its eviction'],
+  ['evicting', 'is being evicted by nodeqos'],
+  ['gone', 'was evicted by nodeqos'],
+  ['oom-killed', 'was OOM-killed while nodeqos was evicting it'],
+  ['already-deleted', 'was already deleted when nodeqos chose it'],
+  ['dry-run', 'would have been evicted by nodeqos'],
+  ['still-there', 'kept running after nodeqos evicted it'],
 ]);
 
 export function evictionDecision(
@@ -27,9 +30,14 @@ export function evictionDecision(
   const what = OUTCOMES.get(shownOutcome(eviction));
   return {
     atMs,
-    text: `${what ?? `could not be evicted (${outcome})`} for ${cause}${instead}`,
+    text: `${what ?? `could not be evicted by nodeqos (${outcome})`} for ${cause}${instead}`,
     eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
+}
+
+/** Entries without a time come last. */
+export function newestFirst(a: PageDecision, b: PageDecision): number {
+  return (b.atMs ?? 0) - (a.atMs ?? 0);
 }
 
 /** `isDryRun` is about the running agent. Without one, only the absence of all protection is known. */
@@ -38,10 +46,12 @@ export function pageMemoryQos(summary: MemoryQosSummary, isDryRun: boolean): Pag
   return { state: summary.setup.enabled ? state : 'off', facts: memoryQosFacts(summary, isDryRun) };
 }
 
-export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary): PagePlan {
+/** The journal says which throttles the agent has raised. */
+export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary, journal?: Journal): PagePlan {
   const writes = entries.filter(({ action }) => action === 'write').slice(0, MAX_WRITES);
   return {
     summary,
+    raised: (journal === undefined ? [] : temporaryRecords(journal)).flatMap(raisedThrottle),
     writes: writes.map(({ namespace, pod, container, cgroup, file, current, desired, reason }) => ({
       target: (pod === null ? [cgroup] : [namespace, pod, container])
         .filter((part) => part !== null)
@@ -52,4 +62,13 @@ export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary): P
       reason,
     })),
   };
+}
+
+function raisedThrottle(record: JournalRecord): PagePlan['raised'] {
+  const { owner, cgroup, written } = record;
+  const plannedBytes = raisedFromBytes(record);
+  if (plannedBytes === undefined) return [];
+  const names = owner === undefined ? [cgroup] : [owner.namespace, owner.pod, owner.container];
+  const target = names.filter((name) => name !== null).join('/');
+  return [{ target, from: Number(plannedBytes), to: overviewLimit(parseLimit(written)) }];
 }

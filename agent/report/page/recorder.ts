@@ -1,5 +1,5 @@
 import { podKey } from '#agent/decide/eviction/state/state.ts';
-import { overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
+import { isContinuedBy, overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { endedInShortageEntry, endedPods, kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { type AgentEvent, isRoutine, type TimedEvent } from '#agent/model/agent-event.ts';
@@ -14,31 +14,38 @@ import { eventLine } from '../log/event-line.ts';
 
 /** Of evictions, and of other decisions. */
 const KEPT = 50;
+/** How long after a threshold was met a pod can leave the list because of that. The kubelet gives its victim time to terminate. */
+const AFTERMATH_MS = { ofVictim: 60_000, ofOthers: 2000 } as const;
 /** Writes are summed up by `plan-applied`, and current failures are the overview's warnings. */
 const OMITTED: readonly AgentEvent['kind'][] = ['start', 'write', 'trouble'];
 
 interface KeptEviction extends OverviewEviction {
+  readonly podKey: string;
   readonly record: object;
   readonly insteadOf: string | undefined;
 }
 
 /** The agent's latest decisions. It keeps records and lines, since an event holds on to the usage of all pods. */
 export class DecisionRecorder {
-  /** By `podKey`, oldest first. An outcome replaces the start, and a retry the attempt before it. */
+  /** By the key of their report, oldest first. That is the `podKey`, with a time if the pod was evicted before. */
   readonly evictions = new Map<string, KeptEviction>();
   /** Oldest first. */
   readonly others: PageDecision[] = [];
   /** The pod that dry-run last chose under each node condition that still holds. */
   readonly #chosen = new Map<NodeCondition, string>();
   #pods: readonly Pod[] = [];
+  #shortAtMs = -Infinity;
 
-  /** Call after every tick. It notes the pods that others have ended, as the kubelet does where nodeqos only logs evictions. */
+  /** Call after every tick. It notes the pods that others have ended, as the kubelet does where nodeqos only logs evictions. `isShort` means that a threshold is met. */
   followPods({ pods, podsAgeMs, node }: Observation, wallMs: number, isShort: boolean): void {
+    if (isShort) this.#shortAtMs = wallMs;
     if (pods === this.#pods || podsAgeMs === Infinity) return;
     for (const pod of endedPods(this.#pods, pods)) {
-      const own = this.evictions.get(podKey(pod));
+      const own = [...this.evictions.values()].findLast((one) => one.podKey === podKey(pod));
       const isChosen = own?.outcome === 'dry-run';
-      const isSuspect = isShort && (isChosen || (own === undefined && !pod.terminating));
+      const wasShort = wallMs - this.#shortAtMs <= AFTERMATH_MS[isChosen ? 'ofVictim' : 'ofOthers'];
+      const isSuspect =
+        wasShort && pod.phase !== 'Succeeded' && (isChosen || (own === undefined && !pod.terminating));
       const entry =
         kubeletEvictionEntry(pod, wallMs) ??
         (isSuspect ? endedInShortageEntry(pod, wallMs, node?.hasKubelet === true) : undefined);
@@ -55,8 +62,11 @@ export class DecisionRecorder {
       if (eviction === undefined) return;
       const { pod } = event.order;
       const atMs = event.kind === 'eviction' ? wallMs - event.tookMs : wallMs;
-      this.evictions.delete(podKey(pod));
-      this.evictions.set(podKey(pod), { ...eviction, atMs, record, insteadOf: this.#replaceChoice(event) });
+      const [continued] = [...this.evictions].find(([, earlier]) => isContinuedBy(earlier, eviction)) ?? [];
+      const own = continued ?? (this.evictions.has(podKey(pod)) ? `${podKey(pod)}@${wallMs}` : podKey(pod));
+      const insteadOf = this.#replaceChoice(event);
+      this.evictions.delete(own);
+      this.evictions.set(own, { ...eviction, podKey: podKey(pod), atMs, record, insteadOf });
       for (const key of [...this.evictions.keys()].slice(0, -KEPT)) this.evictions.delete(key);
     } else if (!OMITTED.includes(event.kind) && !isRoutine(event)) {
       if (event.kind === 'condition' && !event.status) this.#chosen.delete(event.type);

@@ -95,6 +95,7 @@ export async function captureNode(
     pageSizeBytes: node.machine.pageSizeBytes,
     inputs: inputs.value,
     ...(filesystems.size === 0 ? {} : { filesystems }),
+    takenAt: root.kind === 'host' ? new Date().toISOString() : root.capture?.takenAt,
     host,
     failures: captured.failures,
   });

@@ -180,7 +180,7 @@ function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
 }
 
 /** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
-function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
+export function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   readonly journal?: Journal;
   readonly keepsReliefs?: boolean;
   readonly warnings?: readonly Warning[];

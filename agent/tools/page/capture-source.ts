@@ -1,14 +1,15 @@
+import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { OverviewSeries } from '#agent/assembly/overview/series.ts';
 import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
 import { kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import type { PageDecision, PageSnapshot } from '#agent/model/page.ts';
-import { evictionDecision, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
+import type { PageDecision, PageOrigin, PageSnapshot } from '#agent/model/page.ts';
+import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
 import { readMemoryQosStatus } from '../inspect/status/memory-qos.ts';
-import { planOfNode } from '../limits/load-plan.ts';
+import { journalForPlan, planOfNode } from '../limits/load-plan.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
 import { loadForOverview, ownInputs, ownOverview } from '../top/own-view.ts';
 
@@ -22,14 +23,14 @@ export async function captureSource(
   const inputs = ownInputs(node, context);
   const overview = await ownOverview(node, new OverviewSeries(), context);
   const snapshot: PageSnapshot = {
-    origin: { kind: 'capture', file: basename(file) },
+    origin: originOf(file, node),
     overview,
     memoryQos: pageMemoryQos(readMemoryQosStatus(node, { isRunning: false }), false),
     memory: [],
     decisions: [
       ...(overview.recent?.evictions ?? []).map((eviction) => evictionDecision(eviction)),
-      ...kubeletEvictions(node, overview.atMs),
-    ].toSorted((a, b) => b.atMs - a.atMs),
+      ...kubeletEvictions(node),
+    ].toSorted(newestFirst),
     plan: plan(node),
   };
   return {
@@ -38,11 +39,20 @@ export async function captureSource(
   };
 }
 
-/** A status without a time is listed at the time of the capture. */
-function kubeletEvictions({ podSnapshot }: LoadedNode, capturedAtMs: number): readonly PageDecision[] {
+function originOf(file: string, { root }: LoadedNode): PageOrigin {
+  const takenAt = root?.capture?.takenAt;
+  return {
+    kind: 'capture',
+    file: basename(file),
+    takenAtMs: takenAt === undefined ? undefined : Date.parse(takenAt),
+    modifiedAtMs: root?.kind === 'archive' ? statSync(file, { throwIfNoEntry: false })?.mtimeMs : undefined,
+  };
+}
+
+function kubeletEvictions({ podSnapshot }: LoadedNode): readonly PageDecision[] {
   return (podSnapshot?.pods ?? []).flatMap((pod) => {
     const time = pod.disruption?.time;
-    return kubeletEvictionEntry(pod, time === undefined ? capturedAtMs : Date.parse(time)) ?? [];
+    return kubeletEvictionEntry(pod, time === undefined ? undefined : Date.parse(time)) ?? [];
   });
 }
 
@@ -50,7 +60,7 @@ function plan(node: LoadedNode): PageSnapshot['plan'] {
   if (node.podSnapshot === undefined) return { unavailable: 'There is no list of pods to plan for.' };
   try {
     const { entries, summary } = planOfNode(node).plan;
-    return pagePlan(entries, summary);
+    return pagePlan(entries, summary, journalForPlan(node).journal);
   } catch (error) {
     if (error instanceof Failure) return { unavailable: error.message };
     throw error;

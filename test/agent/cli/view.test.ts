@@ -1,4 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { PageSnapshot } from '#agent/model/page.ts';
 import { runProgram } from '#agent/program.ts';
@@ -65,6 +66,29 @@ describe('nodeqos view', () => {
     });
   });
 
+  it('gives the time at which a capture was taken, and invents none for an eviction', async () => {
+    const node = await builtNode();
+    const evicted = {
+      ...runningPod('gone', '1Mi'),
+      status: { phase: 'Failed', reason: 'Evicted', message: 'The node was low on resource: memory.' },
+    };
+    node.write('pods.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [...PODS, evicted] }));
+    const [archive, unpacked] = [node.scratch.path('saved.tar.gz'), node.scratch.path('unpacked')];
+    await node.run('capture', archive);
+    mkdirSync(unpacked);
+    execFileSync('tar', ['-xzf', archive, '-C', unpacked]);
+    // Only the manifest of a real host has this field.
+    const manifest = `${unpacked}/nodeqos-capture.json`;
+    writeFileSync(
+      manifest,
+      readFileSync(manifest, 'utf8').replace('{', '{"takenAt": "2026-02-03T04:05:06.000Z",'),
+    );
+    const get = await serving(node, 'view', unpacked, '--listen');
+    const { origin, decisions } = JSON.parse(await get('/snapshot')) as PageSnapshot;
+    expect(origin).toEqual({ kind: 'capture', file: 'unpacked', takenAtMs: Date.UTC(2026, 1, 3, 4, 5, 6) });
+    expect(decisions).toEqual([{ text: expect.stringContaining('default/gone was evicted by the kubelet') }]);
+  });
+
   it('opens a trace at its first eviction, and answers for other moments', async () => {
     const node = await builtNode();
     const file = trace(node, (second) => ({ 1001: 400, 1002: 300 })[second] ?? 900);
@@ -84,7 +108,7 @@ describe('nodeqos view', () => {
     });
     expect(decisions.map(({ text }) => text)).toEqual([
       'MemoryPressure is False',
-      'would have been evicted for memory.available',
+      'would have been evicted by nodeqos for memory.available',
       'MemoryPressure is True',
     ]);
     expect(JSON.parse(await get('/what-if?available=0&moment=120'))).toMatchObject({

@@ -117,12 +117,12 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
   const status = (await ask('status')).replaceAll('\n  ', ' ');
   expect(status.split('\n').slice(1, 9)).toEqual([
     `Memory QoS: reservation policy ${THROTTLING_SETUP.reservationPolicy}, throttling factor 0.8, protection safe`,
-    expect.stringMatching(/^Values: (\d+) of \1 are as planned$/),
-    expect.stringMatching(/^Protected: 1.7Gi that pods use, and \d+Mi that system services use$/),
+    expect.stringMatching(/^Values: (\d+) of \1 match the plan$/),
+    expect.stringMatching(/^Protected: 1.7Gi in pods and \d+Mi in system services$/),
     expect.stringMatching(/^Protection: holds; no failures since the agent started watching at .* UTC$/),
     expect.stringMatching(/^Kept free: up to 491.5Mi above the kernel's watermarks/),
-    expect.stringMatching(/^Throttled most: default\/pipeline \(c1\) 31 times[^;]*$/),
-    expect.stringMatching(/^Reread most: default\/ledger \(c0\) 70Mi[^;]*$/),
+    expect.stringMatching(/^Most throttled: default\/pipeline \(c1\) 31 times[^;]*$/),
+    expect.stringMatching(/^Most rereads: default\/ledger \(c0\) 70Mi[^;]*$/),
     'Evictions: by the kubelet; nodeqos only logs them',
   ]);
   expect(status).toContain('default/search would be evicted first');

@@ -14,7 +14,7 @@ it('status and doctor say that protection holds until a protected container rere
   node.turnOver({ mail: { reclaimedMib: 90, rereadMib: 80, meets: 'max' } });
   await node.untilCounted(80);
   expect(await node.ask('status')).toMatch(
-    /Protection: holds; no failures since the agent started watching at \S+ \S+ UTC .* Reread most: default\/mail \(app\) 80Mi[^;]* \(reclaimed at its limit\)/,
+    /Protection: holds; no failures since the agent started watching at \S+ \S+ UTC .* Most rereads: default\/mail \(app\) 80Mi[^;]* \(reclaimed at its limit\)/,
   );
   expect(await node.ask('doctor')).toContain('yes Protection (memory.min, low) holds; no failures');
 
@@ -33,7 +33,7 @@ it('status and doctor say that protection holds until a protected container rere
 
   await node.agent.kill();
   const { stdout } = await node.files.run('status');
-  expect(stdout).toContain('Protection: only a running agent can tell whether it holds');
+  expect(stdout).toContain('Protection: unknown; only a running agent can tell whether it holds');
 });
 
 it('a dry run without a factor passes doctor, which names the containers that enforcing would help', async () => {
@@ -58,7 +58,7 @@ it('status and doctor say that free memory does not help a pod that is bound to 
     });
   };
   const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, prepare });
-  const bound = 'bound to a NUMA node, which can be full by itself: default/wiki ';
+  const bound = 'pinned to one NUMA node, which can fill up while others have room: default/wiki ';
   expect(await node.ask('status')).toContain(bound);
   expect(await node.ask('doctor')).toMatch(new RegExp(`warning Kept free up to .*${bound}`));
 });
@@ -118,6 +118,6 @@ it("status and the metrics say why nothing is kept free on a full node whose pag
   );
   expect(await metrics()).toMatch(/^nodeqos_keep_free_goal_bytes 0$.*^nodeqos_keep_free_actual_bytes 0$/ms);
   expect(await node.ask('status')).toMatch(
-    /Kept free: nothing, since most page cache lies where the agent cannot reclaim it.*; 0 bytes are free now .* warning: most page cache is out of the reach/,
+    /Kept free: nothing, because most page cache is in cgroups that the agent cannot reclaim from.*; 0 bytes is free now .* warning: most page cache is out of the reach/,
   );
 });

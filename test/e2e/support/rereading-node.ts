@@ -36,6 +36,10 @@ interface Recipe {
   readonly pods: Readonly<Record<string, PodSize>>;
   /** More of nodeqos.yaml. */
   readonly settings?: PlainRecord;
+  /** Fields of the KubeletConfiguration. */
+  readonly kubelet?: PlainRecord;
+  /** The agent will not be able to write all its values, so nothing waits for that. */
+  readonly isObstructed?: boolean;
   /** Changes the node before the agent starts. */
   readonly prepare?: (node: RereadingNode) => void;
 }
@@ -52,6 +56,7 @@ export class RereadingNode {
     const sizes = Object.entries(recipe.pods);
     const files = await BuiltNode.of({
       pods: sizes.map(([name, size]) => podOfSize(name, size)),
+      kubelet: recipe.kubelet,
       usage: Object.fromEntries(
         sizes.map(([name, size]) => [`${name}/${size.container ?? 'app'}`, size.used]),
       ),
@@ -155,7 +160,10 @@ export class RereadingNode {
         agent: { mode: Mode; lastTickAt: string };
         memoryQos: { write: number } | null;
       };
-      if (agent.mode === mode && (mode === 'dry-run' || (memoryQos?.write ?? 0) === 0))
+      if (
+        agent.mode === mode &&
+        (mode === 'dry-run' || this.#recipe.isObstructed === true || (memoryQos?.write ?? 0) === 0)
+      )
         ticks.add(agent.lastTickAt);
       return ticks.size > 1;
     }, `two ticks in ${mode} mode`);

@@ -23,8 +23,8 @@ function remedyOf({ keptBytes = 0n, freeBytes, limitedBy, boundPods }: KeepFreeS
   if (limitedBy === 'unprotected-pods') return 'run nodeqos status to see why the values are not written';
   // During a flood, free memory swings below the goal between two requests.
   if (freeBytes !== undefined && freeBytes * 2n < keptBytes)
-    return 'look for the failure keep-free in nodeqos status; if there is none, give the agent more CPU';
+    return 'check nodeqos status for a keep-free error; if there is none, give the agent more CPU';
   if (limitedBy === 'unreachable-cache' || boundPods !== undefined)
-    return `if pods reread within their requests, ${classicLru}`;
+    return `if nodeqos status says that protection does not hold, ${classicLru}`;
   return undefined;
 }

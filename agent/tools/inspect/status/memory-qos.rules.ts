@@ -78,8 +78,8 @@ export function memoryQosLines(
   const times = (count: bigint): string => counted(count, 'time', 'times');
   return [
     ...memoryQosFacts(status, agent?.mode === 'dry-run').map(({ term, text }) => `${term}: ${text}`),
-    ...containerLines('Throttled most', status.throttledMost, times),
-    ...containerLines('Reread most', status.rereadMost, humanBytes),
+    ...containerLines('Most throttled', status.throttledMost, times),
+    ...containerLines('Most rereads', status.rereadMost, humanBytes),
   ];
 }
 
@@ -94,7 +94,7 @@ function containerLines(
       perMinute === undefined
         ? ''
         : perMinute === 0
-          ? ', but not now'
+          ? ', none in the last minute'
           : `, now ${amountText(BigInt(perMinute))} a minute`;
     const why = cause === undefined ? '' : ` (reclaimed ${CAUSE_LABELS[cause]})`;
     return `${pod} (${container}) ${amountText(total)}${now}${why}`;
@@ -106,14 +106,14 @@ function containerLines(
 export function evictorLine(agent: AgentView | null | undefined, hasKubelet: boolean): string {
   if (agent?.evictions === 'on') return `Evictions: by nodeqos${hasKubelet ? ', and by the kubelet' : ''}`;
   if (agent !== null && agent?.evictions === undefined)
-    return `Evictions: ${hasKubelet ? 'by the kubelet' : 'no kubelet was found'}; whether nodeqos evicts is not known`;
+    return `Evictions: ${hasKubelet ? 'by the kubelet' : 'no kubelet was found'}; it is not known whether nodeqos evicts`;
   const own =
     agent === null
-      ? 'no running agent is seen from here'
+      ? 'no running agent was found'
       : agent.evictions === 'dry'
         ? 'nodeqos only logs them'
-        : 'those of nodeqos are off';
+        : 'nodeqos has evictions turned off';
   return hasKubelet
     ? `Evictions: by the kubelet; ${own}`
-    : `Evictions: none, since no kubelet was found and ${own}`;
+    : `Evictions: none, because there is no kubelet and ${own}`;
 }

@@ -16,7 +16,7 @@ export function showDecisions({ decisions, origin }: PageSnapshot): void {
 }
 
 function decisionItem({ atMs, text, eviction }: PageDecision, origin: PageOrigin): HTMLElement {
-  const when = h('span.note', time(atMs, origin));
+  const when = h('span.note', atMs === undefined ? 'time unknown' : time(atMs, origin));
   if (eviction === undefined) return h('li', when, h('p', text));
   const { pod, report } = eviction;
   const link = (label: string, href: string): HTMLElement =>
@@ -49,6 +49,13 @@ export function showPlan({ plan }: PageSnapshot): void {
       'p.note',
       `${write === 0 ? 'No' : write} ${write === 1 ? 'value is' : 'values are'} to be written; ${keep} already match the plan`,
       missing > 0 && `, and ${missing} have no cgroup`,
+    ),
+    ...plan.raised.map(({ target, from, to }) =>
+      h(
+        'p.note',
+        h('strong', target),
+        `: the agent has raised its memory.high from ${bytes(from)} to ${bytes(to)} to prevent a stall`,
+      ),
     ),
     ...plan.writes.map(hunk),
     omitted > 0 && h('p.note', `And ${omitted} more: nodeqos plan -o diff lists them all.`),

@@ -69,7 +69,7 @@ function chartData({ origin, overview, memory, decisions }: PageSnapshot, spanMs
   const isInSpan = (atMs: number): boolean =>
     Math.abs(atMs - overview.atMs) <= reachMs && atMs >= (memory[0]?.atMs ?? Infinity);
   const evictions = decisions.flatMap(({ atMs, eviction }) =>
-    eviction !== undefined && isInSpan(atMs) ? [{ atMs, ...eviction }] : [],
+    eviction !== undefined && atMs !== undefined && isInSpan(atMs) ? [{ atMs, ...eviction }] : [],
   );
   const { next } = overview;
   // Chart the signal of the current shortage, else that of the last eviction, else that of the next one.

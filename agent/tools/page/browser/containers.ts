@@ -10,7 +10,7 @@ const COLUMNS = ['Usage', 'Protection', 'Throttling', 'Rereads', 'Cause'] as con
 const MIB = 1 << 20;
 
 type Cells = Partial<Record<(typeof COLUMNS)[number], readonly Child[]>>;
-type Values = Partial<Pick<OverviewCgroup, 'minBytes' | 'lowBytes' | 'highBytes'>>;
+type Values = Partial<OverviewCgroup>;
 
 /** Every container with its Memory QoS values and what a lack of memory costs it. Returns the function that updates them. */
 export function containersPanel(): (pods: readonly OverviewPod[]) => void {
@@ -54,9 +54,10 @@ function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
       h('p.note', sizes.join(', ')),
       stall !== 'ok' && note(`stalled ${percentText(stallPercent)} of the time`, stall),
     ],
-    Protection: [
-      value(protectionText(one) ?? (requestBytes === 0 ? shared(protectionText(ofPod)) : undefined)),
-    ],
+    Protection: protectionCell(
+      protectionText(one) ?? (requestBytes === 0 ? shared(protectionText(ofPod)) : undefined),
+      ofPod,
+    ),
     Throttling: [
       value(highText(one) ?? shared(highText(ofPod))),
       (highHits ?? 0) > 0 && note(`throttled ${hits}`, throttling),
@@ -89,7 +90,7 @@ function podRow({ namespace, name, cgroup, requestBytes }: OverviewPod): HTMLEle
       h('span', bytes(cgroup?.currentBytes ?? null)),
       h('p.note', requestBytes === 0 ? 'no request' : `request ${bytes(requestBytes)}`),
     ],
-    Protection: cgroup === null ? unknown : [value(protectionText(cgroup))],
+    Protection: cgroup === null ? unknown : protectionCell(protectionText(cgroup), cgroup),
     Throttling: cgroup === null ? unknown : [value(highText(cgroup))],
     Rereads: unknown,
   });
@@ -101,6 +102,30 @@ function row(name: readonly Child[], cells: Cells): HTMLElement {
     return content === undefined ? h('td') : h('td', h('span.label', `${column} `), ...content);
   };
   return h('tr', h('td', ...name), ...COLUMNS.map(cell));
+}
+
+/** A written value counts only as far as the pod and its parents cover it. A parent's value follows usage, so it may lag a little. */
+function protectionCell(written: string | undefined, ofPod: Values): readonly Child[] {
+  const { currentBytes = null, effectiveMinBytes = null, effectiveLowBytes = null } = ofPod;
+  if (
+    written === undefined ||
+    currentBytes === null ||
+    effectiveMinBytes === null ||
+    effectiveLowBytes === null
+  )
+    return [value(written)];
+  const effectiveBytes = Math.max(effectiveMinBytes, effectiveLowBytes);
+  if (effectiveBytes === 0 && currentBytes > 0)
+    return [value(undefined), note(`${written} is written, but not in force`, 'near')];
+  const ownBytes = [ofPod.minBytes, ofPod.lowBytes].map((limit) =>
+    limit === 'max' ? Infinity : (limit ?? 0),
+  );
+  return effectiveBytes < 0.9 * Math.min(currentBytes, Math.max(...ownBytes))
+    ? [
+        value(`${bytes(effectiveBytes)}, for the pod`),
+        note(`${written} is written, but only partly in force`, 'near'),
+      ]
+    : [value(written)];
 }
 
 /** undefined if there is none. */

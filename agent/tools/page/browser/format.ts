@@ -24,3 +24,10 @@ export function axisTime(atMs: number, origin: PageOrigin): string {
 export function time(atMs: number, origin: PageOrigin): string {
   return `${axisTime(atMs, origin)}${isRelative(origin) ? '' : ' UTC'}`;
 }
+
+/** When a capture was taken, as far as that is known. */
+export function captureTime({ takenAtMs, modifiedAtMs }: Extract<PageOrigin, { kind: 'capture' }>): string {
+  const full = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  if (takenAtMs !== undefined) return `taken at ${full(takenAtMs)}`;
+  return modifiedAtMs === undefined ? 'time unknown' : `file last written at ${full(modifiedAtMs)}`;
+}

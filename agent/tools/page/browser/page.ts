@@ -4,6 +4,7 @@ import { chartPanel } from './chart.ts';
 import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';
 import { containersPanel } from './containers.ts';
 import { byId } from './dom.ts';
+import { captureTime } from './format.ts';
 import { showMemoryQos } from './memory-qos.ts';
 import { rankingPanel } from './ranking.ts';
 import { showSummary } from './summary.ts';
@@ -34,4 +35,4 @@ function render(snapshot: PageSnapshot): void {
 render(first);
 if (origin.kind === 'agent') followAgent(first, render);
 else if (origin.kind === 'trace') followTrace(origin, render);
-else showStatus('muted', `Capture ${origin.file}`);
+else showStatus('muted', `Capture ${origin.file}, ${captureTime(origin)}`);

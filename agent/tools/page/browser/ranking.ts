@@ -1,5 +1,7 @@
+import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
 import { isGrowing } from '#agent/text/highlights.ts';
+import type { Signal } from '#config/signal.ts';
 import { byId, h, key, layer, show, withAttributes } from './dom.ts';
 import { filtered, onFilterChange } from './filter.ts';
 import { bytes } from './format.ts';
@@ -11,12 +13,13 @@ export function rankingPanel(): (overview: NodeOverview) => void {
   const toggle = byId('all-pods', HTMLButtonElement);
   let pods: readonly OverviewPod[] = [];
   let hasVictim = false;
+  let signal: Signal = 'memory.available';
   let isExpanded = false;
   const render = (): void => {
     const matching = filtered(pods);
-    const scale = Math.max(...pods.map((pod) => Math.max(pod.workingSetBytes ?? 0, pod.requestBytes)));
+    const scale = Math.max(...pods.map(amountsOf).map(({ usage, request }) => Math.max(usage ?? 0, request)));
     const rows = (isExpanded ? matching : matching.slice(0, FIRST_PODS)).map((pod) =>
-      row(pod, scale, hasVictim),
+      row(pod, signal, scale, hasVictim),
     );
     const usage = h('span.legend', 'Usage', key('usage', 'within request'), key('over', 'over'));
     const head = h('thead', h('tr', h('th', 'Turn'), h('th', 'Pod'), h('th', usage), h('th', 'Why')));
@@ -33,16 +36,29 @@ export function rankingPanel(): (overview: NodeOverview) => void {
   });
   return (overview) => {
     ({ pods } = overview);
+    ({ signal } = overview.next);
     hasVictim = overview.next.pod !== null;
     show('ranking-title', `Eviction order for ${overview.next.signal}`);
     render();
   };
 }
 
-function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
-  const { turn, workingSetBytes, requestBytes, highHits } = pod;
-  const used = workingSetBytes ?? 0;
-  const change = Math.round(pod.changeBytesPerMinute ?? 0);
+/** The amounts that the pods are ranked by. */
+function amountsOf({
+  ranked,
+  workingSetBytes,
+  requestBytes,
+}: OverviewPod): NonNullable<OverviewPod['ranked']> {
+  return ranked ?? { usage: workingSetBytes, request: requestBytes };
+}
+
+function row(pod: OverviewPod, signal: Signal, scale: number, hasVictim: boolean): HTMLElement {
+  const { turn, ranked, highHits } = pod;
+  const { usage, request } = amountsOf(pod);
+  const used = usage ?? 0;
+  const text = (amount: number | null): string =>
+    ranked === undefined || amount === null ? bytes(amount) : amountText(signal, BigInt(amount));
+  const change = ranked === undefined ? Math.round(pod.changeBytesPerMinute ?? 0) : 0;
   const facts = [pod.qosClass, `priority ${pod.priority}`];
   const isThrottled = (pod.highHitsPerMinute ?? 0) > 0;
   const throttling =
@@ -61,17 +77,17 @@ function row(pod: OverviewPod, scale: number, hasVictim: boolean): HTMLElement {
         'p.heading',
         h(
           'span',
-          h('strong', bytes(workingSetBytes)),
+          h('strong', text(usage)),
           change !== 0 &&
             h(isGrowing(pod) ? 'span.toned.near' : 'span', ` ${change > 0 ? '+' : ''}${bytes(change)}/min`),
         ),
-        h('span.note', requestBytes === 0 ? 'no request' : `requests ${bytes(requestBytes)}`),
+        h('span.note', request === 0 ? 'no request' : `requests ${text(request)}`),
       ),
       h(
         'div.bar',
         layer('over', used, scale),
-        layer('usage', Math.min(used, requestBytes), scale),
-        layer('mark', requestBytes, scale),
+        layer('usage', Math.min(used, request), scale),
+        layer('mark', request, scale),
       ),
     ),
     withAttributes(h('td.muted', pod.decidedBy ?? pod.why), { title: pod.why }),

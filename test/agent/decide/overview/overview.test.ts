@@ -4,9 +4,11 @@ import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
 import { changePerMinute, type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { container } from '#test/fakes/cluster/pods.ts';
+import { hard } from '#test/fakes/eviction/eviction.ts';
 import { HARD, overviewInputs, SOFT } from '#test/fakes/eviction/overview.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
-import { MI, memoryPod, type UsedPod } from '#test/fakes/eviction/ranking.ts';
+import { MI, memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const pod = (name: string, usageMi: number, priority = 0): UsedPod =>
   memoryPod(name, usageMi, { memory: '100Mi', priority });
@@ -233,6 +235,36 @@ it.each([
     expect(signals[0]?.thresholds[0]).toMatchObject({ severity, crossedInMs });
   },
 );
+
+/** The time to the threshold of 500Mi, on a node that had 6000Mi left before `hog` grew. The samples are 5 s apart. */
+function crossingAfter(usedMib: readonly number[], limit?: string): number | null | undefined {
+  const spec = { containers: [container('c', {}, limit === undefined ? {} : { memory: limit })] };
+  const inputsAt = (mib: number) => overviewInputs([memoryPod('hog', mib, { spec })], `${6000 - mib}Mi`);
+  const samples = usedMib.map((mib, index) =>
+    overviewSample({ ...inputsAt(mib).observation, atMs: index * 5000 }, undefined),
+  );
+  const { signals } = nodeOverview({ ...inputsAt(usedMib.at(-1) ?? 0), policy: policyOf([HARD]), samples });
+  return signals[0]?.thresholds[0]?.crossedInMs;
+}
+
+it('predicts no crossing once a leak has stopped, unless it has paused for as long before', () => {
+  expect(crossingAfter([0, 500, 1000, 1500, 2000])).toBe(35_000);
+  expect(crossingAfter([0, 500, 1000, 1500, 2000, 2000, 2000])).toBeNull();
+  expect(crossingAfter([0, 1000, 1000, 1000, 2000, 2000, 2000])).toBe(52_500);
+});
+
+it('predicts no crossing if the growing pod reaches its own limit first', () => {
+  expect(crossingAfter([0, 500, 1000, 1500, 2000], '3Gi')).toBeNull();
+  expect(crossingAfter([0, 500, 1000, 1500, 2000], '8Gi')).toBe(35_000);
+});
+
+it('gives the amounts that the pods are ranked by, if that is not memory', () => {
+  const forker = used('forker', { usage: { memoryWorkingSetBytes: 9n * MI, processCount: 740n } });
+  const inputs = overviewInputs([forker], '8Gi', { 'pid.available': '20' });
+  expect(nodeOverview(inputs).pods[0]?.ranked).toBeUndefined();
+  const { pods } = nodeOverview({ ...inputs, policy: policyOf([HARD, hard('pid.available', '100')]) });
+  expect(pods).toMatchObject([{ workingSetBytes: 9 << 20, ranked: { usage: 740, request: 0 } }]);
+});
 
 it('says for each pod why it ranks before the next', () => {
   const pods = [

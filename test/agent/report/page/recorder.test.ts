@@ -26,9 +26,22 @@ it('says that a dry-run victim replaces the one before it in the same shortage',
   for (const event of [...wouldEvict('a'), ...wouldEvict('b'), over, ...wouldEvict('c')])
     recorder.add({ event, wallMs: 0, mode: 'dry-run' });
   expect([...recorder.evictions.values()].map((one) => evictionDecision(one).text)).toEqual([
-    'would have been evicted for memory.available',
-    'would have been evicted for memory.available, instead of default/a',
-    'would have been evicted for memory.available',
+    'would have been evicted by nodeqos for memory.available',
+    'would have been evicted by nodeqos for memory.available, instead of default/a',
+    'would have been evicted by nodeqos for memory.available',
+  ]);
+});
+
+it('lists a second eviction of a pod beside the first, but a retry in place of its attempt', () => {
+  const recorder = new DecisionRecorder();
+  const outcomes = [{ kind: 'gone' }, { kind: 'failed', why: 'timeout' }, { kind: 'gone' }] as const;
+  for (const [wallMs, outcome] of outcomes.entries())
+    for (const event of wouldEvict('a'))
+      recorder.add({ event: { ...event, outcome } as AgentEvent, wallMs, mode: 'enforce' });
+  const text = 'was evicted by nodeqos for memory.available';
+  expect([...recorder.evictions.values()].map((one) => evictionDecision(one))).toMatchObject([
+    { atMs: 0, text },
+    { atMs: 2, text },
   ]);
 });
 
@@ -64,6 +77,13 @@ describe('a pod that leaves the list', () => {
     expect(texts({})).toEqual([
       expect.stringContaining('nodeqos explain default/b says whether the kubelet'),
     ]);
+  });
+
+  it('is not listed if it has succeeded, or if the shortage was over a minute before', () => {
+    const recorder = new DecisionRecorder();
+    recorder.followPods(observation, 0, true);
+    recorder.followPods({ ...observation, pods: [a] }, 61_000, false);
+    expect([recorder.others, texts({ pods: [a, { ...b, phase: 'Succeeded' }] })]).toEqual([[], []]);
   });
 
   it('is not listed on a calm node, if it was being deleted, or if the whole list is missing', () => {

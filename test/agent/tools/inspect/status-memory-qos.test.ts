@@ -23,8 +23,8 @@ it('status names the containers that are throttled now before those that were, a
     containers: [{ name: 'c', highHitsPerMinute }],
   })) as unknown as readonly OverviewPod[];
   expect(memoryQosLines({ setup, ...strainedContainers(containers, rated) }, null).slice(1)).toEqual([
-    'Throttled most: n/busy (c) 40 times, now 12 times a minute; n/old (c) 9000 times, but not now; n/older (c) 800 times',
-    'Reread most: none',
+    'Most throttled: n/busy (c) 40 times, now 12 times a minute; n/old (c) 9000 times, none in the last minute; n/older (c) 800 times',
+    'Most rereads: none',
   ]);
 });
 
@@ -33,17 +33,17 @@ it('status says why values are not written, and leaves out what is not known', (
     memoryQosLines({ setup, values: { asPlanned: 5, toWrite: 2 } }, { pid: 3, mode: 'dry-run' }),
   ).toEqual([
     'Memory QoS: reservation policy Soft, throttling factor none, protection safe',
-    'Values: 5 of 7 are as planned; 2 to write, but the mode is dry-run',
+    'Values: 5 of 7 match the plan; 2 would be written, but the agent is in dry-run',
   ]);
 });
 
 it.each<[AgentView | null | undefined, boolean, string]>([
   [{ pid: 3, evictions: 'on' }, true, 'by nodeqos, and by the kubelet'],
   [{ pid: 3, evictions: 'on' }, false, 'by nodeqos'],
-  [{ pid: 3, evictions: 'off' }, true, 'by the kubelet; those of nodeqos are off'],
-  [{ pid: 3, evictions: 'dry' }, false, 'none, since no kubelet was found and nodeqos only logs them'],
-  [{ pid: 3 }, true, 'by the kubelet; whether nodeqos evicts is not known'],
-  [null, true, 'by the kubelet; no running agent is seen from here'],
+  [{ pid: 3, evictions: 'off' }, true, 'by the kubelet; nodeqos has evictions turned off'],
+  [{ pid: 3, evictions: 'dry' }, false, 'none, because there is no kubelet and nodeqos only logs them'],
+  [{ pid: 3 }, true, 'by the kubelet; it is not known whether nodeqos evicts'],
+  [null, true, 'by the kubelet; no running agent was found'],
 ])('status says who evicts with the agent %j and a kubelet: %s', (agent, hasKubelet, text) => {
   expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
 });
@@ -53,6 +53,6 @@ it('status gives what is free beside the goal, and does not say that protection 
   const protection = { state: 'unknown', containers: [] } as const;
   expect(memoryQosLines({ setup, protection, keepFree }, { pid: 3 }).slice(1)).toEqual([
     'Protection: unknown; the agent cannot observe its node',
-    "Kept free: up to 96Mi above the kernel's watermarks; 3Mi are free now",
+    "Kept free: up to 96Mi above the kernel's watermarks; 3Mi is free now",
   ]);
 });

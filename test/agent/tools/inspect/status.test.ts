@@ -113,11 +113,11 @@ describe('status', () => {
     expect(io.stdout).toBe(
       [
         'Memory QoS: reservation policy None, throttling factor none, protection kubelet',
-        'Values: 12 of 12 are as planned',
-        'Protected: 0 bytes that pods use, and 0 bytes that system services use',
-        'Throttled most: none',
-        'Reread most: none',
-        'Evictions: none, since no kubelet was found and no running agent is seen from here',
+        'Values: 12 of 12 match the plan',
+        'Protected: 0 bytes in pods and 0 bytes in system services',
+        'Most throttled: none',
+        'Most rereads: none',
+        'Evictions: none, because there is no kubelet and no running agent was found',
         '',
         'SIGNAL                       AVAILABLE  CAPACITY  THRESHOLD   DISTANCE  STATE',
         'allocatableMemory.available       64Mi       1Gi  hard 100Mi     -36Mi  MET',

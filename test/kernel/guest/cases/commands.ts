@@ -51,7 +51,7 @@ async function namesThrottledDatabase(node: TestNode, notes: Notes): Promise<voi
     [['db', times]],
   );
   assert.match(memoryQos.rereadMost[0]?.pod ?? '', /\/db$/);
-  assert.match((await node.nodeqos('status')).stdout, /^Throttled most: \S+\/db \(/m);
+  assert.match((await node.nodeqos('status')).stdout, /^Most throttled: \S+\/db \(/m);
 }
 
 interface PlanDocument {

@@ -9,22 +9,22 @@ const checksOf = (keepFree: KeepFreeState) =>
 const GOAL = "up to 300Mi above the kernel's watermarks";
 
 it.each<[string, KeepFreeState, string]>([
-  ['ok', { keptBytes: 300n * MIB, freeBytes: 150n * MIB }, `${GOAL}; 150Mi are free now`],
-  ['warning', { keptBytes: 300n * MIB, freeBytes: 7n * MIB }, `${GOAL}; 7Mi are free now`],
+  ['ok', { keptBytes: 300n * MIB, freeBytes: 150n * MIB }, `${GOAL}; 150Mi is free now`],
+  ['warning', { keptBytes: 300n * MIB, freeBytes: 7n * MIB }, `${GOAL}; 7Mi is free now`],
   [
     'ok',
     { keptBytes: 300n * MIB, freeBytes: 290n * MIB, limitedBy: 'little-cache' },
-    `${GOAL}, since there is too little unprotected page cache to reclaim; 290Mi are free now`,
+    `${GOAL}, because there is too little unprotected page cache to reclaim; 290Mi is free now`,
   ],
   [
     'warning',
     { keptBytes: 0n, freeBytes: 7n * MIB, limitedBy: 'unreachable-cache' },
-    'nothing, since most page cache lies where the agent cannot reclaim it, such as in the root cgroup; 7Mi are free now',
+    'nothing, because most page cache is in cgroups that the agent cannot reclaim from, such as the root cgroup; 7Mi is free now',
   ],
   [
     'warning',
     { keptBytes: 0n, limitedBy: 'unprotected-pods' },
-    "nothing, since the pods' protection has not been written yet",
+    "nothing, because the pods' protection has not been written yet",
   ],
 ])('doctor gives free memory beside its goal, as %s for %o', (state, keepFree, found) => {
   expect(checksOf(keepFree)).toMatchObject([{ state, found }]);
