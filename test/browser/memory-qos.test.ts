@@ -95,7 +95,11 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
       if (process.env['UPDATE'] === '1') await page.screenshot({ path: 'docs/images/page.png' });
 
       node.turnOver({ 'orders-0': { reclaimedMib: 600, rereadMib: 535 } });
-      await shows(page, '#memory-qos.met', /Protection does not hold.*default\/orders-0 \(postgres\) 535Mi/s);
+      await shows(
+        page,
+        '#memory-qos.met',
+        /Protection does not hold.*default\/orders-0 \(postgres\) lost 600Mi and reread 535Mi/s,
+      );
       expect(await page.title()).toMatch(/^Protection does not hold/);
       // The verdict is that of the last tick. The table comes from the overview, which the agent reuses for a few seconds.
       await shows(page, '#containers tbody tr:nth-child(1)', /orders-0.*535Mi.*within its request/s);

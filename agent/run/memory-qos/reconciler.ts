@@ -406,7 +406,7 @@ export class MemoryQosReconciler {
       drift: this.#drift,
       paused,
     };
-    this.#unwritten = unwrittenText(this.#shortfalls.all, obstacles, atMs);
+    this.#unwritten = unwrittenText(differing, overdue, obstacles);
     await this.#deps.reporter.reportFailure('protection', overdue[0] && shortfallText(overdue[0], obstacles));
     return overdue.length;
   }

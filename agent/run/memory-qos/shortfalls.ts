@@ -1,4 +1,4 @@
-import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { compareLimits, isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -45,14 +45,9 @@ export class Shortfalls {
     }
   }
 
-  /** Parents first. */
-  get all(): readonly Shortfall[] {
-    return [...this.#open.values()];
-  }
-
   /** The shortfalls that have lasted for a minute, parents first. */
   overdue(atMs: number): readonly Shortfall[] {
-    return this.all.filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
+    return [...this.#open.values()].filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
   }
 }
 
@@ -75,16 +70,22 @@ export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): 
  * waiting counts only if it is overdue, or if kubepods has no protection at all.
  */
 export function unwrittenText(
-  shortfalls: readonly Shortfall[],
+  differing: readonly PlanEntry[],
+  overdue: readonly Shortfall[],
   obstacles: Obstacles,
-  atMs: number,
 ): string | undefined {
-  const first = shortfalls.find(({ entry, key, sinceMs }) => {
-    if (atMs - sinceMs >= GRACE_MS || blockerOf(key, obstacles) !== undefined) return true;
-    return entry.current === '0' && (entry.level === 'node' || obstacles.drift.histories.has(key));
-  });
+  const isMissing = (entry: PlanEntry): boolean => {
+    const { file, isService, action, current, desired, level } = entry;
+    if (!isProtectionFile(file) || isService === true || action !== 'write') return false;
+    // A file that can be neither read nor written gives no reason to assume a protection.
+    if (blockerOf(entryKey(entry), obstacles) !== undefined) return isBelow(current ?? '0', desired);
+    const isContested = obstacles.drift.histories.has(entryKey(entry));
+    return current === '0' && desired !== '0' && (level === 'node' || isContested);
+  };
+  const first = overdue[0]?.entry ?? differing.find(isMissing);
   return (
-    first && `${fileName(first.entry)} is below its planned value, because ${causeOf(first.key, obstacles)}`
+    first &&
+    `${fileName(first)} does not have its planned value, because ${causeOf(entryKey(first), obstacles)}`
   );
 }
 
