@@ -205,7 +205,7 @@ it.skipIf(isLacking)(
     expect(advice['api']).toMatchObject({
       code: 'request-too-high',
       sentence: expect.stringMatching(/never needed more than 600Mi.* on 4 nodes; 3 replicas now/) as string,
-      suggested: { requestBytes: 800 * MIB, limitBytes: 800 * MIB },
+      suggested: { requestBytes: 960 * MIB, limitBytes: 960 * MIB },
     });
     // This comes from the managedFields that the API server has recorded.
     expect(advice['api']?.evidence['template']).toBe('/main');
@@ -225,7 +225,7 @@ it.skipIf(isLacking)(
     );
 
     await apply(120, await nodeqos('advise', ...from, '-n', 'shop', '--min-watched', '1ms', '-o', 'patch'));
-    const whole = { cpu: '1', memory: '800Mi' };
+    const whole = { cpu: '1', memory: '960Mi' };
     expect(await api.send('GET', API)).toMatchObject({
       spec: {
         template: { spec: { containers: [{ image: 'api', resources: { requests: whole, limits: whole } }] } },

@@ -16,6 +16,8 @@ import { run } from '../fakes/program/run-command.ts';
 import { lacking } from '../package/support/tools.ts';
 import { sized } from '../tools/sizes.ts';
 
+/** What a lowered limit leaves for the program's code. */
+const PROGRAM_MIB = 128;
 const SETUPS: Record<string, Setup> = {
   'scraped twice': {
     agent: () => [{}, { job: 'pods', node: undefined }],
@@ -160,10 +162,10 @@ describe.skipIf(lacking('setups of Prometheus', { prometheus: 'prometheus' }))(
       expect(warnings).toEqual([]);
       for (const lives of GENERATED) {
         const entry = advice.find(({ workload }) => workload?.name === lives[0]?.workload);
-        expect(Number(entry?.suggested?.limitBytes) / 2 ** 20 / peakOf(lives), entry?.sentence).toBeCloseTo(
-          1.345,
-          1,
-        );
+        expect(
+          Number(entry?.suggested?.limitBytes) / 2 ** 20 / (peakOf(lives) + PROGRAM_MIB),
+          entry?.sentence,
+        ).toBeCloseTo(1.345, 1);
       }
       expect((await trial('plain')).evictions.reduce((sum, { times }) => sum + times, 0)).toBe(
         GENERATED.flat().flatMap(({ evicted }) => evicted).length,
@@ -197,8 +199,8 @@ describe.skipIf(lacking('setups of Prometheus', { prometheus: 'prometheus' }))(
         'fn-00002-deployment': saying('fn-00001-deployment may be another revision'),
         bee: saying('Deployment ant may be another revision'),
         renamed: saying('no agent saw this container in some of the pods that ran on node-1'),
-        'shard-1': saying('--limits=memory=400Mi'),
-        'shard-2': saying('--limits=memory=800Mi'),
+        'shard-1': saying('--limits=memory=576Mi'),
+        'shard-2': saying('--limits=memory=960Mi'),
         db: saying('pods that ran on node-2'),
         brief: saying('pods that ran on node-2'),
         export: saying('-c new'),

@@ -150,13 +150,13 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
     it.each([
       [
         'api',
-        /never needed more than 600Mi.*watched for (39|40) h on 2 nodes; 1 replica now.*--limits=memory=800Mi /,
+        /never needed more than 600Mi.*watched for (39|40) h on 2 nodes; 1 replica now.*--limits=memory=960Mi /,
       ],
-      ['warmed-up', /--limits=memory=136Mi /],
+      ['warmed-up', /--limits=memory=304Mi /],
       ['files', /counts 100Mi of inactive page cache.*--requests=memory=128Mi /],
-      ['started-once', /--limits=memory=136Mi /],
+      ['started-once', /--limits=memory=304Mi /],
       ['spike', /never needed more than 600Mi/],
-      ['backup', /cronjob\/backup -c app --requests=memory=272Mi/],
+      ['backup', /cronjob\/backup -c app --requests=memory=432Mi/],
       ['half-seen', /some of its replicas run where no agent is scraped.*no lower size/],
       ['unlisted', /no series of kube-state-metrics.*no lower size/],
       ['killed', /has had an OOM kill.*no lower size/],
@@ -164,7 +164,7 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
       ['old-kernel', /no memory.peak.*no lower size/],
       ['never-started', /start was not watched.*no lower size/],
       ['leaking', /not stopped growing.*no lower size/],
-      ['rolling', /requests 2Gi \(.*2 replicas now.*--limits=memory=672Mi .*frees 2.7Gi/],
+      ['rolling', /requests 2Gi \(.*2 replicas now.*--limits=memory=832Mi .*frees 2.4Gi/],
       ['db', /Dry-run would have evicted its pod while it grew.*For 1 of them no value/],
       ['new', /^None of 1 container.*must first be watched for 24 h/],
       ['deleted,scaled-*', /^No container was measured/],
@@ -187,7 +187,7 @@ describe.skipIf(lacking('a week in Prometheus', { prometheus: 'prometheus' }))(
 
     it('patches each kind where it has its containers, and no other namespace', async () => {
       const { stdout } = await ask('advise', '-n', 'shop', '--workload', 'backup,killed', '-o', 'patch');
-      const memory = { memory: '272Mi' };
+      const memory = { memory: '432Mi' };
       const spec = { initContainers: [{ name: 'app', resources: { requests: memory, limits: memory } }] };
       expect(parseAllDocuments(stdout).map((one) => one.toJS() as unknown)).toEqual([
         {
