@@ -81,6 +81,8 @@ class ScrapedNode {
   suffer({ rereadMib, stalledSeconds, throttles, servicesMib, oomKills }: Load): void {
     this.#agent.whileStopped(() => {
       this.#add('system.slice/memory.stat', 'workingset_refault_file ', servicesMib * PAGES_PER_MIB);
+      const [leaf = ''] = this.#upwards();
+      this.#add(`${leaf}/memory.events.local`, 'high ', throttles);
       for (const cgroup of this.#upwards()) {
         this.#add(`${cgroup}/memory.stat`, 'workingset_refault_file ', rereadMib * PAGES_PER_MIB);
         this.#add(`${cgroup}/memory.pressure`, 'total=', stalledSeconds * 1e6);
