@@ -2,8 +2,8 @@
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
+import { RECLAIM_REASONS } from './reclaimed-workload.ts';
 import { PROTECTION_OUTCOME } from './rereads.ts';
-import { RECLAIM_REASONS } from './tick.ts';
 
 const text = z.string();
 const threshold = z.object({

@@ -4,6 +4,7 @@ import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
+import type { ReclaimedWorkload } from './reclaimed-workload.ts';
 import type { ReportedRoomTaint } from './room.ts';
 
 /** The pod count, memory requests and usage of one QoS tier. */
@@ -33,23 +34,6 @@ export interface MemoryQosStats {
  * cannot ask for it. `unprotected-pods`: the pods' protection has not been written yet.
  */
 export type KeepFreeLimit = 'little-cache' | 'unreachable-cache' | 'unprotected-pods';
-
-/**
- * Why a workload is asked for page cache. `streaming`: it does not come back for what it has read. `displacing`: it brings in
- * more than any other, and another one is rereading its cache. `making-room`: another workload is warming up.
- */
-export const RECLAIM_REASONS = ['streaming', 'displacing', 'making-room'] as const;
-export type ReclaimReason = (typeof RECLAIM_REASONS)[number];
-
-/** A container or service that has been made to give up page cache within the last minute. */
-export interface ReclaimedWorkload {
-  readonly cgroup: string;
-  /** What it has given in the last `overMs`. */
-  readonly bytes: bigint;
-  readonly overMs: number;
-  /** The reason for the latest request. */
-  readonly reason: ReclaimReason;
-}
 
 /** The state of keeping memory free after a tick. */
 export interface KeepFreeStats {

@@ -1,7 +1,7 @@
 // Who gives up page cache. A request to kubepods takes a share from every unprotected pod, however much that pod needs it.
 // So the agent asks the workload that causes the shortage, and the top-level cgroups only for the rest.
 
-import type { ReclaimReason } from '#agent/model/tick.ts';
+import type { ReclaimReason } from '#agent/model/reclaimed-workload.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import type { PageCache } from '#cgroup/tree/reclaimable.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';

@@ -1,6 +1,6 @@
 // Which workloads have given up page cache lately, so that `status` and `explain` can tell why a backup is slow.
 
-import type { ReclaimedWorkload, ReclaimReason } from '#agent/model/tick.ts';
+import type { ReclaimedWorkload, ReclaimReason } from '#agent/model/reclaimed-workload.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 
