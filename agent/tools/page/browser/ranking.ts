@@ -1,10 +1,11 @@
 import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
 import { isGrowing } from '#agent/text/highlights.ts';
-import type { Signal } from '#config/signal.ts';
 import { byId, h, key, layer, show, withAttributes } from './dom.ts';
 import { filtered, onFilterChange } from './filter.ts';
 import { bytes } from './format.ts';
+
+type Signal = NodeOverview['next']['signal'];
 
 const FIRST_PODS = 6;
 
