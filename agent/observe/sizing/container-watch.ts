@@ -68,6 +68,8 @@ export class ContainerWatch {
   /** As of its last move. */
   #kubepods: ContainerSample | undefined;
   #activity = NO_ACTIVITY;
+  /** The next update checks every container, whether or not kubepods has moved. */
+  #mustCheckAll = false;
   /** The least that kubepods has held since its last jump. */
   #troughBytes = 0n;
   #scannedAtMs = -Infinity;
@@ -86,7 +88,7 @@ export class ContainerWatch {
   /** Someone is looking at the containers, so every move is sampled for the next minute. */
   noteViewer(atMs: number): void {
     // Catch up on the small moves since each container's last sample.
-    if (atMs > this.#viewedUntilMs) this.#kubepods = undefined;
+    if (atMs > this.#viewedUntilMs) this.#mustCheckAll = true;
     this.#viewedUntilMs = atMs + MINUTE_MS;
   }
 
@@ -95,8 +97,7 @@ export class ContainerWatch {
     if (policy === this.#enforced) return;
     this.#enforced = policy;
     for (const entry of this.#entries.values()) this.#checkTerms(entry);
-    // The next update takes those samples, whether or not kubepods has moved.
-    this.#kubepods = undefined;
+    this.#mustCheckAll = true;
     this.#scannedAtMs = -Infinity;
   }
 
@@ -120,18 +121,20 @@ export class ContainerWatch {
     return this.all !== before;
   }
 
-  /** Returns whether it has jumped or had an OOM kill, or cannot be read. */
+  /** Returns whether every container is to be checked, as when kubepods has jumped, has had an OOM kill, or cannot be read. */
   #readKubepods(node: SampledNode, atMs: number): boolean {
     const [before, now] = [this.#kubepods, readSample(node, node.layout.kubepods, atMs)];
     const activity = nextActivity(this.#activity, before, now, atMs);
-    if (activity === this.#activity) return false;
-    this.#activity = activity;
+    const mustCheckAll = this.#mustCheckAll;
+    this.#mustCheckAll = false;
+    if (activity === this.#activity && !mustCheckAll) return false;
+    this.#activity = { ...activity, movedAtMs: atMs };
     this.#kubepods = now;
     if (now === undefined) return true;
     const bytes = heldBytes(now);
     const hasJumped = bytes - this.#troughBytes > jumpBytes(this.#listed.size);
     if (hasJumped || bytes < this.#troughBytes) this.#troughBytes = bytes;
-    return hasJumped || now.oomKills !== before?.oomKills;
+    return mustCheckAll || hasJumped || now.oomKills !== before?.oomKills;
   }
 
   #list({ layout }: SampledNode, pods: readonly Pod[], atMs: number): void {

@@ -161,6 +161,12 @@ describe("the cause of a container's rereads", () => {
     expect(pod.rereadMi).toEqual({ ...before, limit: 5 });
   });
 
+  it('is known within seconds, even if a viewer connects just after the rereads', () => {
+    const pod = new WatchedPod(200).add('db', TURNOVER);
+    pod.watch.noteViewer(pod.nowMs);
+    expect(pod.tick(1000).tick(5000).rereadMi).toEqual({ 'within-request': 25 });
+  });
+
   it('does not depend on huge pages, which have a request of their own', () => {
     const pod = new WatchedPod(200).add('db', { ...TURNOVER, huge: 1024 }).tick();
     expect(pod.rereadMi).toEqual({ 'within-request': 25 });
