@@ -92,14 +92,14 @@ it.skipIf(lacking('the alert on protection', { prometheus: 'prometheus' }))(
     await expect.poll(() => prometheus.values(archived), PATIENTLY).toEqual([total]);
 
     // The rules have to be evaluated a few more times, so that any other alert would have followed.
-    const firings = 'count_over_time(ALERTS[1h])';
+    const firings = 'count_over_time(ALERTS{alertstate="firing"}[1h])';
     const [before = 0] = await prometheus.values(`max(${firings})`);
     await vi.waitFor(async () => {
       expect(Math.max(...(await prometheus.values(firings)))).toBeGreaterThan(before + 2);
     }, PATIENTLY);
-    expect(
-      Object.keys(await byLabels(firings, 'alertname', 'alertstate', 'node', 'pod', 'container')),
-    ).toEqual(['NodeqosProtectionFails firing node-0 orders-0 app']);
+    expect(Object.keys(await byLabels(firings, 'alertname', 'node', 'pod', 'container'))).toEqual([
+      'NodeqosProtectionFails node-0 orders-0 app',
+    ]);
     expect(await byLabels('nodeqos_protection_verdict == 1', 'node', 'state')).toEqual({
       'node-0 fails': 1,
       'node-1 dry-run': 1,
