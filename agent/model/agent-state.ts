@@ -2,7 +2,6 @@
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
-import { RECLAIM_REASONS } from './reclaimed-workload.ts';
 import { PROTECTION_OUTCOME } from './rereads.ts';
 
 const text = z.string();
@@ -27,14 +26,24 @@ const setup = z.object({
   protection: text,
 });
 
-/** As `ReclaimedWorkload`, with the names of a container that the agent knows. `pod` is `namespace/name`. */
+/**
+ * Why a workload is asked for page cache. `streaming`: it does not come back for what it has read. `displacing`: it brings in
+ * more than any other, and another one is rereading its cache. `making-room`: another workload is warming up.
+ */
+export const RECLAIM_REASONS = ['streaming', 'displacing', 'making-room'] as const;
+export type ReclaimReason = (typeof RECLAIM_REASONS)[number];
+
+/** A container or service that has been made to give up page cache within the last minute. */
 export type ReclaimedFrom = z.output<typeof reclaimedFrom>;
 const reclaimedFrom = z.object({
   cgroup: text,
+  /** `namespace/name`. Both names are absent unless it is a container that the agent knows. */
   pod: text.optional(),
   container: text.optional(),
+  /** What it has given in the last `overMs`. */
   bytes: integer,
   overMs: z.number(),
+  /** The reason for most of that. */
   reason: z.enum(RECLAIM_REASONS),
 });
 

@@ -1,10 +1,9 @@
 import type { AgentMode } from './agent-event.ts';
-import type { MemoryQosSetup } from './agent-state.ts';
+import type { MemoryQosSetup, ReclaimedFrom } from './agent-state.ts';
 import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
-import type { ReclaimedWorkload } from './reclaimed-workload.ts';
 import type { ReportedRoomTaint } from './room.ts';
 
 /** The pod count, memory requests and usage of one QoS tier. */
@@ -46,7 +45,7 @@ export interface KeepFreeStats {
   /** The sum of the requests that the kernel has met in full, since the agent started. */
   readonly reclaimedBytes: bigint;
   /** Whoever has given most comes first. Absent if no workload was asked. */
-  readonly reclaimedFrom?: readonly ReclaimedWorkload[];
+  readonly reclaimedFrom?: readonly ReclaimedFrom[];
 }
 
 /** A pod that tolerates a NoExecute taint for a limited time. */

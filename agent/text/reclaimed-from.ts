@@ -1,7 +1,6 @@
 // What `status`, `explain` and the page say about a workload that is made to give up page cache.
 
-import type { ReclaimedFrom } from '../model/agent-state.ts';
-import type { ReclaimReason } from '../model/reclaimed-workload.ts';
+import type { ReclaimedFrom, ReclaimReason } from '../model/agent-state.ts';
 import { humanBytes, humanDuration } from './human.ts';
 
 const SHOWN_WORKLOADS = 3;

@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import type { NodeRoot } from '../node/root.ts';
 
@@ -8,6 +8,25 @@ export const DEFAULT_STATE_DIRECTORY = '/var/lib/nodeqos';
 export function stateDirectoryIn({ kind, capture, files }: NodeRoot, stateDir: string): string | undefined {
   if (kind === 'archive' || capture !== undefined) return undefined;
   return files.nameOf(rootRelative(stateDir));
+}
+
+/**
+ * Where the service's agent notes its `stateDir` for `reset --after-stop`, since nodeqos.yaml can change or break while it runs.
+ * systemd keeps the runtime directory until that command has ended. Undefined outside the service.
+ */
+export function stateDirNotePath(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const [directory = ''] = env['RUNTIME_DIRECTORY']?.split(':') ?? [];
+  return directory === '' ? undefined : `${directory}/state-dir`;
+}
+
+/** Undefined if no agent has left that note. */
+export function notedStateDir(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const path = stateDirNotePath(env);
+  try {
+    return (path && readFileSync(path, 'utf8')) || undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** The path of the stop file in a state directory, if an operator has created it. */

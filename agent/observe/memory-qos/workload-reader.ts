@@ -7,6 +7,7 @@ import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
 import { pageCacheIn } from '#cgroup/tree/reclaimable.ts';
 import { greatest, least, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
+import { readLimitHits, readPodEvents } from '../sizing/read-sample.ts';
 
 /** A cgroup whose counters have moved by less than this has nothing new below it. */
 const NOISE_BYTES = MIB;
@@ -106,12 +107,10 @@ export class WorkloadReader {
     };
   }
 
-  /** The workload's events include its descendants', since crun puts a container's limit on a child of its cgroup. */
   #limitEvents(cgroup: string): bigint {
-    return sumOf([`${cgroup}/memory.events`, `${parentOf(cgroup)}/memory.events.local`], (path) => {
-      const events = textOf(this.#tree, path);
-      return sumOf(['high', 'max'], (key) => flatKeyedValue(events, key));
-    });
+    const node = { tree: this.#tree };
+    const { highEvents = 0n, maxEvents = 0n } = readPodEvents(node, cgroup);
+    return readLimitHits(node, cgroup) + highEvents + maxEvents;
   }
 }
 

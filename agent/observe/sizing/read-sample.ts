@@ -67,7 +67,7 @@ export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint 
 }
 
 /** How often a container has reached its own memory.high or memory.max. */
-export function readLimitHits({ tree }: SampledNode, cgroup: string): bigint {
+export function readLimitHits({ tree }: Pick<SampledNode, 'tree'>, cgroup: string): bigint {
   const { highEvents = 0n, maxEvents = 0n } = readOwnEvents(tree, cgroup);
   return highEvents + maxEvents;
 }
@@ -84,7 +84,7 @@ function readOwnEvents(tree: FileTree, cgroup: string): LimitEvents {
 }
 
 /** How often the pod of this container's cgroup has reached its own memory.high and memory.max. */
-export function readPodEvents({ tree }: SampledNode, cgroup: string): LimitEvents {
+export function readPodEvents({ tree }: Pick<SampledNode, 'tree'>, cgroup: string): LimitEvents {
   return limitEventsIn([textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`)]);
 }
 

@@ -27,12 +27,16 @@ const REASON = 'lifted: the agent has stopped, and nothing else would relieve a 
 
 /** Takes the lock only if there is something to lift. Throws Failure. */
 export async function liftLeftThrottles(
-  { files, dryRun }: { readonly files: ConfigurationFiles; readonly dryRun: boolean },
+  {
+    files,
+    stateDir,
+    dryRun,
+  }: { readonly files: ConfigurationFiles; readonly stateDir: string; readonly dryRun: boolean },
   root: InputRoot,
   writer: Omit<Writer, 'limitWriter'>,
 ): Promise<ApplyReport> {
   const { settings, isValid } = settingsAfterStop(files, root);
-  const paths = writablePaths(root, settings.stateDir);
+  const paths = writablePaths(root, stateDir);
   const isDue = liftsAfterKill(isValid ? settings : undefined) && !isAnotherAgentRunning(paths);
   const writes = isDue ? await dueWrites(root, paths) : [];
   if (dryRun) return { result: dryRunResult(writes.map(entryOf), {}, []), status: EXIT.ok };

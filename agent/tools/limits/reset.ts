@@ -15,6 +15,7 @@ import { driverOf } from '#agent/inputs/machine.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
+import { notedStateDir } from '#agent/observe/agent/state-directory.ts';
 import { type NodeRoot, requireCgroup2 } from '#agent/observe/node/root.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount } from '#cgroup/disk/mount.ts';
@@ -53,11 +54,8 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
     throw new Failure(EXIT.usage, `--after-stop cannot be combined with ${other}; give one of them`);
   }
   const root = await loadRoot(params.location);
-  const thawed = await thawLeftovers(
-    root,
-    writablePaths(root, salvagedForUndo(params.files, root).stateDir),
-    params.dryRun,
-  );
+  const stateDir = notedStateDir(io.env) ?? salvagedForUndo(params.files, root).stateDir;
+  const thawed = await thawLeftovers(root, writablePaths(root, stateDir), params.dryRun);
   const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
   if (params.thawOnly === true) {
     const result = (params.dryRun ? dryRunResult : applyResult)([], {}, [
@@ -71,7 +69,7 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
   if (params.afterStop === true) {
     reportWarnings(io, thawed.unknown);
     const writer = { command: 'reset', io, withoutLock: warnWithoutLock(io) };
-    const { result, status } = await liftLeftThrottles(params, root, writer);
+    const { result, status } = await liftLeftThrottles({ ...params, stateDir }, root, writer);
     return { result, status: thawed.hasFailed || thawed.unknown.length > 0 ? EXIT.ioError : status };
   }
   const { result, status } = await restoreLimits(params, root, io);

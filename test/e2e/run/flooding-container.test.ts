@@ -33,5 +33,5 @@ it('status and explain name the container that is made to give up page cache', a
     new RegExp(String.raw`Giving up page cache: \w+/backup \(tar\) ${amount}`),
   );
   expect(await node.ask('explain', 'backup')).toMatch(new RegExp(`from the container tar: ${amount}`));
-  expect(await node.ask('explain', 'db')).not.toContain('is reclaiming page cache');
+  expect(await node.ask('explain', 'db')).not.toContain('reclaiming page cache');
 });

@@ -142,6 +142,21 @@ describe.concurrent('after the agent was killed', () => {
   );
 
   it(
+    "the service's reset --after-stop finds the agent's stateDir although the mistake is on that line",
+    onCalmNode(async (on) => {
+      const env = { RUNTIME_DIRECTORY: on.node.root };
+      on.configure(ENFORCE, SAFE, 'stateDir: /var/lib/elsewhere');
+      const agent = await on.started([], env);
+      await on.written(agent);
+      await agent.kill('SIGKILL');
+      expect(throttles(on).length).toBeGreaterThan(1);
+      on.configure(ENFORCE, SAFE, 'statedir: /var/lib/elsewhere');
+      await beside(['reset', '--after-stop', '--root', on.node.root], env);
+      expect(throttles(on)).toEqual([]);
+    }),
+  );
+
+  it(
     'reset --after-stop finds the stateDir in a file that cannot be parsed',
     onCalmNode(async (on) => {
       await killed(on);

@@ -143,8 +143,11 @@ function podOf(
 }
 
 /** Runs a command beside the kernel, which has to go on meanwhile. */
-export async function beside(args: readonly string[]): Promise<BinaryRun> {
-  const run = new RunningNodeqos(args);
+export async function beside(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<BinaryRun> {
+  const run = new RunningNodeqos(args, [], env);
   const { code } = await run.ended;
   return { status: code, stdout: run.stdout, stderr: run.stderr };
 }

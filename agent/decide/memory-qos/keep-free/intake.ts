@@ -24,7 +24,7 @@ export interface Intake {
   readonly bytes: number;
   /** The part of the intake that the workload had read before. */
   readonly rereadBytes: number;
-  /** What the workload has been asked to give back. */
+  /** What has been asked for to make up for the intake, from the workload itself or from others. */
   readonly askedBytes: number;
   readonly minuteRereadBytes: number;
   readonly hurtUntilMs?: number;
@@ -56,13 +56,13 @@ export function isHurt({ hurtUntilMs }: Intake, atMs: number): boolean {
   return hurtUntilMs !== undefined && atMs < hurtUntilMs;
 }
 
-/** Notes a request, to a workload or to a top-level cgroup. */
-export function withRequest(intakes: Intakes, cgroup: string, bytes: bigint): Intakes {
+/** Notes a request, and the workload whose intake it pays for, if any. */
+export function withRequest(intakes: Intakes, paidFor: string | undefined, bytes: bigint): Intakes {
   return {
     ...intakes,
     askedBytes: intakes.askedBytes + bytes,
     workloads: intakes.workloads.map((one) =>
-      one.sample.cgroup === cgroup ? { ...one, askedBytes: one.askedBytes + Number(bytes) } : one,
+      one.sample.cgroup === paidFor ? { ...one, askedBytes: one.askedBytes + Number(bytes) } : one,
     ),
   };
 }

@@ -1,7 +1,7 @@
 // Who gives up page cache. A request to kubepods takes a share from every unprotected pod, however much that pod needs it.
 // So the agent asks the workload that causes the shortage, and the top-level cgroups only for the rest.
 
-import type { ReclaimReason } from '#agent/model/reclaimed-workload.ts';
+import type { ReclaimReason } from '#agent/model/agent-state.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import type { PageCache } from '#cgroup/tree/reclaimable.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -13,9 +13,9 @@ import {
   type WorkloadSample,
   withRequest,
 } from './intake.ts';
-import { MIN_REQUEST_BYTES, nextTurn, type Room, withWorkloadAsked } from './room.ts';
+import { nextTurn, type Room, withWorkloadAsked } from './room.ts';
 
-/** A workload must not pay for other pods' allocations. */
+/** What is paid for a workload's intake is limited, so that nobody pays for other pods' allocations. */
 const MOST_OF_INTAKE = 1.5;
 /** A workload keeps an eighth of the room. It needs room to read, and the kernel has to be able to notice its rereads. */
 const KEPT_DIVISOR = 8n;
@@ -89,13 +89,14 @@ export function choosePayer(before: Payers | undefined, shortage: Shortage, read
 
   if (payment !== undefined) {
     const { cgroup, bytes } = payment;
-    const payers = { intakes: withRequest(intakes, cgroup, bytes), topLevelDueAtMs };
+    const paidFor = payment.reason === 'making-room' ? busiest(intakes)?.sample.cgroup : cgroup;
+    const payers = { intakes: withRequest(intakes, paidFor, bytes), topLevelDueAtMs };
     return { payers, room: withWorkloadAsked(room, cgroup, bytes), payment };
   }
   if (turn === undefined) return { payers: { intakes, topLevelDueAtMs }, room };
   const { cgroup, bytes } = turn;
   const payers = {
-    intakes: withRequest(intakes, cgroup, bytes),
+    intakes: withRequest(intakes, undefined, bytes),
     topLevelDueAtMs: atMs + (TURNOVER_MS * Number(bytes)) / Number(greatest(room.totalBytes, bytes)),
   };
   return { payers, room: turn.room, payment: { cgroup, bytes } };
@@ -106,9 +107,12 @@ function mayHideFlood(intakes: Intakes, { atMs, room }: Shortage): boolean {
   return atMs - intakes.atMs >= leastMs && intakes.askedBytes > room.totalBytes / roomDivisor;
 }
 
+function owedBytes({ bytes, askedBytes }: Intake): number {
+  return MOST_OF_INTAKE * bytes - askedBytes;
+}
+
 /** The workloads that pay for their own intake. Whoever has most left to pay comes first. */
 function debtors(intakes: Intakes, { wantedBytes }: Shortage): readonly Payment[] {
-  const owedBytes = (one: Intake): number => MOST_OF_INTAKE * one.bytes - one.askedBytes;
   return intakes.workloads
     .filter((one) => owedBytes(one) >= wantedBytes)
     .sort(mostFirst(owedBytes))
@@ -130,7 +134,7 @@ function ownReason(workload: Intake, intakes: Intakes): ReclaimReason | undefine
 /** A workload that mostly rereads and hurts nobody is probably warming up. The others pay for it, since their cache may be idle. */
 function bystanders(intakes: Intakes, { room, wantedBytes }: Shortage): readonly Payment[] {
   const reader = busiest(intakes);
-  if (reader === undefined || reader.bytes < MIN_REQUEST_BYTES || ownReason(reader, intakes) !== undefined)
+  if (reader === undefined || owedBytes(reader) < wantedBytes || ownReason(reader, intakes) !== undefined)
     return [];
   const leastCacheBytes = room.totalBytes / KEPT_DIVISOR + wantedBytes;
   return intakes.workloads

@@ -1,13 +1,13 @@
 // Which workloads have given up page cache lately, so that `status` and `explain` can tell why a backup is slow.
 
-import type { ReclaimedWorkload, ReclaimReason } from '#agent/model/reclaimed-workload.ts';
+import { RECLAIM_REASONS, type ReclaimedFrom, type ReclaimReason } from '#agent/model/agent-state.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
+import { sumOf } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 
 /** What a workload has given since it last went a minute without a request. */
 interface Episode {
-  readonly bytes: bigint;
-  readonly reason: ReclaimReason;
+  readonly bytesByReason: Readonly<Partial<Record<ReclaimReason, bigint>>>;
   readonly firstAtMs: number;
   readonly lastAtMs: number;
 }
@@ -17,25 +17,30 @@ export type Episodes = ReadonlyMap<string, Episode>;
 
 export function withReclaimed(
   before: Episodes,
-  { cgroup, bytes, reason }: Pick<ReclaimedWorkload, 'cgroup' | 'bytes' | 'reason'>,
+  { cgroup, bytes, reason }: Pick<ReclaimedFrom, 'cgroup' | 'bytes' | 'reason'>,
   atMs: number,
 ): Episodes {
   const episodes = new Map(ongoing(before, atMs));
-  const { bytes: earlierBytes = 0n, firstAtMs = atMs } = episodes.get(cgroup) ?? {};
-  return episodes.set(cgroup, { bytes: earlierBytes + bytes, reason, firstAtMs, lastAtMs: atMs });
+  const last = episodes.get(cgroup);
+  const bytesByReason = { ...last?.bytesByReason, [reason]: (last?.bytesByReason[reason] ?? 0n) + bytes };
+  return episodes.set(cgroup, { bytesByReason, firstAtMs: last?.firstAtMs ?? atMs, lastAtMs: atMs });
 }
 
 /** The workloads that were asked within the last minute. Whoever has given most comes first. */
-export function reclaimedWorkloads(episodes: Episodes, atMs: number): readonly ReclaimedWorkload[] {
+export function reclaimedWorkloads(episodes: Episodes, atMs: number): readonly ReclaimedFrom[] {
   return ongoing(episodes, atMs)
-    .map(([cgroup, { bytes, reason, firstAtMs }]) => ({
-      cgroup,
-      bytes,
-      reason,
-      overMs: Math.round(atMs - firstAtMs),
-    }))
+    .map(([cgroup, { bytesByReason, firstAtMs }]) => {
+      const bytesFor = (reason: ReclaimReason): bigint => bytesByReason[reason] ?? 0n;
+      const reason = RECLAIM_REASONS.reduce((a, b) => (bytesFor(b) > bytesFor(a) ? b : a));
+      return {
+        cgroup,
+        bytes: sumOf(RECLAIM_REASONS, bytesFor),
+        reason,
+        overMs: Math.round(atMs - firstAtMs),
+      };
+    })
     .sort(
-      orderedBy<ReclaimedWorkload>(
+      orderedBy<ReclaimedFrom>(
         byNumber(({ bytes }) => -Number(bytes)),
         byText(({ cgroup }) => cgroup),
       ),

@@ -67,7 +67,7 @@ export interface Keeping {
   /** The sum of the requests that the kernel has met in full. */
   readonly reclaimedBytes: bigint;
   readonly episodes: Episodes;
-  /** The cgroups whose last request went wrong. `error` is set if the write has failed. */
+  /** The cgroups whose last request went wrong. `error` is set if the write to a top-level cgroup has failed. */
   readonly rests: ReadonlyMap<string, { readonly untilMs: number; readonly error?: string }>;
 }
 
@@ -116,7 +116,8 @@ function answered(before: Keeping, answer: Answer, { atMs, memory }: Reading): K
   const rests = new Map(before.rests);
   if (result.kind === 'reclaimed' && !tookProtected) rests.delete(request.cgroup);
   else {
-    const error = result.kind === 'failed' ? result.error : undefined;
+    // The top-level cgroups stand in for a workload whose file cannot be written, such as one that is delegated to another user.
+    const error = result.kind === 'failed' && request.reason === undefined ? result.error : undefined;
     rests.set(request.cgroup, { untilMs: atMs + REST_MS, error });
   }
   for (const [cgroup, { untilMs, error }] of rests)

@@ -26,9 +26,9 @@ export function reclaimSections(containers: readonly ReclaimedFrom[] | undefined
   const sentences = [
     ...containers.map(
       (one) =>
-        `To keep memory free on the node, nodeqos is reclaiming page cache from the container ${one.container ?? one.cgroup}: ${reclaimedAmountText(one)}.`,
+        `To keep memory free on the node, nodeqos has been reclaiming page cache from the container ${one.container ?? one.cgroup}: ${reclaimedAmountText(one)}.`,
     ),
-    'It takes only cache beyond the memory request. That slows a program down only if it needs the same data again, in which case a higher request helps.',
+    'It takes only unprotected cache, which normally means cache beyond the memory request. That slows a program down only if it needs the same data again, in which case it needs a higher request.',
   ];
   return [{ heading: 'Page cache', sentences }];
 }

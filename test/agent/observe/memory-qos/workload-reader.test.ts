@@ -65,9 +65,10 @@ describe('the workloads of a node', () => {
     expect(tree.reads.filter((path) => /pod2\/b|slice\/c/.test(path))).toEqual([]);
   });
 
-  it("count their own limit events and their pod's, but not a sibling's", () => {
+  it("count their own limit events and their pod's, but not those of a sibling or a nested cgroup", () => {
     const { tree, reader } = nodeWith(['kubepods/pod1/a']);
-    tree.write('kubepods/pod1/a/memory.events', 'low 50\nhigh 1\nmax 2\n');
+    tree.write('kubepods/pod1/a/memory.events.local', 'low 50\nhigh 1\nmax 2\n');
+    tree.write('kubepods/pod1/a/memory.events', 'high 30\nmax 30\n');
     tree.write('kubepods/pod1/memory.events.local', 'high 0\nmax 4\n');
     tree.write('kubepods/pod1/memory.events', 'high 100\nmax 100\n');
     expect(reader.workloads()).toMatchObject([{ limitEvents: 7n }]);

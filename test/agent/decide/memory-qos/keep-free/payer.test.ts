@@ -201,6 +201,7 @@ describe('a workload that streams', () => {
 
   it.each([
     ['gave less than it was asked for', { kind: 'partial' }],
+    ['cannot be written to', { kind: 'failed', code: 'EACCES', error: 'denied' }],
     ['has just ended', { kind: 'vanished', error: 'gone' }],
   ])('rests for a second if it %s, which is no failure', (_, result) => {
     const node = usual();
@@ -218,6 +219,24 @@ describe('a workload that mostly rereads', () => {
     const asked = node.play(2, { rereads: { [DATABASE]: 100 } });
     expect(asked[IDLE]).toBeGreaterThan(100);
     expect([asked[DATABASE], node.reasons[IDLE]]).toEqual([undefined, 'making-room']);
+  });
+
+  it("does not make that workload pay for another pod's allocation", () => {
+    const node = new Node({ [DATABASE]: { cache: 100 }, [IDLE]: { cache: 4000 } });
+    const asked = node.play(3, { rereads: { [DATABASE]: 2 }, allocates: 600 });
+    expect(asked[IDLE] ?? 0).toBeLessThanOrEqual(1.5 * 3 * 2);
+    expect(asked.kubepods).toBeGreaterThan(1700);
+  });
+
+  it('is still named as the reason after the one that made room has streamed a little', () => {
+    const node = usual();
+    node.play(4, { rereads: { [DATABASE]: 100 } });
+    node.play(1.5, { reads: { [IDLE]: 100 } });
+    expect(node.reasons[IDLE]).toBe('streaming');
+    expect(reclaimedWorkloads(node.keeping.episodes, node.atMs)[0]).toMatchObject({
+      cgroup: IDLE,
+      reason: 'making-room',
+    });
   });
 
   it('pays for itself for a minute after another one has reread a tenth of its cache', () => {
