@@ -26,6 +26,8 @@ export interface ContainerSample {
   readonly reclaimedBytes: bigint;
   /** memory.stat did not have those two counters, so their 0 is not a measurement. */
   readonly lacksCounters?: true;
+  /** How often cgroups inside the container met limits of their own; absent if it has had no limit event at all. */
+  readonly nestedLimitEvents?: bigint;
   /** The time in which some task waited for memory; absent without PSI. */
   readonly stalledUs?: bigint;
   /** How often it was throttled at its own memory.high, and how often it met its own memory.max. */

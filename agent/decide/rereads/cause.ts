@@ -34,7 +34,9 @@ function reclaimByCause(before: Reading, after: Reading): Turnover['reclaimed'] 
     hasRisen(before.podSample?.[events], after.podSample?.[events]);
   if (hasMet('maxEvents')) return [{ cause: 'limit', bytes }];
   if (hasMet('highEvents')) return [{ cause: 'throttled', bytes }];
-  const withinBytes = least(bytes, gapBelowRequestBytes(before, after));
+  // A limit inside the container is none of the four causes, and no protection could have prevented its reclaim.
+  if (hasRisen(before.latest.nestedLimitEvents ?? 0n, after.latest.nestedLimitEvents)) return [];
+  const withinBytes = least(bytes, gapBelowRequestBytes(before, after, bytes));
   return [
     { cause: 'beyond-request', bytes: bytes - withinBytes },
     { cause: 'within-request', bytes: withinBytes },
@@ -42,12 +44,14 @@ function reclaimByCause(before: Reading, after: Reading): Turnover['reclaimed'] 
 }
 
 /** How far the usage has ended up below the request, less the margin. Memory that the container freed itself is not a loss. */
-function gapBelowRequestBytes(before: Reading, after: Reading): bigint {
+function gapBelowRequestBytes(before: Reading, after: Reading, reclaimedBytes: bigint): bigint {
   const requestBytes = least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
   const marginBytes = least(requestBytes / MARGIN.divisor, MARGIN.maxBytes);
-  const allocated = ({ latest }: Reading): bigint => latest.anonBytes + latest.swapBytes;
+  const allocated = ({ latest }: Reading): bigint => latest.anonBytes + latest.sharedBytes + latest.swapBytes;
   const freedBytes = greatest(allocated(before) - allocated(after), 0n);
-  return greatest(requestBytes - marginBytes - usageBytes(after) - freedBytes, 0n);
+  // A fall that the reclaim cannot explain is the container's own doing too, such as a deleted file.
+  const leftBytes = greatest(usageBytes(after) + freedBytes, usageBytes(before) - reclaimedBytes);
+  return greatest(requestBytes - marginBytes - leftBytes, 0n);
 }
 
 export function wasReclaimed(before: ContainerSample, after: ContainerSample): boolean {

@@ -16,7 +16,7 @@ import { LEAST_REREAD_BYTES } from './cause.ts';
 
 /** Rereads count as recent for this long. */
 const RECENT_MS = 10 * MINUTE_MS;
-const BALANCE_KEPT_MS = 24 * HOUR_MS;
+export const BALANCE_KEPT_MS = 24 * HOUR_MS;
 /** A container under constant reclaim would otherwise add a balance with every sample. */
 const MAX_BALANCES = 32;
 
@@ -87,9 +87,16 @@ export function recentRereadBytes(rereads: Rereads | undefined, cause: RereadCau
   return sumOf(recentMinutes(rereads?.minutes?.[cause], nowMs), ({ bytes }) => bytes);
 }
 
-/** What a container has lost to this cause and not reread yet. */
-export function balanceBytes(rereads: Rereads | undefined, cause: RereadCause, nowMs: number): bigint {
-  return sumOf(openBalances(rereads, nowMs), (one) => (one.cause === cause ? one.bytes : 0n));
+/** What a container has lost to this cause, after `sinceMs` if that is given, and not reread yet. */
+export function balanceBytes(
+  rereads: Rereads | undefined,
+  cause: RereadCause,
+  nowMs: number,
+  sinceMs = -Infinity,
+): bigint {
+  return sumOf(openBalances(rereads, nowMs), (one) =>
+    one.cause === cause && one.atMs > sinceMs ? one.bytes : 0n,
+  );
 }
 
 /** The cause that the views name: that of the latest rereads, unless those were only a few pages. Of several, the largest. */

@@ -60,12 +60,14 @@ export interface ProtectionFacts
   extends ProtectionSettings,
     Pick<ProtectionOutcome, 'watchingSince' | 'lastFailure'> {
   readonly isBlind?: boolean;
+  /** When each container's last failure ended, by `namespace/pod/container`. What it had lost by then does not fail it again. */
+  readonly failureEndsMs?: ReadonlyMap<string, number>;
   readonly obstacle?: ProtectionObstacle;
 }
 
 export function protectionOutcome(
   watched: readonly WatchedContainer[],
-  { mode, policy, isBlind, obstacle, watchingSince, lastFailure }: ProtectionFacts,
+  { mode, policy, isBlind, obstacle, watchingSince, lastFailure, failureEndsMs }: ProtectionFacts,
   nowMs: number,
 ): ProtectionOutcome {
   if (isBlind === true) return { state: 'unknown', containers: [] };
@@ -76,7 +78,7 @@ export function protectionOutcome(
     // Until its first sample under protection, a container's ledger still has the losses from before.
     .filter((one) => one.rereads !== undefined && (mode === 'dry-run' || one.terms?.isProtected === true))
     .filter(isCovered)
-    .flatMap((one) => significantLoss(one, nowMs) ?? [])
+    .flatMap((one) => significantLoss(one, nowMs, failureEndsMs) ?? [])
     .sort(
       orderedBy(
         byNumber(({ rereadBytes }) => -rereadBytes),
@@ -92,10 +94,12 @@ export function protectionOutcome(
 function significantLoss(
   { pod, container, rereads }: WatchedContainer,
   nowMs: number,
+  failureEndsMs: ProtectionFacts['failureEndsMs'],
 ): ProtectionLoss | undefined {
   const rereadBytes = recentRereadBytes(rereads, 'within-request', nowMs);
   if (rereadBytes < LEAST_REREAD_BYTES) return undefined;
-  const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs);
+  const sinceMs = failureEndsMs?.get(`${podName(pod)}/${container.name}`);
+  const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs, sinceMs);
   const { percentOfRequest, minBytes, maxBytes } = FAILING_LOSS;
   const shareBytes = (coveringRequestBytes(pod, container) * percentOfRequest) / 100n;
   if (lostBytes < greatest(minBytes, least(shareBytes, maxBytes))) return undefined;

@@ -68,8 +68,7 @@ export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint 
 
 /** How often a container has reached its own memory.high or memory.max. */
 export function readLimitHits({ tree }: Pick<SampledNode, 'tree'>, cgroup: string): bigint {
-  const { highEvents = 0n, maxEvents = 0n } = readOwnEvents(tree, cgroup);
-  return highEvents + maxEvents;
+  return totalOf(readOwnEvents(tree, cgroup));
 }
 
 /**
@@ -128,15 +127,20 @@ export function readInheritedBytes(node: SampledNode, cgroup: string): bigint {
   return greatest(podBytes - ofChildren.reduce((sum, bytes) => sum + bytes, 0n), 0n);
 }
 
-/** `readSample`, without the events of cgroups that are nested inside the container. */
+/** `readSample`, with the events of cgroups that are nested inside the container counted apart. */
 export function readContainerSample(
   node: SampledNode,
   cgroup: string,
   atMs: number,
 ): ContainerSample | undefined {
   const sample = readSample(node, cgroup, atMs);
-  const hasEvents = (sample?.highEvents ?? 0n) + (sample?.maxEvents ?? 0n) > 0n;
-  return sample && hasEvents ? { ...sample, ...readOwnEvents(node.tree, cgroup) } : sample;
+  if (sample === undefined || totalOf(sample) === 0n) return sample;
+  const own = readOwnEvents(node.tree, cgroup);
+  return { ...sample, ...own, nestedLimitEvents: greatest(totalOf(sample) - totalOf(own), 0n) };
+}
+
+function totalOf({ highEvents = 0n, maxEvents = 0n }: LimitEvents): bigint {
+  return highEvents + maxEvents;
 }
 
 /** undefined if the cgroup is gone, or its statistics cannot be read. */

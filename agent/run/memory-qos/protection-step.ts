@@ -1,3 +1,4 @@
+import { BALANCE_KEPT_MS } from '#agent/decide/rereads/ledger.ts';
 import { enforcedPolicy, type ProtectionFacts, protectionOutcome } from '#agent/decide/rereads/outcome.ts';
 import type { ProtectionLoss, ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
@@ -20,6 +21,7 @@ export class ProtectionStep {
   #watchingSince: string | undefined;
   #lastFailure: ProtectionOutcome['lastFailure'];
   #failing: ReadonlySet<string> = new Set();
+  readonly #failureEndsMs = new Map<string, number>();
 
   constructor(deps: ProtectionDependencies) {
     this.#deps = deps;
@@ -47,15 +49,27 @@ export class ProtectionStep {
     if (state === 'unknown') return;
     const failing = state === 'fails' ? containers : [];
     const begun = failing.filter((one) => !this.#failing.has(nameOf(one)));
-    this.#failing = new Set(failing.map(nameOf));
+    this.#noteFailing(new Set(failing.map(nameOf)));
     const [worst] = begun;
     if (worst === undefined) return;
     this.#lastFailure = { pod: worst.pod, container: worst.container, at: this.#now() };
     await this.#deps.reporter.events(begun.map((loss) => ({ kind: 'protection-failed', ...loss, reason })));
   }
 
+  #noteFailing(failing: ReadonlySet<string>): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (const name of this.#failing) if (!failing.has(name)) this.#failureEndsMs.set(name, nowMs);
+    for (const [name, atMs] of this.#failureEndsMs)
+      if (nowMs - atMs >= BALANCE_KEPT_MS) this.#failureEndsMs.delete(name);
+    this.#failing = failing;
+  }
+
   #outcomeWith(facts: ProtectionFacts): ProtectionOutcome {
-    const past = { watchingSince: this.#watchingSince, lastFailure: this.#lastFailure };
+    const past = {
+      watchingSince: this.#watchingSince,
+      lastFailure: this.#lastFailure,
+      failureEndsMs: this.#failureEndsMs,
+    };
     return protectionOutcome(this.#deps.containers(), { ...facts, ...past }, this.#deps.clock.nowMs());
   }
 

@@ -102,7 +102,6 @@ describe("the cause of a container's rereads", () => {
     ['throttled', 'it met its memory.high', 'db', { high: 9 }],
     ['throttled', 'its pod met its memory.high', POD, { high: 9 }],
     ['within-request', 'only its sibling met a limit', 'proxy', { max: 3 }],
-    ['within-request', 'only a cgroup inside it met a limit', 'db', { nestedMax: 3 }],
   ])('is %s if %s', (cause, _, cgroup, events) => {
     expect(new WatchedPod(200).add('db', TURNOVER).add(cgroup, events).tick().rereadMi).toEqual({
       [cause]: 25,
@@ -124,9 +123,18 @@ describe("the cause of a container's rereads", () => {
     },
   );
 
+  it('is unknown if only a cgroup inside the container met a limit', () => {
+    expect(new WatchedPod(200).add('db', { ...TURNOVER, nestedMax: 3 }).tick().rereadMi).toEqual({});
+  });
+
   it('is not within the request if the container fell below it by freeing memory itself', () => {
     const pod = new WatchedPod(150).add('db', { anon: 350 }).tick();
     expect(pod.add('db', { ...TURNOVER, anon: -300 }).tick().rereadMi).toEqual({ 'beyond-request': 25 });
+  });
+
+  it('is not within the request if the container fell below it by deleting files', () => {
+    const pod = new WatchedPod(500).add('db', { reclaimed: 40, used: -340, reread: 2 }).tick();
+    expect(pod.rereadMi).toEqual({ 'beyond-request': 2 });
   });
 
   it('is one lost page only for one page', () => {

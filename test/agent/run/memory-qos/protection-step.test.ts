@@ -33,16 +33,17 @@ class Followed {
   });
 
   /** Returns the verdict after that tick. */
-  async tick(afterMinutes: number, lostMib = 0n): Promise<string> {
+  async tick(afterMinutes: number, lostMib = 0n, rereadMib = lostMib): Promise<string> {
     this.#nowMs += afterMinutes * MINUTE_MS;
     const bytes = lostMib * MIB;
     const turnover = {
       reclaimed: [{ cause: 'within-request', bytes }],
-      rereadBytes: bytes,
+      rereadBytes: rereadMib * MIB,
       atMs: this.#nowMs,
     } as const;
-    if (bytes > 0n) this.#db = { ...this.#db, rereads: nextRereads(this.#db.rereads, turnover) };
-    await this.step.run(bytes > 0n);
+    const hasChanged = lostMib + rereadMib > 0n;
+    if (hasChanged) this.#db = { ...this.#db, rereads: nextRereads(this.#db.rereads, turnover) };
+    await this.step.run(hasChanged);
     return protectionText(this.step.outcome);
   }
 }
@@ -66,6 +67,16 @@ describe('the verdict over time', () => {
       /^holds; it last failed for shop\/db \(app\) at 2026-05-06 03:05:00 UTC;/,
     );
     await node.tick(60, 300n);
+    expect(node.events).toHaveLength(2);
+  });
+
+  it('fails once for a loss, even if the first rereads come hours later and a few more follow all day', async () => {
+    const node = new Followed();
+    expect(await node.tick(0, 800n, 0n)).toMatch(/^holds/);
+    expect(await node.tick(360, 0n, 20n)).toMatch(/^does not hold/);
+    expect(await node.tick(11)).toMatch(/^holds/);
+    expect(await node.tick(30, 0n, 2n)).toMatch(/^holds/);
+    expect(await node.tick(30, 100n, 2n)).toMatch(/^does not hold/);
     expect(node.events).toHaveLength(2);
   });
 
