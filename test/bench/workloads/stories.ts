@@ -317,6 +317,9 @@ const STORIES = {
   'unprotected-service': unprotected({ ...service, isExtra: true }),
   'unprotected-reread': unprotected(),
   'unprotected-mapped': unprotected(),
+  'unprotected-random': unprotected(),
+  'unprotected-copy': withPod(unprotected(), { ...neighbour, requestMib: 256 }),
+  'unprotected-jobs': unprotected(),
   'warm-up': { ...flood(smallRequest), aim: 'unprotected' },
   nginx: {
     aim: 'cache',

@@ -37,6 +37,11 @@ export async function outputOf(child: ChildProcess): Promise<string> {
   throw new Error(`${child.spawnargs.at(-1)} ended with ${how}: ${said.stderr.slice(-300).trim()}`);
 }
 
+async function execInNewCgroup(cgroup: string, command: string): Promise<string> {
+  mkdirSync(`${MOUNT}/${cgroup}`);
+  return await outputOf(spawnInImage(command, `echo 0 >${MOUNT}/${cgroup}/cgroup.procs`));
+}
+
 function cacheMibOf(cgroup: string): number {
   return (counter(cgroup, 'memory.stat', 'file') - counter(cgroup, 'memory.stat', 'shmem')) / MIB;
 }
@@ -115,8 +120,13 @@ export class Container {
   /** Runs a command in a second container of its pod. From then on, its page cache is all that the pod holds besides. */
   async execInSidecar(command: string): Promise<string> {
     this.#sidecar = `${this.pod.cgroup}/sidecar`;
-    mkdirSync(`${MOUNT}/${this.#sidecar}`);
-    return await outputOf(spawnInImage(command, `echo 0 >${MOUNT}/${this.#sidecar}/cgroup.procs`));
+    return await execInNewCgroup(this.#sidecar, command);
+  }
+
+  /** Runs a command in a new container of its pod, which is then removed and leaves its page cache behind. */
+  async runJob(name: string, command: string): Promise<void> {
+    await execInNewCgroup(`${this.pod.cgroup}/${name}`, command);
+    await removeCgroup(`${this.pod.cgroup}/${name}`);
   }
 
   /** As `kubectl exec`. */

@@ -78,9 +78,18 @@ export function withUnprotectedPods(play: Play): Play {
   };
 }
 
-export const writing: Play = async (stage) => {
-  void podOf(stage, 'neighbour').start('exec dd if=/dev/zero of=/tmp/written bs=1M count=1600');
-  await sleep(FLOOD_SECONDS * 1000);
+/** The neighbour runs dd with these operands. */
+export function writing(operands: string): Play {
+  return async (stage) => {
+    void podOf(stage, 'neighbour').start(`exec dd ${operands} of=/tmp/written bs=1M`);
+    await sleep(FLOOD_SECONDS * 1000);
+  };
+}
+
+/** One container after another reads 600Mi in two seconds, and is removed. */
+export const shortJobs: Play = async (stage) => {
+  for (let job = 0; job < FLOOD_SECONDS / 2; job += 1)
+    await podOf(stage, 'neighbour').runJob(`job-${job}`, load(`flood 300 2 ${600 * job}`));
 };
 
 /** Beside idle cache, a database with a small request starts cold. */
