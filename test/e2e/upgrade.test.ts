@@ -68,6 +68,7 @@ const RELEASES = [
   '0.12.0',
   '0.13.0',
   '0.14.0',
+  '0.15.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -163,6 +164,7 @@ describe.each([
   ['0.12.0', 9815],
   ['0.13.0', 9983],
   ['0.14.0', 9912],
+  ['0.15.0', 9883],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);

@@ -51,10 +51,10 @@ it('explain counts throttling once, although the scope counts that of both level
   });
   execFileSync('tar', ['-xzf', CAPTURE, '-C', place.folder]);
   for (const path of readdirSync(place.folder, { recursive: true, encoding: 'utf8' }))
-    if (/\.scope\/(container\/)?memory\.events$/.test(path))
+    if (/\.scope\/(container\/)?memory\.events(\.local)?$/.test(path))
       writeFileSync(
         `${place.folder}/${path}`,
-        `low 0\nhigh ${path.includes('/container/') ? 7 : 14}\nmax 0\noom_kill 0\n`,
+        `low 0\nhigh ${path.endsWith('.scope/memory.events') ? 14 : 7}\nmax 0\noom_kill 0\n`,
       );
   const { stdout } = await run('explain', 'hostnet', '--root', place.folder);
   expect(stdout).toContain('throttled at memory.high 7 times');

@@ -87,12 +87,13 @@ export function readPodEvents({ tree }: Pick<SampledNode, 'tree'>, cgroup: strin
   return limitEventsIn([textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`)]);
 }
 
+/** If crun's child and its scope have the same limit, both count each event. */
 function limitEventsIn(texts: readonly string[]): LimitEvents {
-  const total = (key: string): bigint | undefined => {
+  const most = (key: string): bigint | undefined => {
     const counts = texts.flatMap((text) => flatKeyedValue(text, key) ?? []);
-    return counts.length === 0 ? undefined : counts.reduce((sum, count) => sum + count);
+    return counts.length === 0 ? undefined : greatest(0n, ...counts);
   };
-  return { highEvents: total('high'), maxEvents: total('max') };
+  return { highEvents: most('high'), maxEvents: most('max') };
 }
 
 /** The pod's usage without huge pages; undefined unless the container relies on a pod-level request. */

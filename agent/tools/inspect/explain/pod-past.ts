@@ -10,7 +10,7 @@ import { stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import { fetchPodEvents } from '#agent/tools/shared/from-cluster.ts';
 import type { LoadedNode } from '#agent/tools/shared/load-node.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
-import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { processCgroup } from '#cgroup/tree/placement.ts';
 import { parseJson } from '#config/text/document.ts';
 import { asRecord, asString, isList, valueAt } from '#config/text/plain-value.ts';
@@ -57,14 +57,11 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
   if (pod === undefined || node?.root === undefined) return [];
   const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
   return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
-    const { currentBytes, stalledUs, refaultedBytes } = latest;
-    // Read crun's sub-cgroup: the scope around it counts the events of both, and may have a different memory.high.
-    const text = (file: string): string =>
-      textOf(sampled.tree, `${processCgroup(sampled.tree, cgroup)}/${file}`);
-    const [highBytes, highEvents] = [
-      parseCounter(text('memory.high')),
-      flatKeyedValue(text('memory.events.local') || text('memory.events'), 'high'),
-    ];
+    const { currentBytes, stalledUs, refaultedBytes, highEvents } = latest;
+    // The scope around crun's sub-cgroup may have a different memory.high.
+    const highBytes = parseCounter(
+      textOf(sampled.tree, `${processCgroup(sampled.tree, cgroup)}/memory.high`),
+    );
     return {
       container: container.name,
       highEvents,
