@@ -6,7 +6,7 @@ import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
 import { pageCacheIn } from '#cgroup/tree/reclaimable.ts';
-import { greatest, least, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
+import { greatest, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
 import { readLimitHits, readPodEvents } from '../sizing/read-sample.ts';
 
 /** A cgroup whose counters have moved by less than this has nothing new below it. */
@@ -49,13 +49,13 @@ export class WorkloadReader {
 
   /** Undefined if the workload has ended, or its protection cannot be read. */
   holding(cgroup: string): Holding | undefined {
-    const [ownBytes, parentBytes] = [cgroup, parentOf(cgroup)].map((one) => this.#unprotectedBytes(one));
+    const [ownBytes, parentBytes] = [cgroup, parentOf(cgroup)].map((one) => this.#excessBytes(one));
     if (ownBytes === undefined || parentBytes === undefined) return undefined;
     const cache = pageCacheIn(textOf(this.#tree, `${cgroup}/memory.stat`));
-    return { ...cache, unprotectedBytes: least(ownBytes, parentBytes) };
+    return { ...cache, excessBytes: ownBytes, parentExcessBytes: parentBytes };
   }
 
-  #unprotectedBytes(cgroup: string): bigint | undefined {
+  #excessBytes(cgroup: string): bigint | undefined {
     const text = (file: string): string => textOf(this.#tree, `${cgroup}/memory.${file}`);
     const [min, low] = [parseLimit(text('min')), parseLimit(text('low'))];
     const currentBytes = parseCounter(text('current'));
@@ -80,8 +80,8 @@ export class WorkloadReader {
   #branch(cgroup: string, counters: Counters, last: Branch | undefined): Branch {
     const { kubepods, burstable, besteffort } = this.#node().layout;
     const tiers = [kubepods, burstable, besteffort];
-    const holdsWorkloads =
-      !cgroup.includes('/') || tiers.includes(cgroup) || tiers.includes(parentOf(cgroup));
+    const isPod = tiers.includes(parentOf(cgroup)) && !tiers.includes(cgroup);
+    const holdsWorkloads = isPod || tiers.includes(cgroup) || !cgroup.includes('/');
     if (!holdsWorkloads) {
       const workload = { cgroup, ...counters, limitEvents: this.#limitEvents(cgroup) };
       return { counters, children: new Map(), workloads: [workload] };
@@ -91,7 +91,10 @@ export class WorkloadReader {
       (child) => !`${kubepods}/`.startsWith(`${child}/`),
     );
     const children = this.#read(cgroups, last?.children);
-    return { counters, children, workloads: [...children.values()].flatMap(({ workloads }) => workloads) };
+    const workloads = [...children.values()].flatMap((child) => child.workloads);
+    if (!isPod) return { counters, children, workloads };
+    const inheritedBytes = counters.cacheBytes - sumOf(workloads, (one) => one.cacheBytes);
+    return { counters, children, workloads: workloads.map((one) => ({ ...one, inheritedBytes })) };
   }
 
   /** Undefined if the cgroup is gone, or has no memory controller. */

@@ -16,6 +16,8 @@ export interface WorkloadSample {
   readonly rereadBytes: bigint;
   /** How often the workload or its pod has met its own memory.max or memory.high. */
   readonly limitEvents: bigint;
+  /** For a container, the page cache that removed containers have left in its pod. */
+  readonly inheritedBytes?: bigint;
 }
 
 /** The amounts are estimates that fade with time, so they need not be whole numbers. */

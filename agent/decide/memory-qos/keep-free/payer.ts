@@ -4,7 +4,7 @@
 import type { ReclaimReason } from '#agent/model/agent-state.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import type { PageCache } from '#cgroup/tree/reclaimable.ts';
-import { greatest, least } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import {
   type Intake,
   type Intakes,
@@ -24,10 +24,14 @@ const TURNOVER_MS = 600_000;
 /** A new flood has to be noticed before it has replaced much of the room. */
 const INTAKES_STAND = { mostMs: 500, leastMs: 20, roomDivisor: 16n } as const;
 
+/** A pod with this much inherited cache is kept this far within its protection, since a flood goes on between two requests. */
+const INHERITED = { leastBytes: 64n * MIB, marginBytes: 64n * MIB } as const;
+
 /** What a workload holds right now. */
 export interface Holding extends PageCache {
-  /** Its usage beyond its own protection and beyond its parent's, whichever is less. */
-  readonly unprotectedBytes: bigint;
+  /** Its usage less its protection, and the same for its parent. Negative within the protection. */
+  readonly excessBytes: bigint;
+  readonly parentExcessBytes: bigint;
 }
 
 /** Readings that cost time, so they are taken only when the choice depends on them. */
@@ -76,14 +80,20 @@ export function choosePayer(before: Payers | undefined, shortage: Shortage, read
       : payments.find(
           ({ cgroup, bytes }) => mayAsk(cgroup) && spareBytes(read.holding(cgroup), room) >= bytes,
         );
+  const ableDebtor = (intakes: Intakes): Payment | undefined => {
+    const payments = debtors(intakes, shortage);
+    const isUrgent = (payment: Payment): boolean =>
+      mayAsk(payment.cgroup) && endangersInheritedCache(payment, intakes, read);
+    return payments.find(isUrgent) ?? firstAble(payments);
+  };
 
   let intakes = before?.intakes;
   if (intakes === undefined || atMs - intakes.atMs >= INTAKES_STAND.mostMs)
     intakes = nextIntakes(intakes, read.workloads(), atMs);
-  let payment = firstAble(debtors(intakes, shortage));
+  let payment = ableDebtor(intakes);
   if (payment === undefined && mayHideFlood(intakes, shortage)) {
     intakes = nextIntakes(intakes, read.workloads(), atMs);
-    payment = firstAble(debtors(intakes, shortage));
+    payment = ableDebtor(intakes);
   }
   payment ??= firstAble(bystanders(intakes, shortage));
 
@@ -157,7 +167,29 @@ function mostFirst(amount: (one: Intake) => number): (a: Intake, b: Intake) => n
 /** The kernel ignores the protection of the cgroup that is asked, so only this check keeps a request out of protected cache. */
 function spareBytes(holding: Holding | undefined, room: Room): bigint {
   if (holding === undefined) return 0n;
-  const { cleanBytes, dirtyBytes, unprotectedBytes } = holding;
+  const { cleanBytes, dirtyBytes, excessBytes, parentExcessBytes } = holding;
   const keptBytes = greatest(room.totalBytes / KEPT_DIVISOR, 0n);
-  return least(least(cleanBytes + dirtyBytes, unprotectedBytes) - keptBytes, cleanBytes);
+  return least(least(cleanBytes + dirtyBytes, excessBytes, parentExcessBytes) - keptBytes, cleanBytes);
+}
+
+/**
+ * The cache of a removed container, such as a database's previous run, has no memory.low of its own. It is safe only while the whole
+ * pod is within its protection, and after that one request to kubepods can take all of it. So a container that would push its pod
+ * over pays before anybody else, and does not get its eighth of the room.
+ */
+function endangersInheritedCache(
+  { cgroup, bytes }: Payment,
+  intakes: Intakes,
+  read: WorkloadReadings,
+): boolean {
+  const { inheritedBytes = 0n } =
+    intakes.workloads.find(({ sample }) => sample.cgroup === cgroup)?.sample ?? {};
+  const holding = inheritedBytes < INHERITED.leastBytes ? undefined : read.holding(cgroup);
+  if (holding === undefined) return false;
+  const { cleanBytes, excessBytes, parentExcessBytes } = holding;
+  const wouldPodFit = parentExcessBytes < excessBytes;
+  // It keeps as much as one request takes, so that it can still read ahead.
+  return (
+    wouldPodFit && least(cleanBytes - bytes, excessBytes, parentExcessBytes + INHERITED.marginBytes) >= bytes
+  );
 }

@@ -65,6 +65,16 @@ describe('the workloads of a node', () => {
     expect(tree.reads.filter((path) => /pod2\/b|slice\/c/.test(path))).toEqual([]);
   });
 
+  it('inherit the cache of removed containers, unless they are services', () => {
+    const { grow, reader } = nodeWith(['kubepods/burstable/pod1/a', 'system.slice/c']);
+    grow('kubepods/burstable/pod1', 70);
+    grow('system.slice', 70);
+    expect(reader.workloads().map(({ inheritedBytes }) => inheritedBytes)).toEqual([
+      BigInt(70 * MIB),
+      undefined,
+    ]);
+  });
+
   it("count their own limit events and their pod's, but not those of a sibling or a nested cgroup", () => {
     const { tree, reader } = nodeWith(['kubepods/pod1/a']);
     tree.write('kubepods/pod1/a/memory.events.local', 'low 50\nhigh 1\nmax 2\n');
@@ -75,16 +85,17 @@ describe('the workloads of a node', () => {
   });
 });
 
-describe("a workload's unprotected memory", () => {
+describe("a workload's usage beyond its protection", () => {
   it.each([
-    ['a/memory.low', 4 * MIB, 6 * MIB],
-    ['a/memory.min', 7 * MIB, 3 * MIB],
-    ['memory.low', 18 * MIB, 2 * MIB],
-    ['memory.min', 'max', 0],
-  ])("lies beyond the pod's %s of %s", (file, value, unprotectedBytes) => {
+    ['a/memory.low', 4 * MIB, [6, 20]],
+    ['a/memory.min', 7 * MIB, [3, 20]],
+    ['memory.low', 25 * MIB, [10, -5]],
+    ['memory.min', 'max', [10, 0]],
+  ])("follows the pod's %s of %s", (file, value, mibs) => {
     const { tree, reader } = nodeWith(['kubepods/pod1/a', 'kubepods/pod1/b']);
     tree.write(`kubepods/pod1/${file}`, `${value}\n`);
-    expect(reader.holding('kubepods/pod1/a').unprotectedBytes).toBe(BigInt(unprotectedBytes));
+    const { excessBytes, parentExcessBytes } = reader.holding('kubepods/pod1/a');
+    expect([excessBytes, parentExcessBytes].map((bytes) => Number(bytes) / MIB)).toEqual(mibs);
   });
 
   it('is unknown if its protection cannot be read', () => {

@@ -24,7 +24,15 @@ class Node {
   }
 
   add(cgroup, workload) {
-    const nothing = { cache: 0, dirty: 0, protected: 0, reclaimed: 0, reread: 0, limitEvents: 0 };
+    const nothing = {
+      cache: 0,
+      dirty: 0,
+      protected: 0,
+      reclaimed: 0,
+      reread: 0,
+      limitEvents: 0,
+      inherited: 0,
+    };
     this.workloads.set(cgroup, { cgroup, ...nothing, ...workload });
   }
 
@@ -91,6 +99,7 @@ class Node {
           reclaimedBytes: bytes(one.reclaimed),
           rereadBytes: bytes(one.reread),
           limitEvents: BigInt(one.limitEvents),
+          inheritedBytes: bytes(one.inherited),
         }));
       },
       holding: (cgroup) => {
@@ -99,7 +108,8 @@ class Node {
           one && {
             cleanBytes: bytes(one.cache - one.dirty),
             dirtyBytes: bytes(one.dirty),
-            unprotectedBytes: bytes(one.cache - one.protected),
+            excessBytes: bytes(one.cache - one.protected),
+            parentExcessBytes: bytes(one.cache + one.inherited - (one.podProtected ?? one.protected)),
           }
         );
       },
@@ -164,6 +174,30 @@ describe('a workload that streams', () => {
     expect(Object.keys(node.play(2, { reads: { [BACKUP]: 400 } }))).toEqual(['kubepods']);
     expect(node.play(5, { reads: { [BACKUP]: 400 } })[BACKUP]).toBeGreaterThan(1500);
     expect(node.workloads.get(BACKUP).cache).toBeGreaterThan(900);
+  });
+
+  it("is not asked for cache that its pod's protection covers", () => {
+    const node = usual({ cache: 0, podProtected: 900 });
+    expect(Object.keys(node.play(2, { reads: { [BACKUP]: 400 } }))).toEqual(['kubepods']);
+  });
+
+  it('keeps its pod within its protection whenever kubepods is asked, if a removed container has left cache there', () => {
+    const node = usual({ cache: 0, inherited: 800, podProtected: 1000 });
+    const backup = node.workloads.get(BACKUP);
+    const podUsages = [];
+    node.answer = ({ cgroup }) => {
+      if (cgroup === 'kubepods') podUsages.push(backup.cache + backup.inherited);
+      return { kind: 'reclaimed' };
+    };
+    node.play(60, { reads: { [BACKUP]: 300 }, allocates: 5 });
+    expect(podUsages.length).toBeGreaterThan(10);
+    expect(Math.max(...podUsages)).toBeLessThan(1000);
+  });
+
+  it('still gets its eighth of the room if that inherited cache could not be protected anyway', () => {
+    const node = usual({ cache: 0, inherited: 800, podProtected: 500 });
+    node.play(10, { reads: { [BACKUP]: 300 } });
+    expect(node.workloads.get(BACKUP).cache).toBeGreaterThan(140);
   });
 
   it('is not asked for dirty pages', () => {
