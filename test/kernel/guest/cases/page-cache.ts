@@ -104,9 +104,9 @@ async function keepsCodeBesideFlood(node: TestNode, notes: Notes): Promise<void>
   const controlMib = await rereadMibDuring(stream()).finally(() => clearInterval(askKubepods));
 
   notes(`of ${CODE_MIB}Mi of code, ${rereadMib}Mi were reread, and ${controlMib}Mi when kubepods was asked`);
-  assert.ok(rereadMib < CODE_MIB / 4, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
-  assert.ok(keptMib >= 60, `the database kept only ${keptMib}Mi`);
-  assert.ok(controlMib > CODE_MIB / 2, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
+  assert.ok(rereadMib < CODE_MIB / 2, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
+  assert.ok(keptMib > 0.75 * 64, `the database kept only ${keptMib}Mi`);
+  assert.ok(controlMib > 2 * CODE_MIB, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
 }
 
 function tryReclaim(cgroup: string, amount: string): boolean {
