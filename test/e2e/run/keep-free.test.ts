@@ -149,7 +149,7 @@ describe('on the multi-generational LRU', () => {
       await agent.kill('SIGTERM');
       expect(await lruCheck(on)).toMatchObject({
         state: 'warning',
-        found: expect.stringContaining('nothing does because no agent is running in enforce mode'),
+        found: expect.stringContaining('no memory is kept free because no agent is running in enforce mode'),
       });
       expect((await beside(['status', '--root', on.node.root])).stderr).toMatch(/because no agent\s+is/);
     }),
