@@ -104,7 +104,8 @@ async function keepsCodeBesideFlood(node: TestNode, notes: Notes): Promise<void>
   const controlMib = await rereadMibDuring(stream()).finally(() => clearInterval(askKubepods));
 
   notes(`of ${CODE_MIB}Mi of code, ${rereadMib}Mi were reread, and ${controlMib}Mi when kubepods was asked`);
-  assert.ok(rereadMib < CODE_MIB / 2, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
+  // The proxy can lose its code once, before the agent has noticed the flood. In the control it loses it again and again.
+  assert.ok(rereadMib < controlMib / 5, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
   assert.ok(keptMib > 0.75 * 64, `the database kept only ${keptMib}Mi`);
   assert.ok(controlMib > 2 * CODE_MIB, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
 }
