@@ -1,5 +1,6 @@
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Container, Pod, QosClass } from '#agent/model/pod.ts';
+import { parentPath } from '#agent/text/paths.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../pods/pod.ts';
@@ -25,8 +26,7 @@ export function oomVictim(count: OomCount, pods: readonly Pod[], layout: CgroupL
   });
   const holder = placed.find(({ path }) => isWithin(cgroup, path));
   const vanished = placed.filter(
-    ({ pod, path }) =>
-      path.slice(0, path.lastIndexOf('/')) === cgroup && !existing.has(path) && hasStarted(pod),
+    ({ pod, path }) => parentPath(path) === cgroup && !existing.has(path) && hasStarted(pod),
   );
   const podPath = holder?.path ?? theOnly(vanished.map(({ path }) => path));
   const versions = placed.filter(({ path }) => path === podPath).map(({ pod }) => pod);

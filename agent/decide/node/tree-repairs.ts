@@ -2,6 +2,7 @@
 
 import type { Container, Pod } from '#agent/model/pod.ts';
 import { isStopped } from '#agent/model/pod.ts';
+import { parentPath } from '#agent/text/paths.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
@@ -38,8 +39,8 @@ export function treeRepairs(
       tree.require(layout[tier], isTier);
   }
   const isInPod = (path: string): boolean =>
-    parsePodCgroup(parentOf(path)) !== undefined ||
-    listed.some(({ pod }) => isNamedAfter(pod, parentOf(path)));
+    parsePodCgroup(parentPath(path)) !== undefined ||
+    listed.some(({ pod }) => isNamedAfter(pod, parentPath(path)));
   const expected = new Set(listed.map(({ cgroup }) => cgroup));
   const unnamed = listed.flatMap(({ pod, cgroup }) => {
     if (cgroup !== undefined) {
@@ -72,7 +73,7 @@ class Rearranged {
   }
 
   childrenOf(parent: string): readonly string[] {
-    return this.paths.filter((path) => parentOf(path) === parent);
+    return this.paths.filter((path) => parentPath(path) === parent);
   }
 
   isRequired(cgroup: string): boolean {
@@ -117,7 +118,7 @@ function requireContainers(tree: Rearranged, layout: CgroupLayout, pod: Pod, cgr
 /** Without a UID to go by, any directory that is named like a pod's may be one. */
 function requireOtherPods(tree: Rearranged, layout: CgroupLayout): void {
   for (const path of tree.paths) {
-    const isKnown = tree.isRequired(path) || parsePodCgroup(parentOf(path)) !== undefined;
+    const isKnown = tree.isRequired(path) || parsePodCgroup(parentPath(path)) !== undefined;
     const name = isKnown ? undefined : parsePodCgroup(path);
     const cgroup = name && layout.podCgroup(name.qosClass, name.cgroupUid);
     if (cgroup === undefined) continue;
@@ -159,8 +160,4 @@ function plainName(path: string): string {
     .slice(path.lastIndexOf('/') + 1)
     .toLowerCase()
     .replaceAll(/\.slice$|\.scope$|[-_.]/g, '');
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }

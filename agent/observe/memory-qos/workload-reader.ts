@@ -1,5 +1,6 @@
 import type { WorkloadSample } from '#agent/decide/memory-qos/keep-free/intake.ts';
 import type { Holding } from '#agent/decide/memory-qos/keep-free/payer.ts';
+import { parentPath } from '#agent/text/paths.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -7,7 +8,7 @@ import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
 import { pageCacheIn } from '#cgroup/tree/reclaimable.ts';
 import { greatest, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
-import { readLimitHits, readPodEvents } from '../sizing/read-sample.ts';
+import { readLimitHits, readPodEvents, totalEvents } from '../sizing/read-sample.ts';
 
 /** A cgroup whose counters have moved by less than this has nothing new below it. */
 const NOISE_BYTES = MIB;
@@ -49,7 +50,7 @@ export class WorkloadReader {
 
   /** Undefined if the workload has ended, or its protection cannot be read. */
   holding(cgroup: string): Holding | undefined {
-    const [ownBytes, parentBytes] = [cgroup, parentOf(cgroup)].map((one) => this.#excessBytes(one));
+    const [ownBytes, parentBytes] = [cgroup, parentPath(cgroup)].map((one) => this.#excessBytes(one));
     if (ownBytes === undefined || parentBytes === undefined) return undefined;
     const cache = pageCacheIn(textOf(this.#tree, `${cgroup}/memory.stat`));
     return { ...cache, excessBytes: ownBytes, parentExcessBytes: parentBytes };
@@ -80,7 +81,7 @@ export class WorkloadReader {
   #branch(cgroup: string, counters: Counters, last: Branch | undefined): Branch {
     const { kubepods, burstable, besteffort } = this.#node().layout;
     const tiers = [kubepods, burstable, besteffort];
-    const isPod = tiers.includes(parentOf(cgroup)) && !tiers.includes(cgroup);
+    const isPod = tiers.includes(parentPath(cgroup)) && !tiers.includes(cgroup);
     const holdsWorkloads = isPod || tiers.includes(cgroup) || !cgroup.includes('/');
     if (!holdsWorkloads) {
       const workload = { cgroup, ...counters, limitEvents: this.#limitEvents(cgroup) };
@@ -112,13 +113,8 @@ export class WorkloadReader {
 
   #limitEvents(cgroup: string): bigint {
     const node = { tree: this.#tree };
-    const { highEvents = 0n, maxEvents = 0n } = readPodEvents(node, cgroup);
-    return readLimitHits(node, cgroup) + highEvents + maxEvents;
+    return readLimitHits(node, cgroup) + totalEvents(readPodEvents(node, cgroup));
   }
-}
-
-function parentOf(cgroup: string): string {
-  return cgroup.slice(0, cgroup.lastIndexOf('/'));
 }
 
 function movedBytes(then: Counters, now: Counters): bigint {

@@ -4,6 +4,7 @@ import { reliesOnPodRequest } from '#agent/decide/rereads/cause.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
 import type { LimitEvents } from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import { parentPath } from '#agent/text/paths.ts';
 import { parseCacheUse } from '#cgroup/memory-qos/need.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
@@ -68,7 +69,7 @@ export function readCurrentBytes({ tree }: SampledNode, cgroup: string): bigint 
 
 /** How often a container has reached its own memory.high or memory.max. */
 export function readLimitHits({ tree }: Pick<SampledNode, 'tree'>, cgroup: string): bigint {
-  return totalOf(readOwnEvents(tree, cgroup));
+  return totalEvents(readOwnEvents(tree, cgroup));
 }
 
 /**
@@ -84,7 +85,7 @@ function readOwnEvents(tree: FileTree, cgroup: string): LimitEvents {
 
 /** How often the pod of this container's cgroup has reached its own memory.high and memory.max. */
 export function readPodEvents({ tree }: Pick<SampledNode, 'tree'>, cgroup: string): LimitEvents {
-  return limitEventsIn([textOf(tree, `${podCgroupOf(cgroup)}/memory.events.local`)]);
+  return limitEventsIn([textOf(tree, `${parentPath(cgroup)}/memory.events.local`)]);
 }
 
 /** If crun's child and its scope have the same limit, both count each event. */
@@ -102,14 +103,10 @@ export function readPodUsageBytes(
   { pod, container, cgroup }: Pick<WatchedContainer, 'pod' | 'container' | 'cgroup'>,
 ): bigint | undefined {
   if (!reliesOnPodRequest(pod, container)) return undefined;
-  const podCgroup = podCgroupOf(cgroup);
+  const podCgroup = parentPath(cgroup);
   const currentBytes = readCurrentBytes(node, podCgroup);
   const hugetlbBytes = flatKeyedValue(textOf(node.tree, `${podCgroup}/memory.stat`), 'hugetlb') ?? 0n;
   return currentBytes === undefined ? undefined : currentBytes - hugetlbBytes;
-}
-
-function podCgroupOf(containerCgroup: string): string {
-  return containerCgroup.slice(0, containerCgroup.lastIndexOf('/'));
 }
 
 export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | undefined {
@@ -121,7 +118,7 @@ export function readPeakBytes({ tree }: SampledNode, cgroup: string): bigint | u
  * has, its files in a memory emptyDir and its page cache show only in the pod.
  */
 export function readInheritedBytes(node: SampledNode, cgroup: string): bigint {
-  const pod = podCgroupOf(cgroup);
+  const pod = parentPath(cgroup);
   const podBytes = readCurrentBytes(node, pod);
   if (podBytes === undefined) return 0n;
   const ofChildren = childCgroups(node.tree, pod).map((child) => readCurrentBytes(node, child) ?? 0n);
@@ -135,12 +132,12 @@ export function readContainerSample(
   atMs: number,
 ): ContainerSample | undefined {
   const sample = readSample(node, cgroup, atMs);
-  if (sample === undefined || totalOf(sample) === 0n) return sample;
+  if (sample === undefined || totalEvents(sample) === 0n) return sample;
   const own = readOwnEvents(node.tree, cgroup);
-  return { ...sample, ...own, nestedLimitEvents: greatest(totalOf(sample) - totalOf(own), 0n) };
+  return { ...sample, ...own, nestedLimitEvents: greatest(totalEvents(sample) - totalEvents(own), 0n) };
 }
 
-function totalOf({ highEvents = 0n, maxEvents = 0n }: LimitEvents): bigint {
+export function totalEvents({ highEvents = 0n, maxEvents = 0n }: LimitEvents): bigint {
   return highEvents + maxEvents;
 }
 

@@ -1,5 +1,6 @@
 import { watch } from 'node:fs';
 import type { DirectoryListener, Inotify, Native, NativeResult } from '#agent/native/native.ts';
+import { parentPath } from '#agent/text/paths.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
 
 /** A write to it creates or removes files in the child cgroups, of which inotify reports nothing. */
@@ -78,8 +79,7 @@ export class CgroupWatches {
   #add(cgroup: string): Watched {
     const known = this.#watched.get(cgroup);
     if (known !== undefined) return known;
-    const parent =
-      cgroup === '' ? undefined : this.#add(cgroup.slice(0, Math.max(0, cgroup.lastIndexOf('/'))));
+    const parent = cgroup === '' ? undefined : this.#add(parentPath(cgroup));
     const added: Watched = { cgroup, parent, children: new Set(), watcher: undefined };
     parent?.children.add(added);
     this.#watched.set(cgroup, added);

@@ -1,7 +1,7 @@
 import { ancestorAdvice } from '#agent/decide/memory-qos/ancestor-warnings.ts';
 import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { humanBytes } from '#agent/text/human.ts';
-import { baseName } from '#agent/text/paths.ts';
+import { baseName, parentPath } from '#agent/text/paths.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
 import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
@@ -159,10 +159,6 @@ function isMemoryDisabled(
 function parentOf({ cgroup }: CgroupLevel, levels: readonly CgroupLevel[]): CgroupLevel | undefined {
   const above = parentPath(cgroup);
   return levels.find((level) => level.cgroup === above);
-}
-
-function parentPath(cgroup: string): string {
-  return cgroup.includes('/') ? cgroup.slice(0, cgroup.lastIndexOf('/')) : '';
 }
 
 function isKnownToHaveMemory({ controllers }: CgroupLevel): boolean {

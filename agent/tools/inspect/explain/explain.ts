@@ -16,7 +16,7 @@ import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import type { ReclaimedFrom } from '#agent/model/agent-state.ts';
+import type { ReclaimedFrom, ReportedAgentState } from '#agent/model/agent-state.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { nearNames } from '#agent/text/near-names.ts';
@@ -24,9 +24,10 @@ import { visible } from '#agent/text/visible.ts';
 import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
 import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import { agentPlanWarnings, stoppedAgentWarnings } from '#agent/tools/shared/agent-options.ts';
-import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
+import { firstTickOf, stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import { type LoadedNode, loadNode } from '#agent/tools/shared/load-node.ts';
 import { loadOutsidePods, loadPodMemory } from '#agent/tools/shared/outside-containers.ts';
+import { addressInLock, findRunningAgent } from '#agent/tools/shared/running-agent.ts';
 import { areEvictionsHypothetical } from '#agent/tools/shared/who-evicts.ts';
 import { podTaintEntry } from '#agent/tools/whatif/rules/taints/taint-match.ts';
 import { effectiveProtection } from '#cgroup/memory-qos/effective.ts';
@@ -35,7 +36,7 @@ import type { Warning } from '#cgroup/warning.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
-import { readPodReclaim, reclaimSections } from './pod-reclaim.ts';
+import { reclaimedFromPod, reclaimSections } from './pod-reclaim.ts';
 import { readPodRereads } from './pod-rereads.ts';
 import {
   belongsTo,
@@ -141,6 +142,17 @@ function nextStep(
   return rereads.some(({ cause }) => cause !== undefined) ? [] : [throttlingRemedy(present)];
 }
 
+/** Undefined unless the agent that holds the node's lock answers. */
+async function answeringAgent(
+  node: LoadedNode,
+): Promise<{ readonly address: string; readonly state: ReportedAgentState } | undefined> {
+  const stateDirectory = stateDirectoryOf(node);
+  const address = stateDirectory && addressInLock(stateDirectory);
+  if (stateDirectory === undefined || address === undefined) return undefined;
+  const found = await findRunningAgent(stateDirectory, address);
+  return found.kind === 'answers' ? { address, state: found.memory } : undefined;
+}
+
 async function explainActive(
   pod: Pod,
   node: LoadedNode,
@@ -154,14 +166,15 @@ async function explainActive(
   const hasAgent = await hasEnforcingAgent(node);
   const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
   const isHypothetical = await areEvictionsHypothetical(node, policy);
-  const reclaimedFrom = await readPodReclaim(pod, node);
-  const { rereads, agentMode, protection } = await readPodRereads(pod, happened.strain, node, context.signal);
+  const agent = await answeringAgent(node);
+  const reclaimedFrom = reclaimedFromPod(pod, agent?.state);
+  const { rereads, agentMode } = await readPodRereads(pod, happened.strain, agent?.address, context.signal);
   const present = {
     pod,
     cgroups: facts.cgroups,
     protectsRequests: protectsRequests(node.policy.scheme),
     agentMode,
-    protection,
+    protection: agent?.state.protection,
   };
   const past = {
     heading: 'What happened',
