@@ -27,11 +27,12 @@ const OWN_VALUES = 'profile: protect\nnodeSelector: {tier: work}\nevict: {memory
 
 type Agent = Pod & { readonly spec: { readonly nodeName?: string; readonly serviceAccountName: string } };
 
-/** A Node without a kubelet. Its pods are called ready, and end at once. */
+/** A Node without a kubelet. Its pods are called ready, and end at once. It is cordoned, because it could not run the chart's Job. */
 async function joinStandIn(api: Api): Promise<void> {
   const amounts = { cpu: '2', memory: '2Gi', pods: '10' };
   await api.send('POST', '/api/v1/nodes', {
     metadata: { name: STAND_IN, labels: { 'kubernetes.io/os': 'linux', tier: 'work' } },
+    spec: { unschedulable: true },
     status: { capacity: amounts, allocatable: amounts },
   });
   const sync = async (): Promise<void> => {
