@@ -1,8 +1,8 @@
-// Bundles the program and every library, since a node has no node_modules: an entry file, and chunks beside it in
-// FILE-chunks/. systemd/README.md gives the reasons.
+// Bundles the program with all its libraries, since a node has no node_modules. The output is an entry file, and chunks beside it
+// in FILE-chunks/. systemd/README.md explains this layout.
 //   --out FILE     the entry file
 //   --meta FILE    esbuild's metafile, for the list of licences
-//   --version V    in place of that in package.json
+//   --version V    overrides the version in package.json
 //   --prune        removes the chunks of all earlier builds
 import {
   chmodSync,
@@ -20,11 +20,11 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, transform } from 'esbuild';
 
-/** Whoever runs a bundle while the next one is built may still ask for its chunks. */
+/** How long the chunks of an earlier build are kept, since a process that was started from that build may still load them. */
 const KEPT_MS = 3_600_000;
 const MAIN = 'agent/main.ts';
 const TARGET = { platform: 'node', target: 'node20.19', legalComments: 'none', logLevel: 'warning' };
-/** Slow to initialise and often unused. The program's named imports of these are evaluated at their first use. */
+/** Modules that are slow to initialise and often unused. Each is loaded when the program first uses a named import from it. */
 const DEFERRED = /^(?:node:(?:child_process|crypto|https?|tls|zlib)|yaml|tar-stream|chokidar)$/;
 
 const { values } = parseArgs({
@@ -45,7 +45,7 @@ const { metafile, outputFiles } = await build({
   entryPoints: [MAIN],
   outdir: chunkFolder,
   outExtension: { '.js': '.cjs' },
-  // By their content, so that no chunk of another build is ever taken for one of this build.
+  // File names include a content hash, so that a chunk of another build is never mistaken for one of this build.
   entryNames: '[name]-[hash]',
   chunkNames: '[name]-[hash]',
   // esbuild splits ES modules only, so the chunks become CommonJS in a second step.
@@ -55,8 +55,8 @@ const { metafile, outputFiles } = await build({
   metafile: true,
   bundle: true,
   minifySyntax: true,
-  // Native code cannot be bundled; without it the agent says what it lacks and goes on.
-  // A library asks for supports-color if it is there, and here it is for tools alone: what those bring is no part of the program.
+  // koffi is native code, which cannot be bundled. Without it, the agent reports which features are missing and keeps running.
+  // One library loads supports-color if it is installed. Only our development tools install it, so it must stay out of the bundle.
   external: ['koffi', 'supports-color'],
   define: {
     NODEQOS_VERSION: JSON.stringify(values.version ?? version),
@@ -74,14 +74,14 @@ const chunks = new Map(
   ),
 );
 mkdirSync(chunkFolder, { recursive: true });
-for (const [path, content] of chunks) writeWhole(path, content, 0o644);
-// Last, so that it is never there without its chunks.
-writeWhole(entry, entryText(), 0o755);
+for (const [path, content] of chunks) writeAtomically(path, content, 0o644);
+// The entry file is written last, so that it never exists without its chunks.
+writeAtomically(entry, entryText(), 0o755);
 removeOlder();
 if (values.meta !== undefined)
   writeFileSync(values.meta, JSON.stringify({ ...metafile, inputs: { ...metafile.inputs, ...page.inputs } }));
 
-/** The web page's files as the constants of agent/report/page/routes.ts, and what went into them. */
+/** Bundles the web page. Returns its files as the constants that agent/report/page/routes.ts uses, and esbuild's list of inputs. */
 async function bundlePage() {
   const built = await build({
     entryPoints: ['agent/tools/page/browser/page.ts', 'agent/tools/page/browser/page.css'],
@@ -128,14 +128,14 @@ function deferImports(plugin) {
       get: (_, name, imported) => Object.defineProperty(imported, name, { value: ${real}[name] })[name],
     }));`,
   );
-  // Many commands that can print a table are asked for JSON, or lay out their own.
+  // Load cli-table3 lazily, since commands that import it often print JSON instead, or lay out their tables themselves.
   standIn(
     'deferred-class',
     /^cli-table3$/,
     () => true,
     (real) => `export default function (...args) { return new (${real})(...args); }`,
   );
-  // yargs needs these for help only, and they load Unicode's segmentation tables.
+  // Load these two lazily, since yargs needs them only to print help, and they load Unicode's segmentation tables.
   standIn(
     'deferred-function',
     /^(?:cliui|string-width)$/,
@@ -144,7 +144,7 @@ function deferImports(plugin) {
   );
 }
 
-/** Puts the name of a library in place of that of its first file, which is `index.js` of `lib` or `dist` in most. */
+/** Returns a function that names each library's chunk after the library. esbuild would call most of them `index`, `lib` or `dist`. */
 function readableNames() {
   const renamed = Object.entries(metafile.outputs).flatMap(([path, { entryPoint = '' }]) => {
     const [, library] = /(?:^|\/)node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(entryPoint) ?? [];
@@ -155,16 +155,16 @@ function readableNames() {
   return (text) => renamed.reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
 }
 
-/** Names are kept for stack traces. Whitespace is not, since a process holds its source text in memory. */
+/** Converts a chunk to CommonJS. Keeps names for stack traces, but strips whitespace, since a process holds its source in memory. */
 async function commonJs(text) {
   const url = text.includes('import.meta')
     ? "const chunkUrl=require('node:url').pathToFileURL(__filename).href;"
     : '';
   const { code } = await transform(withDeferredChunks(text), {
     ...TARGET,
-    // The first step has warned of our own code.
+    // Suppress warnings here: the bundling step has already printed those about our own code.
     logLevel: 'error',
-    // For `node`, esbuild appends a list of the exports, which strict mode rejects if one is named `interface`.
+    // With the platform `node`, esbuild would append a list of the exports, which strict mode rejects if one is named `interface`.
     platform: 'neutral',
     format: 'cjs',
     supported: { 'dynamic-import': false },
@@ -176,7 +176,7 @@ async function commonJs(text) {
   return code;
 }
 
-/** esbuild starts a chunk only for `import()`, which `deferImports` therefore writes where it means `require()`. */
+/** Turns the `requireNow(import(…))` of `deferImports` into `require(…)`. The `import()` only makes esbuild split off a chunk. */
 function withDeferredChunks(text) {
   return text.replace(/\brequireNow\(import\(("[^"]+")\)\)/g, 'require($1)');
 }
@@ -189,8 +189,8 @@ await require('./${basename(chunkFolder)}/${basename(main)}').main();
 `;
 }
 
-/** Nobody ever finds half a file. An unchanged one is only touched, which spares the disk a flush. */
-function writeWhole(path, content, mode) {
+/** Writes a file atomically. If its content is unchanged, only its timestamps are updated, which avoids a disk flush. */
+function writeAtomically(path, content, mode) {
   if (existsSync(path) && readFileSync(path).equals(Buffer.from(content))) {
     utimesSync(path, new Date(), new Date());
     return;
@@ -201,7 +201,7 @@ function writeWhole(path, content, mode) {
   renameSync(unfinished, path);
 }
 
-/** Removes the chunks of earlier builds. */
+/** Removes the chunks of earlier builds once they are older than KEPT_MS, or immediately with --prune. */
 function removeOlder() {
   for (const path of readdirSync(chunkFolder).map((file) => join(chunkFolder, file))) {
     const { mtimeMs } = statSync(path, { throwIfNoEntry: false }) ?? { mtimeMs: Date.now() };

@@ -4,47 +4,25 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { Progress } from './test/tools/progress.ts';
 import { OWN_RUN, OWN_RUNS, PART, REPORT } from './test/tools/reports.js';
 
-/** What `npm test` leaves to `npm run check`, by the script `test:NAME` that runs it. A file belongs to the first part that matches it. */
-const NOT_QUICK: Readonly<Record<string, string[]>> = {
-  // These need a program beyond Node.js and the base system, or download one.
-  installed: [
-    'test/{browser,package,terminal}/**/*.test.ts',
-    'test/agent/act/systemd/unit-manager.test.ts',
-    'test/config/kubelet/real/agreement.test.ts',
-    'test/e2e/{no-child-processes,node-versions,prometheus-alerts,prometheus-modes,prometheus-setups,prometheus-week,systemd-unit}.test.ts',
-    'test/e2e/run/{dry-run,promtool,slow-reads}.test.ts',
-  ],
-  simulation: ['test/simulation/many-seeds.test.ts'],
-  // These start many processes, wait for real timers, or try many inputs.
-  slow: [
-    'test/{e2e,properties,simulation}/**/*.test.ts',
-    'test/agent/cli/{demo,input-limits,peer-hints}.test.ts',
-    'test/agent/observe/{files/list-file,pods/manifest-directory-churn,wake/wake}.test.ts',
-    'test/agent/peers/{*/disconnects,api/pod-informer}.test.ts',
-    'test/agent/report/audit/audit-file.test.ts',
-    'test/agent/report/cluster/{cluster-events,node-marker,node-status,room-taint}.test.ts',
-    'test/agent/run/eviction/{awaited-memory,deferring,freezing,making-room,refused-neighbours,successor,turns,victims}.test.ts',
-    'test/agent/run/{history-step,memory-qos/beside-kubelet}.test.ts',
-    'test/agent/tools/whatif/read/large-snapshot.test.ts',
-    'test/config/{text/document,watch}.test.ts',
-    'test/docs/rehearsal.test.ts',
-    'test/peers/recorded.test.ts',
-    'test/scenarios/{incomplete-list,pods-within-requests,room-stays-free,runtimes}.test.ts',
-    'test/scenarios/protect-{explanations,priority,rule,rule-over-days}.test.ts',
-    'test/tools/steps.test.ts',
-  ],
-};
+/**
+ * A test file's name says which script runs it. `npm test` runs plain `NAME.test.ts` files, and `npm run test:PART` runs
+ * `NAME.PART.test.ts`:
+ *
+ * - `slow`: it starts many processes, waits for real timers, or tries many inputs.
+ * - `installed`: it needs a program beyond Node.js and the base system, or downloads one.
+ * - `simulation`: it simulates the agent with many seeds.
+ */
+const NAMED_PARTS = ['slow', 'installed', 'simulation'];
 
 const ALL = ['test/**/*.test.ts'];
 
 function filesOf(part: string | undefined): { include: string[]; exclude: string[] } {
   const exclude = [...configDefaults.exclude, ...OWN_RUNS.map((name) => `test/${name}/**`)];
+  const patternOf = (name: string): string => `test/**/*.${name}.test.ts`;
   if (part === undefined) return { include: ALL, exclude };
-  for (const [name, include] of Object.entries({ ...NOT_QUICK, quick: ALL })) {
-    if (name === part) return { include, exclude };
-    exclude.push(...include);
-  }
-  throw new Error(`NODEQOS_PART is "${part}"; use one of quick, ${Object.keys(NOT_QUICK).join(', ')}`);
+  if (part === 'quick') return { include: ALL, exclude: [...exclude, ...NAMED_PARTS.map(patternOf)] };
+  if (NAMED_PARTS.includes(part)) return { include: [patternOf(part)], exclude };
+  throw new Error(`NODEQOS_PART is "${part}"; use one of quick, ${NAMED_PARTS.join(', ')}`);
 }
 
 /** In a fresh clone vitest begins with the largest files. These are small and slow, and would run alone at the end. */
@@ -63,7 +41,7 @@ const bundleSimulations: Plugin = {
   enforce: 'pre',
   async load(id) {
     if (
-      !/\/test\/simulation\/(?:simulation|many-seeds|differential\/differential|twins\/twins|grid\/grid)\.test\.ts$/.test(
+      !/\/test\/simulation\/(?:simulation|many-seeds|differential\/differential|twins\/twins|grid\/grid)\.\w+\.test\.ts$/.test(
         id,
       )
     )

@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config';
 
 /**
- * The tests that call the mutated code in this process, room by room, so that a mutant meets the tests that are about it.
+ * The tests that call the mutated code in this process, by area, so that a mutant meets the tests that are about it.
  * Those that run the bundle would not see a mutant at all.
  */
 const TESTS: Readonly<Record<string, readonly string[]>> = {
@@ -11,12 +11,11 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
     'test/agent/decide/**/*.test.ts',
     'test/agent/tools/**/rules/**/*.test.ts',
     'test/agent/mitigation/*.test.ts',
-    'test/agent/*.test.ts',
     'test/properties/**/*.test.ts',
     'test/scenarios/**/*.test.ts',
   ],
   protect: [
-    'test/agent/decide/eviction/{protect,hastening}/*.test.ts',
+    'test/agent/decide/eviction/{protect,freezing}/*.test.ts',
     'test/agent/run/eviction/*.test.ts',
     'test/scenarios/protect-*.test.ts',
   ],

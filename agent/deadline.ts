@@ -18,7 +18,8 @@ export async function finishesWithin(work: Promise<unknown>, ms: number, clock: 
 /**
  * A controller that is also aborted when `parent` is. Its owner must abort it when the work is over, which detaches it.
  *
- * Used instead of AbortSignal.any: Node.js keeps such a signal, and all that its listeners hold, as long as the parent lives.
+ * This replaces AbortSignal.any, whose signal Node.js keeps in memory, with everything that its listeners refer to, as long as
+ * the parent lives.
  */
 export function childController(parent: AbortSignal): AbortController {
   const child = new AbortController();

@@ -1,7 +1,7 @@
 /** Exit statuses by their sysexits names; systemd and the man page use the same ones. */
 export const EXIT = {
   ok: 0,
-  /** The answer is no: invalid configuration in check, something to write in plan --check. */
+  /** A negative result, such as an invalid configuration in `check`, or pending writes in `plan --check`. */
   no: 1,
   usage: 64,
   badData: 65,
@@ -17,8 +17,8 @@ export const EXIT = {
 export type ExitStatus = (typeof EXIT)[keyof typeof EXIT];
 
 /**
- * Ends a command with an exit status and a one-line message: what is wrong, where (file, line, column), and the remedy.
- * The pure core returns values instead of throwing it.
+ * Ends a command with an exit status and a one-line message: what is wrong, where (file, line, column), and the remedy. The pure
+ * core never throws it, and returns errors as values.
  */
 export class Failure extends Error {
   readonly status: ExitStatus;
@@ -47,5 +47,12 @@ export async function orFailure<T>(ask: () => Promise<T>): Promise<T | Failure> 
 export class TimedOut extends Failure {
   constructor(message: string) {
     super(EXIT.unavailable, message);
+  }
+}
+
+/** The API server has accepted the credentials, but they lack the permission for a request (status 403). */
+export class Forbidden extends Failure {
+  constructor(message: string) {
+    super(EXIT.notPermitted, message);
   }
 }

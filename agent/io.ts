@@ -4,7 +4,7 @@ import type { Warning } from '../cgroup/warning.ts';
 export interface Io {
   /** Writes data to stdout, as it is. */
   out(text: string): void;
-  /** The same for binary data; absent where the command does not own the process. */
+  /** Writes binary data to stdout; absent if the command does not own the process. */
   outBytes?(bytes: Uint8Array): void;
   /** Writes to stderr, as it is. */
   err(text: string): void;
@@ -12,17 +12,17 @@ export interface Io {
   warn(message: string): void;
   /** Forgets the warnings that were not given since the previous call, so that they are logged again if they return. */
   expireWarnings?(): void;
-  /** From now on a warning begins with its time, like the other lines of an agent. */
+  /** Prefixes all further warnings with a timestamp, like the agent's other log lines. */
   dateWarnings?(): void;
-  /** Prints the warnings that wait for the end of the command; absent where none wait. */
+  /** Prints the warnings that are held back until the end of the command; absent if warnings are printed at once. */
   flushWarnings?(): void;
   /** Whether stdout is a terminal; colour and progress need one. */
   readonly isTerminal: boolean;
-  /** Whether stderr is a terminal, where progress can be shown; absent: it is not. */
+  /** Whether stderr is a terminal, where progress can be shown. Absent means false. */
   readonly isErrTerminal?: boolean;
   /** Width of the terminal, or 100 where there is none. */
   readonly columns: number;
-  /** Height of the terminal; 24 if there is none, or if absent. */
+  /** Height of the terminal, or 24 if there is none. Absent means 24 too. */
   readonly rows?: number;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Aborted at SIGINT and SIGTERM once `signals.catch` was called; until then they end the process. */
@@ -33,7 +33,7 @@ export interface Io {
   readonly readerGone?: AbortSignal;
   /** Makes all further output non-blocking: lines that the reader does not consume in time are dropped. */
   neverWait?(): void;
-  /** For a command that fills the screen; absent where the command does not own the process. */
+  /** Opens the keyboard for a full-screen command; absent if the command does not own the process. */
   openKeyboard?(listener: TerminalListener): Promise<Keyboard>;
 }
 
@@ -57,9 +57,12 @@ export interface Keyboard {
 export interface SignalControl {
   /** From now on the first signal aborts `Io.signal`; a second one ends the process. */
   catch(): void;
-  /** Leaves signals to their default action again, until the next `catch`. One that was caught ends the process now. */
+  /** Restores the default action of the signals until the next `catch`. If a signal was already caught, it ends the process now. */
   release(): Promise<void>;
-  /** While `mustFinish` holds, cleaning up matters more than ending promptly: no deadline, and signals stay caught. */
+  /**
+   * While `mustFinish` returns true, cleaning up matters more than ending promptly: the deadline does not apply, and signals stay
+   * caught.
+   */
   waiveDeadlineWhile(mustFinish: () => boolean): void;
   /** Resolves `ms` after a caught signal, or after this call if that is later; never while the deadline is waived. */
   overdue(ms: number): Promise<void>;
@@ -70,10 +73,10 @@ export interface SignalControl {
   interruptible<T>(read: () => T | Promise<T>, beforeSlow?: () => void): Promise<T>;
 }
 
-/** What a table or a paragraph is laid out for. */
+/** The terminal properties that the layout of a table or a paragraph depends on. */
 export type Screen = Pick<Io, 'columns' | 'isTerminal'>;
 
-/** Reads inputs in a command that catches signals, without delaying them; see `SignalControl.interruptible`. */
+/** Reads inputs in a command that catches signals, so that a slow read does not delay a signal; see `SignalControl.interruptible`. */
 export async function interruptibly<T>(
   io: Io,
   read: () => T | Promise<T>,

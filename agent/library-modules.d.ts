@@ -1,4 +1,5 @@
-// These libraries declare types for their index only, which loads much that the agent does not use.
+// Types for single modules of libraries that declare types only for their index. Importing the index would load much that the agent
+// does not use.
 declare module 'prom-client/lib/counter.js' {
   export { Counter as default } from 'prom-client';
 }

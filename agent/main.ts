@@ -7,7 +7,7 @@ import { runProgram } from './program.ts';
 export async function main(): Promise<void> {
   const io = processIo(process);
   const argv = process.argv.slice(2);
-  // Loading the parser already grows the heap for good. `run` tunes V8 itself if this guess misses it.
+  // Tune V8 before loading the parser, which would grow the heap permanently. If this check misses a daemon, `run` tunes V8 itself.
   if (argv[0] === 'run' && !argv.includes('--once'))
     (await import('./assembly/agent/process/v8-flags.ts')).tuneV8ForDaemon();
   const status = await runProgram(argv, io);

@@ -6,7 +6,7 @@ import { EXIT, type ExitStatus, Failure } from './exit.ts';
 import type { Io } from './io.ts';
 import { VERSION } from './version.ts';
 
-/** Every command, in the order of the reference. Each is imported on demand, so that it pays for no other's code. */
+/** Every command, in the order of the reference. Each is imported on demand, so that running one does not load the others. */
 const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['doctor', async () => (await import('./tools/doctor/command.ts')).doctorCommand],
   ['check', async () => (await import('./tools/check/command.ts')).checkCommand],
@@ -36,9 +36,9 @@ const COMMANDS = new Map<string, () => Promise<AnyCommand>>([
   ['completion', async () => (await import('./tools/completion/command.ts')).completionCommand(allCommands)],
 ]);
 
-/** These have no single answer for their warnings to follow. */
+/** Long-running commands. Their warnings are printed at once, since there is no final answer to print them after. */
 const ONGOING: readonly string[] = ['run', 'top', 'record', 'view', 'demo'];
-/** These may compute for seconds. */
+/** Commands that may compute for seconds, and so keep V8's default optimisation. */
 const CPU_BOUND: readonly string[] = ['replay', 'preempt', 'fleet', 'advise'];
 
 /**
@@ -50,7 +50,8 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<ExitS
   try {
     return await dispatch(argv, io, warnings);
   } catch (error) {
-    // People read from the top; scripts and log viewers take the last line for the error.
+    // Outside a terminal, print the warnings first: scripts and log viewers take the last line for the error, while people read from
+    // the top.
     if (io.isErrTerminal !== true) warnings.flush();
     if (error instanceof Failure) {
       for (const line of error.details) printDiagnostic(io, line);
@@ -77,13 +78,13 @@ async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings)
   const isOngoing = ONGOING.includes(commandName(command)) || args['watch'] === true;
   const isShort = !isOngoing && !CPU_BOUND.includes(commandName(command));
   if (isShort && io.signals !== undefined) optimiseOnlyHotCode();
-  return await command.run(args as never, isOngoing ? io : warnings.holding());
+  return await command.run(args as never, isOngoing ? io : warnings.bufferingIo());
 }
 
-/** A function of its own, so that nothing refers to the parser while the command runs. */
+/** Parses the command line. This is a separate function so that the parser can be garbage-collected while the command runs. */
 async function parse(argv: readonly string[], io: Io): Promise<Invocation | undefined> {
   const { parseArguments } = await import('./cli/parser.ts');
-  // The overview, a mistyped command and options before the command need all commands.
+  // Load only the named command. The overview, a mistyped command, and options before the command need all of them.
   const load = COMMANDS.get(argv[0] ?? '');
   return await parseArguments(argv, load === undefined ? await allCommands() : [await load()], io);
 }

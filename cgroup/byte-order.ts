@@ -16,7 +16,7 @@ export function compareBytewise(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** A UTF-16 unit moved so that surrogates, which stand for the greatest code points, come last. */
+/** The sort key of a UTF-16 unit. Surrogates, which encode the greatest code points, are shifted to come last. */
 function codePointOrder(unit: number): number {
   if (unit >= AFTER_SURROGATES) return unit - (AFTER_SURROGATES - FIRST_SURROGATE);
   return unit >= FIRST_SURROGATE ? unit + (0x10000 - AFTER_SURROGATES) : unit;

@@ -27,7 +27,7 @@ export function formatDiagnostic(diagnostic: Diagnostic): string {
     .filter((part) => part !== undefined)
     .join(':');
   const text = diagnostic.path === '' ? diagnostic.message : `${diagnostic.path}: ${diagnostic.message}`;
-  // A key or value with one looks right, so the message alone would be a riddle.
+  // Point out any unusual space character: a key or value that contains one looks right, so the message alone would be baffling.
   const odd = oddSpaceName(text);
   if (odd === undefined) return `${position}: ${text}`;
   return `${position}: ${showOddSpaces(text)}${text.endsWith('?') ? ' It' : '; it'} has ${odd}`;
@@ -39,9 +39,9 @@ export interface ConfigProblem {
   readonly message: string;
   /** The path to point at if `path` has a default value and so appears in no file. */
   readonly cause?: KeyPath;
-  /** Other fields that could mend it, by their dotted names. A platform may set those that a patch leaves out. */
+  /** Other fields that could fix the problem, by their dotted names. A platform may set those that a patch leaves out. */
   readonly needs?: readonly string[];
-  /** The first kubelet release of which the tables cannot say that it is a problem, 39 for 1.39. */
+  /** The first kubelet release for which our tables cannot confirm the problem, 39 for 1.39. */
   readonly unverifiedFromMinor?: number;
 }
 

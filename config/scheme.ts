@@ -1,5 +1,5 @@
 // What Memory QoS does on a node, as one value. The reservation policy, the protection, the profile and the kubelet's release are
-// resolved here, and the code of Memory QoS asks about none of them.
+// resolved here, so that the Memory QoS code never has to check them.
 //
 //                        memory.min              memory.low   memory.low with `safe`
 //   None                 -                       -            -
@@ -15,25 +15,28 @@ import { DEFAULT_MINOR, FIRST_TIERED_MINOR } from './kubelet/version.ts';
 import type { Profile } from './nodeqos/profile-names.ts';
 import type { Amount } from './signal.ts';
 
-/** The QoS classes whose pods and containers get their request in a file. */
-export type Classes = 'none' | 'Guaranteed' | 'Burstable' | 'both';
+/** The QoS classes whose requests are written to memory.min or memory.low, for both pods and containers. */
+export type QosClassSet = 'none' | 'Guaranteed' | 'Burstable' | 'both';
 
 export interface Scheme {
-  readonly min: Classes;
-  readonly low: Classes;
+  readonly min: QosClassSet;
+  readonly low: QosClassSet;
   /** Whether kubepods gets a memory.low. Without one, the pods' memory.low has no effect in node-wide reclaim. */
   readonly hasRootLow: boolean;
   /** A memory.min stays `headroom` below its limit, so that it cannot cause an OOM kill, and huge pages are added to requests. */
   readonly isSafe: boolean;
   /** The agent lowers the memory.min of pods and their parents to what is in use, and to what the node can spare. */
-  readonly followsMin: boolean;
-  /** The memory.low of kubepods and the Burstable tier follows what the pods use of their requests. */
-  readonly followsLow: boolean;
-  /** That memory.low covers every request. The agent caps it while they do not fit; `apply` never does, since nothing would remove the cap. */
+  readonly hasUsageBasedMin: boolean;
+  /** The memory.low of kubepods and the Burstable tier tracks how much of their requests the pods use. */
+  readonly hasUsageBasedLow: boolean;
+  /**
+   * The memory.low of kubepods covers every request, so the agent caps it while the requests do not fit on the node. `apply`
+   * never caps it, since nothing would remove the cap.
+   */
   readonly capsLow: boolean;
   /** The system's services get a memory.low too, since reclaim would otherwise turn from the protected pods to them. */
   readonly protectsServices: boolean;
-  /** How much memory the agent keeps free where the LRU calls for it; absent if it never does. */
+  /** How much memory the agent keeps free on kernels whose LRU would otherwise ignore memory.low; absent if it never does. */
   readonly keepFree?: Amount | 'default';
   readonly throttleEnd: ThrottleEnd;
   /** The name of the policy or release behind `min` and `low`, for the reasons that users read. */
@@ -41,11 +44,11 @@ export interface Scheme {
 }
 
 /**
- * What ends a memory.high that nodeqos wrote. Protection always stays until `nodeqos reset`.
+ * When a memory.high that nodeqos wrote is lifted. Protection always stays until `nodeqos reset`.
  *
- * - `reset`: only that command.
- * - `stop`: also an agent that stops or goes to dry-run, since nobody would relieve a stalled container.
- * - `any-exit`: also the end of `run --once`.
+ * - `reset`: only by that command.
+ * - `stop`: also when the agent stops or switches to dry-run, since nobody would relieve a stalled container.
+ * - `any-exit`: also at the end of `run --once`.
  */
 export type ThrottleEnd = 'reset' | 'stop' | 'any-exit';
 
@@ -59,8 +62,8 @@ export interface SchemeSettings {
   readonly protectsByDefault?: true;
 }
 
-/** What the scheme depends on besides the policy. */
-export interface Surroundings {
+/** The inputs of the scheme besides the policy. */
+export interface SchemeContext {
   readonly profile?: Profile;
   readonly protectServices?: boolean;
   readonly keepFree?: Amount;
@@ -68,22 +71,23 @@ export interface Surroundings {
   readonly kubeletsRootLow?: 'Soft' | 'other';
 }
 
-export function resolveScheme(settings: SchemeSettings, surroundings: Surroundings = {}): Scheme {
+export function resolveScheme(settings: SchemeSettings, surroundings: SchemeContext = {}): Scheme {
   const { profile = 'kubelet', protectServices = true, keepFree = 'default', kubeletsRootLow } = surroundings;
   const base = kubeletLayout(settings);
   const isWanted = settings.protection === 'safe' && protectsRequests(base);
-  // A kubelet with Soft writes its own sums every minute, and they cannot kill.
+  // `safe` is off beside a kubelet with Soft: that kubelet writes its own sums every minute, and they cannot cause an OOM kill.
   const isSafe =
     settings.protection === 'safe' &&
     !(settings.memoryReservationPolicy === 'Soft' && kubeletsRootLow === 'Soft');
-  // Under a kubelet's memory.low of kubepods, new claims would dilute those of the Burstable pods.
+  // If the kubelet sets the memory.low of kubepods, give no further class a memory.low: it would dilute the Burstable pods'
+  // share.
   const getsAllLows = isSafe && isWanted && (kubeletsRootLow === undefined || base.low === 'both');
   const layout = getsAllLows ? { ...base, low: 'both' as const, hasRootLow: true } : base;
   return {
     ...layout,
     isSafe,
-    followsMin: isSafe && layout.min !== 'none',
-    followsLow: isSafe && layout.low !== 'none',
+    hasUsageBasedMin: isSafe && layout.min !== 'none',
+    hasUsageBasedLow: isSafe && layout.low !== 'none',
     capsLow: getsAllLows,
     protectsServices: isWanted && protectServices,
     ...(isWanted && { keepFree }),
@@ -91,7 +95,7 @@ export function resolveScheme(settings: SchemeSettings, surroundings: Surroundin
   };
 }
 
-/** The files that a kubelet would use. */
+/** Which classes a kubelet with these settings would give memory.min and memory.low. */
 function kubeletLayout(settings: SchemeSettings): Pick<Scheme, 'min' | 'low' | 'hasRootLow' | 'name'> {
   const { memoryReservationPolicy: name, kubeletMinor = DEFAULT_MINOR, protectsByDefault } = settings;
   const release = `kubelet 1.${kubeletMinor}`;
@@ -119,6 +123,6 @@ export function protectsRequests({ min, low }: Pick<Scheme, 'min' | 'low'>): boo
 }
 
 /** Whether pods of this class are among `classes`. */
-export function covers(classes: Classes, qosClass: string): boolean {
+export function covers(classes: QosClassSet, qosClass: string): boolean {
   return classes === 'both' || classes === qosClass;
 }

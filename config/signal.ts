@@ -23,7 +23,7 @@ export function isCount(signal: Signal): boolean {
   return signal === 'pid.available' || signal.endsWith('.inodesFree');
 }
 
-/** The conditions that thresholds set, by name. */
+/** The Node conditions that thresholds set, sorted by name. */
 export const NODE_CONDITIONS = ['DiskPressure', 'MemoryPressure', 'PIDPressure'] as const;
 
 export type NodeCondition = (typeof NODE_CONDITIONS)[number];
@@ -54,7 +54,7 @@ export type Amount = { readonly quantity: bigint } | { readonly percentage: numb
 
 /** One eviction threshold: met while available < value, strictly. */
 export interface Threshold {
-  /** Stable across reloads: signal, type and value as text; state is carried under it. */
+  /** The signal, type and value as text. It is stable across reloads, and is the key of the threshold's state. */
   readonly id: string;
   readonly signal: Signal;
   readonly type: 'hard' | 'soft';
@@ -64,28 +64,34 @@ export interface Threshold {
   readonly minReclaim: Amount | null;
   /** True for the copy of a hard memory.available threshold on allocatableMemory.available. */
   readonly derived: boolean;
-  /** Set if the profile protect supplies it. */
+  /** How the value was derived; set only if the profile `protect` supplies the threshold. */
   readonly basis?: ThresholdBasis;
 }
 
-/** Whether `profile: protect` has supplied a threshold. Being below it is then not enough: the profile's rule says when to evict. */
+/**
+ * Whether `profile: protect` supplied this threshold. Crossing such a threshold is not enough: the profile's rule decides when to
+ * evict.
+ */
 export function isProtectThreshold<T extends Pick<Threshold, 'basis'>>(
   threshold: T | undefined,
 ): threshold is T & { readonly basis: ThresholdBasis } {
   return threshold?.basis !== undefined;
 }
 
-/** What a threshold of the profile is made of: the larger of `kubeletBytes` and `kernelBytes`, plus `marginBytes`. */
+/** The parts of a threshold of `protect`. Its value is the larger of `kubeletBytes` and `kernelBytes`, plus `marginBytes`. */
 export interface ThresholdBasis {
-  /** Absent: not known, so the threshold is that of no node in particular. */
+  /** Absent if the capacity is unknown. The threshold is then a generic one, not fitted to a node. */
   readonly capacityBytes?: bigint;
   /** The limit of a node that is a container. The margin is then a share of it. */
   readonly limitBytes?: bigint;
   /** The kubelet's hard threshold, less the memory beyond that limit; 0 if it has none. */
   readonly kubeletBytes: bigint;
-  /** The kernel's memory that the kubelet counts as available, rounded up; absent if it is not known or is counted. */
+  /**
+   * Kernel memory that the kubelet counts as available, rounded up; absent if it is unknown or the signal already counts it as
+   * used.
+   */
   readonly kernelBytes?: bigint;
   readonly marginBytes: bigint;
-  /** Down to here only memory that is running out, or a stall of the node, meets the threshold. */
+  /** The floor. Between it and the threshold's value, the threshold is met only if memory is running out or the node stalls. */
   readonly restingBytes: bigint;
 }

@@ -31,7 +31,7 @@ export function readSource(
 ): SourceReading {
   const reading = readFirstDocument(input);
   if ('diagnostic' in reading) return { errors: [reading.diagnostic] };
-  const { document, followedAt } = reading;
+  const { document, nextDocumentAt } = reading;
   const value = document?.value ?? null;
   if (document === undefined || value === null) {
     const message = `is empty; write apiVersion: ${wanted.apiVersion} and kind: ${wanted.kind}, or remove the file`;
@@ -45,7 +45,8 @@ export function readSource(
   const errors = identityProblems(value, wanted, identity).map((problem) => diagnosticIn([source], problem));
   if (errors.length > 0) return { errors };
   const message = 'contains several documents, but only the first is read; remove the others';
-  const warnings = followedAt === undefined ? [] : [{ file: input.file, ...followedAt, path: '', message }];
+  const warnings =
+    nextDocumentAt === undefined ? [] : [{ file: input.file, ...nextDocumentAt, path: '', message }];
   return { source, warnings };
 }
 
@@ -95,7 +96,7 @@ export function diagnosticIn(
   return { ...(found ?? { file: sources[0]?.file ?? '' }), path: formatPath(path), message };
 }
 
-/** Where the last file that has a key states it. */
+/** The position of a key in the last file that sets it. */
 export function positionIn(
   sources: readonly Source[],
   path: KeyPath,

@@ -68,7 +68,7 @@ export function pathSignature(path: string): string {
   });
 }
 
-/** File times are this coarse at most, so a directory that changed more recently may change again with the same signature. */
+/** The coarsest resolution of file times. A directory that changed more recently may change again and keep its signature. */
 const TIME_RESOLUTION_MS = 2000;
 const listings = new Map<string, { readonly signature: string; readonly names: readonly string[] }>();
 
@@ -99,7 +99,7 @@ function orCode(path: string, read: () => string): string {
   }
 }
 
-/** Root shares these limits with the kubelet and the runtime. */
+/** The sysctl behind each inotify error. These limits are per user, so nodeqos shares them with the kubelet and the runtime. */
 const SYSCTLS: Readonly<Record<string, string>> = {
   EMFILE: 'fs.inotify.max_user_instances',
   ENOSPC: 'fs.inotify.max_user_watches',

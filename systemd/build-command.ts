@@ -11,11 +11,11 @@ export interface BuildCommand<Compression extends string> {
   /** The npm script name. */
   readonly name: string;
   readonly help: string;
-  /** The first is the default. */
+  /** The values of `--compression`. The first is the default. */
   readonly compressions: readonly [Compression, ...Compression[]];
   /** Builds one artifact and returns its path. */
   build(architecture: Architecture, request: BuildRequest<Compression>): Promise<string> | string;
-  /** For a command with `--push`: what pushes the built artifacts there and gives the exit status, or an error message. */
+  /** Implements `--push`. Returns a function that pushes the artifacts to `target` and gives the exit status, or an error message. */
   pusher?(target: string): ((request: BuildRequest<Compression>) => Promise<number>) | string;
 }
 

@@ -1,4 +1,4 @@
-// For install.js: the drop-ins that give the service a kubeconfig, and let it reach that API server.
+// Helpers for install.js: they plan the drop-ins that give the service a kubeconfig and let it connect to that API server.
 import { getServers, lookup } from 'node:dns/promises';
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -12,22 +12,22 @@ const SETTING = `${CONFIGURATION}.d/10-kubeconfig.yaml`;
 const FIREWALLS = SERVICES.map((unit) => `/etc/systemd/system/${unit}.d/api-server.conf`);
 const DROP_INS = [SETTING, ...FIREWALLS];
 const MARK = '# install.js replaces and removes this file, unless you delete this line.\n';
-/** What ProtectHome and PrivateTmp hide from the service. */
+/** The directories that ProtectHome and PrivateTmp hide from the service. */
 const HIDDEN = /^\/(?:home|root|run\/user|tmp|var\/tmp)(?=\/)/;
-/** Passwords and impersonation. */
+/** The fields of a kubeconfig's user that nodeqos rejects: passwords and impersonation. */
 const UNSUPPORTED_OF_USER = ['username', 'password', 'as', 'as-uid', 'as-groups', 'as-user-extra'];
-/** The kubelet of k3s has no process of its own. */
+/** In k3s the kubelet has no process of its own, so its kubeconfig cannot be found from a command line. */
 const K3S_KUBECONFIG = '/var/lib/rancher/k3s/agent/kubelet.kubeconfig';
 
 /**
- * Works out the drop-ins for a kubeconfig, and changes nothing. Throws if they would not work, or would override the user's.
+ * Plans the drop-ins for a kubeconfig without writing them. Throws if they would not work, or would override the user's settings.
  * @param {string} kubeconfig an absolute path
  * @returns {Promise<{ files: [path: string, text: string][], summary: string }>}
  */
 export async function planDropIns(kubeconfig) {
   const foreign = DROP_INS.find((path) => existsSync(path) && !isOwn(path));
   if (foreign !== undefined) throw new Error(`${foreign} is not from this script; rename or remove it`);
-  const stated = statedKubeconfigs().find(({ file, value }) => file !== SETTING && value !== kubeconfig);
+  const stated = configuredKubeconfigs().find(({ file, value }) => file !== SETTING && value !== kubeconfig);
   if (stated !== undefined)
     throw new Error(
       `${stated.file} sets api.kubeconfig to ${stated.value}; delete that line, or give that file to --kubeconfig`,
@@ -54,12 +54,12 @@ export function ownDropIns() {
 export function suggestedKubeconfig() {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
   const found = pids.map(kubeconfigOfProcess).find((path) => path !== undefined);
-  return found !== undefined && statedKubeconfigs().length === 0 ? found : undefined;
+  return found !== undefined && configuredKubeconfigs().length === 0 ? found : undefined;
 }
 
 /** @param {string} pid */
 function kubeconfigOfProcess(pid) {
-  // Any user or container can call a process kubelet.
+  // Trust only root's processes outside a nested PID namespace, since any user or container can name a process kubelet.
   const status = textOf(`/proc/${pid}/status`);
   if (!/^Uid:\t0\t/m.test(status) || /^NSpid:\t\d+\t/m.test(status)) return undefined;
   if (status.startsWith('Name:\tk3s') && existsSync(K3S_KUBECONFIG)) return K3S_KUBECONFIG;
@@ -68,7 +68,7 @@ function kubeconfigOfProcess(pid) {
 }
 
 /** @returns {{ file: string, value: string }[]} each api.kubeconfig in nodeqos.yaml and its drop-ins */
-function statedKubeconfigs() {
+function configuredKubeconfigs() {
   const directory = dirname(SETTING);
   const names = existsSync(directory) ? readdirSync(directory).filter((name) => name.endsWith('.yaml')) : [];
   return [CONFIGURATION, ...names.map((name) => `${directory}/${name}`)]
@@ -122,7 +122,7 @@ function serverHost(path) {
 }
 
 /**
- * As in kubectl and the agent, an empty field is not set.
+ * An empty field counts as unset, as it does in kubectl and the agent.
  * @param {unknown} value
  */
 function isSet(value) {
@@ -150,7 +150,7 @@ function requireVisible(path) {
 }
 
 /**
- * systemd filters by address, so a name stands for its present addresses and those of the name servers.
+ * The addresses for IPAddressAllow. systemd cannot filter by name, so a host name yields its current addresses and the DNS servers'.
  * @param {string} host
  * @returns {Promise<string[]>}
  */

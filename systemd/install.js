@@ -104,7 +104,10 @@ function shellWord(word) {
   return /^[\w./@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** The service cannot read home directories, so it gets a copy. An earlier version is replaced only by one that runs. */
+/**
+ * Copies the program to /usr/local, since the service cannot read home directories. An installed version is replaced only after
+ * the new copy has run successfully.
+ */
 function installProgram() {
   const staged = `${PROGRAM}.new`;
   erase(staged);
@@ -112,7 +115,7 @@ function installProgram() {
     for (const name of ['nodeqos.mjs', 'nodeqos-chunks']) copy(`${SOURCE}/dist/${name}`, `${staged}/${name}`);
     for (const name of ['koffi', `@koromix/koffi-linux-${process.arch}`])
       copy(libraryDirectory(name), `${staged}/node_modules/${name}`);
-    // The distribution's Node.js is linked, so that it gets its security updates.
+    // Symlink the distribution's Node.js instead of copying it, so that the service gets its security updates.
     if (process.execPath.startsWith('/usr/bin/')) symlinkSync(process.execPath, `${staged}/node`);
     else write(`${staged}/node`, readFileSync(process.execPath), 0o755);
     run(`${staged}/node`, `${staged}/nodeqos.mjs`, '--version');
@@ -123,7 +126,7 @@ function installProgram() {
   }
 }
 
-/** Finds a part of the native library, which the service needs in order to tell systemd that it is ready. */
+/** Finds one of the npm packages of the native library, which the service needs in order to tell systemd that it is ready. */
 function libraryDirectory(name) {
   const parents = createRequire(import.meta.url).resolve.paths(name);
   const directory = parents.map((parent) => join(parent, name)).find(existsSync);
@@ -132,7 +135,7 @@ function libraryDirectory(name) {
   return directory;
 }
 
-/** If the old cgroup values cannot be restored, the files stay, so that the removal can be repeated. */
+/** Uninstalls the service. If the old cgroup values cannot be restored, no file is deleted, so that the removal can be retried. */
 function remove() {
   if (!existsSync(PROGRAM)) throw new Error(`there is no ${PROGRAM} to remove`);
   run('systemctl', 'disable', '--now', ...SERVICES);
@@ -149,14 +152,14 @@ function remove() {
   );
 }
 
-/** Unlike cpSync, this does not keep the permissions of the clone. */
+/** Copies recursively. Unlike cpSync, it does not preserve the source files' permissions. */
 function copy(from, to) {
   if (statSync(from).isDirectory())
     for (const name of readdirSync(from)) copy(join(from, name), join(to, name));
   else write(to, readFileSync(from));
 }
 
-/** Replaces a link instead of writing through it, since npm may have put one at COMMAND. */
+/** Writes a file, replacing a symlink instead of following it, since npm may have put a symlink at COMMAND. */
 function write(path, content, mode = 0o644) {
   mkdirSync(dirname(path), { recursive: true });
   rmSync(path, { force: true });

@@ -6,7 +6,7 @@ import { libraryNotices } from './deb/copyright.ts';
 
 const META = 'dist/meta.json';
 
-/** npm's `prepare`: builds the bundle, and the notices that the licences of the libraries in it require. */
+/** npm's `prepare` script: builds the bundle, and writes the licence notices that the bundled libraries require. */
 export function main(): ExitStatus {
   execFileSync(process.execPath, ['build.js', '--meta', META], { stdio: 'inherit' });
   const notices = libraryNotices(bundledLibraries(readFileSync(META, 'utf8')), 'LICENSE in this package');

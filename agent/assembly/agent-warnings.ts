@@ -1,4 +1,4 @@
-// What the agent warns of at its start and after a reload, beyond what reading the files has printed.
+// The warnings that the agent logs at startup and after a reload, in addition to those from parsing the configuration files.
 
 import { statSync } from 'node:fs';
 import { warningsOfPlan } from '#agent/decide/memory-qos/node-plan.ts';
@@ -16,14 +16,14 @@ import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { isMemoryQosOff, type MemoryQosPolicy, statedThresholds } from '#config/policy.ts';
+import { configuredThresholds, isMemoryQosOff, type MemoryQosPolicy } from '#config/policy.ts';
 import type { Daemon } from './agent/daemon.ts';
 import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/node/inputs.ts';
 
-/** Where the reconciler leaves the sums to the kubelet, its own warning says the same as these, with all the steps. */
-const HAND_OVER_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
-/** The reconciler reports these as failures, with their end. */
-const FOLLOWED_CODES: readonly string[] = ['kubepods-not-found', 'pods-not-listed', 'values-left'];
+/** Omitted when the kubelet rewrites the parents' sums: the reconciler's own warning then says the same, and lists all the steps. */
+const KUBELET_SUMS_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
+/** Omitted because the reconciler reports these as failures, and also reports when they end. */
+const REPORTED_AS_FAILURES: readonly string[] = ['kubepods-not-found', 'pods-not-listed', 'values-left'];
 
 /** The warnings about the settings in force. */
 export function warningsInForce({ inputs, env, capacities }: Daemon): readonly Warning[] {
@@ -69,7 +69,7 @@ function memoryQosWarnings(
   const ofPlan = warningsOfPlan({
     ...node,
     pods: pods.list.read(clock.nowMs()).pods ?? [],
-    thresholds: statedThresholds(kubelet, settings),
+    thresholds: configuredThresholds(kubelet, settings),
     snapshot: plansMin
       ? readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets: false })
       : undefined,
@@ -79,8 +79,8 @@ function memoryQosWarnings(
     warnings: [],
   });
   const toldElsewhere = [
-    ...FOLLOWED_CODES,
-    ...(kubeletRewritesSums(node, resolvedMode.node) ? HAND_OVER_CODES : []),
+    ...REPORTED_AS_FAILURES,
+    ...(kubeletRewritesSums(node, resolvedMode.node) ? KUBELET_SUMS_CODES : []),
   ];
   return [
     ...ofPlan.filter(({ code }) => !toldElsewhere.includes(code)),
@@ -100,7 +100,7 @@ function oldPodsWarning(node: NodeSetup, maxAgeMs: number, wallMs: number): read
   return [warning('pods-file-old', `${file} was last changed ${age} ago; it is assumed to be current`)];
 }
 
-/** Warns that `taints.evict` evicts nothing in dry-run. In enforce, the eviction mode is reported instead. */
+/** Warns that `taints.evict` evicts nothing in dry-run. In enforce mode, the reported eviction mode says so instead. */
 function dryTaintsWarning(
   { mode, taints }: NodeQosSettings,
   resolvedMode: AgentEvictionMode,
@@ -118,7 +118,7 @@ function kubeletRestartWarning({ evictions, evictor, kubelet }: AgentEvictionMod
   return [warning('evictor-beside-kubelet', message)];
 }
 
-/** A rehearsal would otherwise suggest that `protect` does this in a cluster too. */
+/** Warns that `protect` evicts more broadly without a kubelet, so that nobody expects a cluster to behave like a local test. */
 function noKubeletWarning(
   { profile, eviction }: NodeQosSettings,
   { node }: AgentEvictionMode,

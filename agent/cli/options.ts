@@ -16,7 +16,7 @@ export const ROOT_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** The two configurations. */
+/** The options for the kubelet's configuration and for nodeqos.yaml. */
 export const CONFIGURATION_OPTIONS = {
   'kubelet-config': {
     type: 'string',
@@ -46,7 +46,7 @@ export const CONFIGURATION_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** Which pods, and of which node. */
+/** The options that select the pods and their node. */
 export const POD_OPTIONS = {
   pods: {
     type: 'string',
@@ -101,12 +101,12 @@ export const NODE_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** `apply` and `run` need a node. They parse --offline in order to point to the command that takes it. */
+/** `apply` and `run` need a node. They parse --offline only so that their error can name the command that supports it. */
 export const HIDDEN_OFFLINE_OPTION = {
   offline: { ...NODE_OPTIONS.offline, hidden: true },
 } as const satisfies Record<string, Options>;
 
-/** Overrides for both configurations. */
+/** Options that override settings of the kubelet's configuration and of nodeqos.yaml. */
 export const WHAT_IF_OPTIONS = {
   profile: CONFIGURATION_OPTIONS.profile,
   'throttling-factor': {
@@ -127,20 +127,20 @@ export const WHAT_IF_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** The variables by which a DaemonSet tells every command in its pod where the node is, with the option of each. */
+/** The environment variables with which a DaemonSet tells every command in its pod where the node is, each with its option. */
 const NODE_VARIABLES = [
   ['NODEQOS_CGROUP_ROOT', 'cgroup-root', 'cgroupRoot'],
   ['NODEQOS_STATS', 'stats', 'stats'],
 ] as const;
-/** These count together or not at all: the node's drop-ins do not belong on another file. */
+/** These variables are used together or not at all, because the node's drop-ins must not be applied to a different main file. */
 const KUBELET_VARIABLES = [
   ['NODEQOS_KUBELET_CONFIG', 'kubelet-config', 'kubeletConfig'],
   ['NODEQOS_KUBELET_CONFIG_DIR', 'kubelet-config-dir', 'kubeletConfigDir'],
 ] as const;
 
 /**
- * `args` with the environment's values for the options that are not given. They describe this node, and no other. `areMounted`
- * is added if the kubelet's files are those of the variables.
+ * Fills in missing options from the environment. The variables describe this node, so they are ignored if the command is about
+ * any other. `areMounted` is added if the kubelet's files are the ones that the variables name.
  */
 export function withNodeVariables(
   args: Readonly<Record<string, unknown>>,

@@ -21,7 +21,7 @@ export interface NodeArguments {
   readonly profile?: Profile;
   readonly kubeletConfig?: string;
   readonly kubeletConfigDir?: string;
-  /** No option: see `withNodeVariables`. */
+  /** Not a command-line option: `withNodeVariables` sets it. */
   readonly areMounted?: boolean;
   readonly kubeletVersion?: string;
   readonly node?: string;
@@ -31,10 +31,10 @@ export interface NodeArguments {
   readonly throttlingFactor?: string;
   readonly reservationPolicy?: MemoryReservationPolicy;
   readonly protection?: 'kubelet' | 'safe';
-  /** No option: set by the commands whose values are written once. */
+  /** Not a command-line option: set by the commands that write values once, with no agent to update them. */
   readonly withoutAgent?: boolean;
   readonly pods?: string;
-  /** No option: see `podArguments`. */
+  /** Not a command-line option: it comes from `podArguments`. */
   readonly morePods?: readonly string[];
   readonly nodeName?: string;
   readonly stats?: string;

@@ -15,13 +15,13 @@ export interface Invocation {
   readonly args: Readonly<Record<string, unknown>>;
 }
 
-/** Ends the parsing from a handler. If the handler returned, yargs would lay out the whole help page, just in case. */
+/** Thrown by a command's handler to end the parsing. If the handler returned, yargs would lay out the whole help page, just in case. */
 const PARSED = new Error('the command line is parsed');
 
 /** The one array option that can name standard input. */
 const FILE_LIST = '--snapshot';
 
-/** Returns what to run, or undefined after printing the help or the version. Throws Failure 64. */
+/** Returns the command to run, or undefined after printing the help or the version. Throws Failure 64. */
 export async function parseArguments(
   words: readonly string[],
   commands: readonly AnyCommand[],
@@ -62,7 +62,7 @@ export async function parseArguments(
       },
       (parsed) => {
         const args = { ...lastOfRepeated(parsed, command) };
-        // yargs makes a positional `-` empty.
+        // Restore a positional `-`, which yargs turns into an empty string.
         if (argv.includes('-'))
           for (const name of Object.keys(command.positionals)) if (args[name] === '') args[name] = '-';
         rejectEmptyValues(args, command as Command);
@@ -90,7 +90,7 @@ export async function parseArguments(
   return invocation;
 }
 
-/** yargs ends a list of values at a lone `-`, unless that is joined to its option. */
+/** Rewrites `--snapshot -` as `--snapshot=-`, because yargs would end the list of values at a lone `-`. */
 function withStandardInput(argv: readonly string[]): readonly string[] {
   let option = '';
   return argv.flatMap((word, at) => {

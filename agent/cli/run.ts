@@ -65,7 +65,7 @@ export const runCommand = defineCommand({
   },
   run: async (args, io) => {
     const params = runParams(args);
-    // Before the agent's code is loaded, which would grow the heap and start the compilers.
+    // Tune V8 first, because loading the agent's code would grow the heap and start the compilers.
     if (ownsProcess({ params, io })) tuneV8ForDaemon();
     const { runAgent } = await import('../assembly/agent/run-agent.ts');
     return await runAgent(params, io);

@@ -4,7 +4,7 @@ import { type SettingContext, settingWarnings } from '../decide/node/setting-war
 import type { NodeSetup } from './node-setup.ts';
 import { locatedProblem } from './possible-amounts.ts';
 
-/** `settingWarnings`, each with the place of its setting. */
+/** The results of `settingWarnings`, each with the file and line of its setting. */
 export function configurationWarnings(node: NodeSetup, context: SettingContext): readonly Warning[] {
   return settingWarnings(node, context).map((one) =>
     warning(one.code, formatDiagnostic(locatedProblem(one, node.texts))),

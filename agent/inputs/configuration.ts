@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
+import type { KubeletNote } from '#config/kubelet/read.ts';
 import { type KubeletSettings } from '#config/kubelet/settings.ts';
 import { profileOption } from '#config/nodeqos/profile.ts';
-import { readNodeQosConfiguration, salvagedSettings } from '#config/nodeqos/read.ts';
+import { readNodeQosConfiguration, settingsForUndo } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
 import { EXIT, Failure } from '../exit.ts';
@@ -20,9 +21,9 @@ import {
   type NodeCheck,
 } from './effective-kubelet.ts';
 import type { KubeletInputs } from './kubelet-inputs.ts';
+import { memoizeLast } from './memoize.ts';
 import { missingKubeletFiles } from './named-files.ts';
 import { type ConfigurationFiles, type LoadContext, type NodeParams } from './params.ts';
-import { rememberingLast } from './remembered.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
 
@@ -43,7 +44,7 @@ export interface OwnConfiguration {
   readonly warnings: readonly Diagnostic[];
 }
 
-const parseOwnConfiguration = rememberingLast(readNodeQosConfiguration);
+const parseOwnConfiguration = memoizeLast(readNodeQosConfiguration);
 
 /** Throws Failure 65 for a configuration that `check` rejects, 66 and 77 for missing or unreadable files. */
 export function loadOwnConfiguration(
@@ -74,7 +75,7 @@ export function loadConfiguration(
   const effective = effectiveKubelet({ files, root, nodeqos }, node, 'lenient');
   const kubelet = validSettings(effective.settings, effective.errors);
 
-  for (const note of unannounced(effective.notes ?? [], files)) context.warn(note);
+  for (const note of unannounced(effective.notes ?? [], files)) context.warn(note.message);
   for (const diagnostic of [...warnings, ...effective.warnings]) context.warn(formatDiagnostic(diagnostic));
   if (missing === undefined && assumesDefaults(effective)) context.warn(NO_KUBELET_CONFIGURATION);
   const { inputs, nodeCheck } = effective;
@@ -87,12 +88,15 @@ export function loadConfiguration(
   };
 }
 
-/** A fetched /configz has been announced with its request. */
-function unannounced(notes: readonly string[], { kubeletText }: ConfigurationFiles): readonly string[] {
-  return notes.filter((note) => kubeletText === undefined || !note.startsWith(`${kubeletText.file}: `));
+/** Drops the notes about a fetched /configz, whose source was already printed when it was requested. */
+function unannounced(
+  notes: readonly KubeletNote[],
+  { kubeletText }: ConfigurationFiles,
+): readonly KubeletNote[] {
+  return notes.filter((note) => kubeletText === undefined || note.isAboutWrapper !== true);
 }
 
-/** Under `protect`, `pods.source: auto` is the API server alone if one is known, since evictions go there. */
+/** Under `protect`, resolves `pods.source: auto` to `api` if an API server is known, since evictions go through that server. */
 export function withPodsFromApi(
   nodeqos: NodeQosSettings,
   root: InputRoot | undefined,
@@ -101,7 +105,8 @@ export function withPodsFromApi(
   const { profile, pods, api } = nodeqos;
   if (profile !== 'protect' || pods.source !== 'auto' || root === undefined || root.capture !== undefined)
     return nodeqos;
-  // The cluster that this process runs in says nothing about a fake node, and a pod need not have a token.
+  // Use the in-cluster account only on a real host, and only if the pod has a token. A fake node is not part of the surrounding
+  // cluster.
   const hasAccount = root.kind === 'host' && !root.isFake && existsSync(`${SERVICE_ACCOUNT_FOLDER}/token`);
   return knowsApi(api, hasAccount ? env : {}) ? { ...nodeqos, pods: { ...pods, source: 'api' } } : nodeqos;
 }
@@ -113,7 +118,10 @@ export function loadNodeqosSettings(files: ConfigurationFiles, root: InputRoot):
   return validSettings(settings, errors);
 }
 
-/** The same for `reset`, which a mistake in the file must not prevent. `mistake` is the first one. Throws Failure 66 and 77. */
+/**
+ * Reads nodeqos.yaml for `reset`, which must work even if the file is invalid. `manifestError` is the file's first error. Throws
+ * Failure 66 and 77.
+ */
 export function loadSettingsLeniently(
   files: ConfigurationFiles,
   root: InputRoot,
@@ -121,11 +129,11 @@ export function loadSettingsLeniently(
   const { main, dropIns } = nodeqosConfigurationTexts(files, root);
   const { settings, errors } = readNodeQosConfiguration(main, dropIns);
   if (settings !== undefined) return { settings };
-  const salvaged = salvagedSettings(main, dropIns);
+  const salvaged = settingsForUndo(main, dropIns);
   return { ...salvaged, manifestError: errors.map(formatDiagnostic)[0] ?? 'the configuration is invalid' };
 }
 
-/** The settings for `reset --after-stop`, which not even a missing or unreadable file may prevent. */
+/** The settings for `reset --after-stop`, which must work even if nodeqos.yaml is missing or unreadable. */
 export function settingsAfterStop(
   files: ConfigurationFiles,
   root: InputRoot,
@@ -135,18 +143,18 @@ export function settingsAfterStop(
     return { settings, isValid: manifestError === undefined, isGuess };
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return { settings: salvagedSettings(undefined, []).settings, isValid: false, isGuess: true };
+    return { settings: settingsForUndo(undefined, []).settings, isValid: false, isGuess: true };
   }
 }
 
-/** Where a killed run has left its records, and whether to undo them. */
+/** The settings that say where a killed run has left its records, and whether to undo them. */
 export type UndoSettings = Pick<NodeQosSettings, 'mode' | 'stateDir'>;
 
 /**
- * Those settings, however broken the configuration is. Only a run in enforce mode leaves records, so that is the mode where the
- * files do not tell.
+ * Reads the UndoSettings, however broken the configuration is. If the files do not give the mode, `enforce` is assumed, since
+ * only that mode leaves records.
  */
-export function salvagedForUndo(files: ConfigurationFiles, root: InputRoot): UndoSettings {
+export function loadUndoSettings(files: ConfigurationFiles, root: InputRoot): UndoSettings {
   const { settings, isGuess } = settingsAfterStop(files, root);
   return { mode: isGuess ? 'enforce' : settings.mode, stateDir: settings.stateDir };
 }

@@ -1,5 +1,5 @@
-// The one way to the kubelet's effective settings, for the agent and every command: its files, drop-ins and flags, completed and
-// corrected by what it publishes on its Node.
+// Computes the kubelet's effective settings, for the agent and every command: its files, drop-ins and flags, completed and corrected
+// by the values that it publishes on its Node.
 import { detectDriver } from '#cgroup/tree/driver.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -11,10 +11,10 @@ import { platformOf } from '#config/kubelet/platforms.ts';
 import type { KubeletReading } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import {
-  type Disagreement,
+  type NodeSettingsMismatch,
   nodeSettingsDisagreement,
   publishedKubeletOf,
-  type Withheld,
+  type UnallocatableMemory,
   withHigherThreshold,
   withImpliedAmounts,
 } from '../decide/node/implied-kubelet.ts';
@@ -31,17 +31,20 @@ import {
 } from './kubelet-inputs.ts';
 import type { InputRoot } from './root.ts';
 
-/** The code of the warning that the kubelet is not what was read of it. The agent reports it as a failure. */
+/**
+ * The code of the warning that the kubelet's real settings may differ from those that nodeqos read. The agent reports it as a
+ * failure.
+ */
 export const KUBELET_DIFFERS = 'kubelet-differs';
 
 export const NO_KUBELET_CONFIGURATION =
   "no KubeletConfiguration was found, so the kubelet's defaults are used; give --kubelet-config FILE";
 
-/** How the Node has entered the kubelet's settings. */
+/** The result of comparing the kubelet's settings with its Node. */
 export interface NodeCheck {
   /** The amounts that the settings were compared with; absent if there was no comparison. */
   readonly memory?: PublishedMemory;
-  /** Set if the kubelet's files are out of sight, or its Node contradicts them. */
+  /** Set if nodeqos cannot read the kubelet's files, or if the Node contradicts them. */
   readonly warning?: Warning;
 }
 
@@ -51,8 +54,9 @@ export interface EffectiveKubelet extends KubeletReading {
 }
 
 /**
- * `strict` asks whether the kubelet would start; `lenient` whether nodeqos can work with its settings. `node` is from `--node`, a
- * capture or kubectl, and takes the place of the API server's. Throws Failure 66 and 77.
+ * Reads the kubelet's effective settings. `strict` checks whether the kubelet would start, and `lenient` only whether nodeqos can
+ * work with its settings. `node` comes from `--node`, a capture or kubectl, and replaces the Node from the API server. Throws
+ * Failure 66 and 77.
  */
 export function effectiveKubelet(
   sources: KubeletSources,
@@ -62,7 +66,8 @@ export function effectiveKubelet(
   const { inputs, reading } = readWithUsableFlags(sources, publishedFor(sources, node), mode);
   const { settings } = reading;
   const unread = unreadFiles(inputs);
-  // Only the limit of kubepods or the flags tell the reservations from the threshold.
+  // The Node shows only the sum of reservations and threshold. Splitting it needs the memory.max of kubepods, or the kubelet's
+  // flags.
   const canCompare = sources.root !== undefined || inputs.flags !== undefined;
   const memory = canCompare ? memoryToCompare(sources, node) : undefined;
   const podsLimitBytes = settings && readPodsLimit(sources.root, settings);
@@ -76,7 +81,7 @@ export function effectiveKubelet(
   return { ...reading, settings: corrected, warnings, inputs, nodeCheck };
 }
 
-/** Whether the settings are the kubelet's defaults for want of anything else, and `nodeCheck` does not say so. */
+/** Whether the kubelet's defaults are used because no configuration was found, and `nodeCheck` has no warning that already says so. */
 export function assumesDefaults({ inputs, nodeCheck }: EffectiveKubelet): boolean {
   const { flags } = inputs;
   return !hasFiles(inputs) && (flags === undefined || flags.config !== undefined) && !nodeCheck.warning;
@@ -87,7 +92,10 @@ function publishedFor({ files }: KubeletSources, node: NodeObject | undefined): 
   return files.published instanceof Failure ? undefined : files.published;
 }
 
-/** Files that an option names may be a what-if, so only a Node that was fetched for them is compared with them. */
+/**
+ * The Node's memory amounts to compare the settings with. Files that an option names may be a what-if, so they are compared only
+ * with a Node that was fetched for that purpose.
+ */
 function memoryToCompare(sources: KubeletSources, node: NodeObject | undefined): PublishedMemory | undefined {
   const { files, root } = sources;
   const isWhatIf =
@@ -99,7 +107,10 @@ function memoryToCompare(sources: KubeletSources, node: NodeObject | undefined):
   return isRecorded ? (captured.nodeMemory ?? undefined) : publishedFor(sources, node)?.memory;
 }
 
-/** A flag in an annotation that cannot be read is left out, with a warning, so that it does not cost the other flags. */
+/**
+ * Reads the settings, and drops each invalid flag in the Node's k3s or RKE2 annotation with a warning, so that the other flags
+ * still apply.
+ */
 function readWithUsableFlags(
   sources: KubeletSources,
   published: PublishedKubelet | undefined,
@@ -148,7 +159,7 @@ function warningOf(
   { files: { areMounted = false, published } }: KubeletSources,
   inputs: KubeletInputs,
   memory: PublishedMemory | undefined,
-  differs: Disagreement | undefined,
+  differs: NodeSettingsMismatch | undefined,
 ): Warning | undefined {
   const unread = unreadFiles(inputs);
   if (unread !== undefined && areMounted) {
@@ -176,7 +187,7 @@ function valueFor({ path, isDirectory }: NonNullable<ReturnType<typeof unreadFil
   return `${isDirectory ? 'kubeletConfigDir' : 'kubeletConfig'}=${path}, or platform=other`;
 }
 
-function amounts({ reservedBytes, thresholdBytes }: Withheld): string {
+function amounts({ reservedBytes, thresholdBytes }: UnallocatableMemory): string {
   const reserved = reservedBytes === 0n ? 'no memory' : humanBytes(reservedBytes);
   const threshold =
     thresholdBytes === 0n ? 'no hard threshold' : `a hard threshold of ${humanBytes(thresholdBytes)}`;

@@ -7,6 +7,7 @@ import { CONFIGZ_REMEDY } from '#config/kubelet/nested.ts';
 import { PLATFORMS } from '#config/kubelet/platforms.ts';
 import { dropInDirectory, RANCHER_DISTRIBUTIONS, rancherFlags } from '#config/kubelet/rancher.ts';
 import {
+  type KubeletNote,
   type KubeletReading,
   type KubeletReadOptions,
   readKubeletConfiguration,
@@ -17,24 +18,24 @@ import { defined } from '#config/text/defined.ts';
 import type { PublishedKubelet } from '../model/node.ts';
 import { isClusterSource } from '../model/pod.ts';
 import {
+  type KubeletConfigurationTexts,
   type KubeletFilePaths,
-  type KubeletFiles,
   readKubeletFiles,
 } from '../observe/files/configuration-files.ts';
 import type { RunningKubelet } from '../observe/kubelet/running-kubelet.ts';
 import type { RunningRancher } from '../observe/kubelet/running-rancher.ts';
-import { kubeletOf } from './kubelet-signs.ts';
+import { kubeletEvidenceOf } from './kubelet-evidence.ts';
+import { memoizeLast } from './memoize.ts';
 import type { ConfigurationFiles } from './params.ts';
-import { rememberingLast } from './remembered.ts';
 import { type InputRoot } from './root.ts';
 
-/** Everything that a kubelet's settings follow from. */
-export interface KubeletInputs extends KubeletFiles, KubeletReadOptions {
+/** All inputs from which a kubelet's settings are derived. */
+export interface KubeletInputs extends KubeletConfigurationTexts, KubeletReadOptions {
   /** The paths inside the root that apply where the command line names none. */
   readonly paths: KubeletFilePaths;
-  /** How the files were found, if not in the usual place. */
+  /** Notes on how the files were found, if they are not in the usual place. */
   readonly notes: readonly string[];
-  /** Set if the named file is the running kubelet's own, but not all of its configuration. */
+  /** A warning, set if the command line names the running kubelet's own file, and so leaves out its flags or drop-ins. */
   readonly leftOut?: Diagnostic;
 }
 
@@ -56,8 +57,8 @@ export function namesKubeletFile({ kubelet, kubeletText, areMounted }: Configura
 }
 
 /**
- * Finds the kubelet's files, flags and version. Files are those of the command line, else the capture's, else those that
- * nodeqos.yaml names, else the running kubelet's, else those in the usual places. Throws Failure 66 and 77.
+ * Finds the kubelet's files, flags and version. The files come from the first of these that has any: the command line, the
+ * capture, nodeqos.yaml, the running kubelet's flags, the usual places. Throws Failure 66 and 77.
  */
 export function kubeletInputs(
   { files, root, nodeqos }: KubeletSources,
@@ -92,14 +93,20 @@ export function kubeletInputs(
   };
 }
 
-/** Whether a kubelet has accepted the files. Offline, they may be a draft, unless the pods come from a cluster. */
+/**
+ * Whether the files are in use by a kubelet, which has therefore accepted them. Offline, they may be a draft, unless the pods
+ * come from a cluster.
+ */
 function isReadByKubelet(root: InputRoot | undefined, nodeqos: NodeQosSettings): boolean {
   return root === undefined
     ? isClusterSource(nodeqos.pods.source)
-    : kubeletOf({ root, nodeqos }) !== undefined;
+    : kubeletEvidenceOf({ root, nodeqos }) !== undefined;
 }
 
-/** Files that only the kubelet's process could show disappear with it, so the last ones hold while it is away. */
+/**
+ * Returns the last files read if they came from below /proc/PID and the kubelet is not running, since those paths vanish with its
+ * process.
+ */
 function keptFiles(
   { lastKubeletFiles: last }: ConfigurationFiles,
   root: InputRoot | undefined,
@@ -132,12 +139,12 @@ function publishedFlags(
     : { file: flags.file, fields: flags.fields, ...defined({ rootDir: flags.rootDir }), configDir };
 }
 
-/** Reads the files at `paths`. What the command line names takes their place. */
+/** Reads the files at `paths`, except where the command line names others. */
 function locatedFiles(
   { kubelet, kubeletDropIns, kubeletText }: ConfigurationFiles,
   tree: FileTree | undefined,
   paths: KubeletFilePaths,
-): KubeletFiles {
+): KubeletConfigurationTexts {
   const texts = readKubeletFiles(
     { ...defined({ root: tree }), kubeletConfig: kubelet, kubeletConfigDir: kubeletDropIns },
     kubeletText === undefined ? paths : { ...paths, file: undefined },
@@ -146,13 +153,13 @@ function locatedFiles(
 }
 
 /**
- * The mounted files that the kubelet reads, as far as its flags tell. Where the node lacks a path, the mount is an empty file or
- * directory.
+ * Reads the mounted files that the kubelet uses, as far as its flags show that. A path that the node lacks is mounted as an empty
+ * file or directory.
  */
 function mountedFiles(
   { kubelet, kubeletDropIns }: ConfigurationFiles,
   flags: KubeletReadOptions['flags'],
-): KubeletFiles {
+): KubeletConfigurationTexts {
   const found = (path: string | undefined): Stats | undefined =>
     path === undefined ? undefined : statSync(path, { throwIfNoEntry: false });
   const file = found(kubelet);
@@ -167,7 +174,10 @@ function mountedFiles(
   );
 }
 
-/** What the kubelet reads and nodeqos has not; `path` is undefined if the kubelet's flags are out of sight too. */
+/**
+ * The file or directory that the kubelet reads but nodeqos has not read. `path` is undefined if the kubelet's flags are unknown
+ * too.
+ */
 export function unreadFiles({
   main,
   dropIns,
@@ -177,7 +187,7 @@ export function unreadFiles({
   if (flags === undefined)
     return main === undefined && dropIns.length === 0 ? { path: undefined, isDirectory: false } : undefined;
   if (flags.config !== undefined && main === undefined) return { path: flags.config, isDirectory: false };
-  // A directory may well be empty, unless it is all that the kubelet has.
+  // An empty drop-in directory is normal, unless it is the kubelet's only configuration.
   const hasDropIns = dropIns.length > 0 || (hasDropInDirectory === true && flags.config !== undefined);
   return flags.configDir === undefined || hasDropIns
     ? undefined
@@ -197,7 +207,7 @@ function versionOf(
   return running?.minor === undefined ? captured : { minor: running.minor, source: 'process' };
 }
 
-/** Without a kubelet process, `flags` are those that k3s or RKE2 has published on its Node. */
+/** Finds the paths of the kubelet's files. Without a kubelet process, `flags` are those that k3s or RKE2 has published on its Node. */
 function locate(
   root: InputRoot | undefined,
   configured: KubeletFilePaths,
@@ -205,7 +215,7 @@ function locate(
 ): Location {
   const [tree, running] = [root?.files, root?.kubelet.process];
   if (tree !== undefined && running !== undefined) return locateByFlags(tree, configured, running);
-  // A file in the usual place is left over from kubeadm, or has been copied into the drop-ins.
+  // Under k3s or RKE2, ignore a file at the default path: it is left over from kubeadm, or has been copied into the drop-ins.
   const file = configured.file === DEFAULT_FILE ? undefined : configured.file;
   const inDropIns = (dropInDir: string | undefined): KubeletFilePaths => ({
     file,
@@ -253,7 +263,7 @@ function locateByFlags(
     else if (found !== DEFAULT_FILE) notes.push(`${flags.file}: the running kubelet has ${flag} ${path}`);
     return found;
   };
-  // The usual file stands in for one that is not visible, but not for a kubelet that has none.
+  // Fall back to the default file if the kubelet's --config is not visible, but use no file if the kubelet has no --config.
   const file =
     configured.file === DEFAULT_FILE
       ? flags.config && (visible('--config', flags.config) ?? DEFAULT_FILE)
@@ -265,7 +275,10 @@ function locateByFlags(
   };
 }
 
-/** A named file replaces the kubelet's whole configuration. That suits a what-if, but is a surprise with the kubelet's own file. */
+/**
+ * Warns if the command line names the running kubelet's own file. A named file replaces the whole configuration, including flags
+ * and drop-ins, which suits a what-if but is a surprise here.
+ */
 function leftOutWarning(
   files: ConfigurationFiles,
   configured: KubeletFilePaths,
@@ -308,13 +321,17 @@ function exists(tree: FileTree, path: string): boolean {
   return tree.inodeOf(rootRelative(path)) !== undefined;
 }
 
-const parseKubeletConfiguration = rememberingLast(readKubeletConfiguration);
+const parseKubeletConfiguration = memoizeLast(readKubeletConfiguration);
 
-/** `strict` asks whether the kubelet would start; `lenient` whether nodeqos can work with its settings. */
+/**
+ * Parses the inputs. `strict` checks whether the kubelet would start, and `lenient` only whether nodeqos can work with its
+ * settings.
+ */
 export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenient'): KubeletReading {
   const { main, dropIns, version, skipped = [], leftOut } = inputs;
   const reading = parseKubeletConfiguration(main, dropIns, { ...inputs, isLenient: mode === 'lenient' });
   const minor = rulesMinor(version);
+  const asNote = (message: string): KubeletNote => ({ message });
   const unmodelled =
     version === undefined || version.minor === minor
       ? []
@@ -322,6 +339,6 @@ export function readKubeletInputs(inputs: KubeletInputs, mode: 'strict' | 'lenie
   return {
     ...reading,
     warnings: [...(leftOut === undefined ? [] : [leftOut]), ...skipped, ...reading.warnings],
-    notes: [...inputs.notes, ...(reading.notes ?? []), ...unmodelled],
+    notes: [...inputs.notes.map(asNote), ...(reading.notes ?? []), ...unmodelled.map(asNote)],
   };
 }

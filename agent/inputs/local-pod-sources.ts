@@ -4,7 +4,7 @@
 import { EXIT, Failure } from '../exit.ts';
 import type { PodSnapshot } from '../model/pod.ts';
 import { LastGood, type WatchedSource } from '../observe/files/last-good.ts';
-import { type KubeletSighting, listeningKubelet } from '../observe/kubelet/sighting.ts';
+import { type KubeletDetection, listeningKubelet } from '../observe/kubelet/detection.ts';
 import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
@@ -55,7 +55,7 @@ function namedSocket({ kind, socket }: Extract<PodSourceName, { socket: string }
   );
 }
 
-/** The runtime, combined with static pod manifests for what it does not know: requests and priorities. */
+/** The runtime as a pod source. Static pod manifests supply the requests and priorities, which the runtime does not know. */
 async function runtimePods(socket: string, setup: PodSetup, clients: RemoteClients): Promise<PodSource> {
   const { clock } = clients.options;
   const manifests = fileReader({ paths: manifestPaths(setup), read: () => podsInManifests(setup) }, clock);
@@ -79,7 +79,10 @@ function fileReader(source: WatchedSource<PodSnapshot>, clock: Clock): () => Pod
   };
 }
 
-/** The sources that know the pods' requests come first. Only the host itself has a kubelet and a runtime to ask. */
+/**
+ * Builds the source `auto`, with the sources that know the pods' requests first. The kubelet and the runtime are asked only if
+ * the root is this machine.
+ */
 export async function autoSource(
   setup: PodSetup,
   clients: RemoteClients,
@@ -102,7 +105,7 @@ export async function autoSource(
     sources: sources.filter((source) => source !== undefined),
     everyMs: loop.intervalMs,
     deadlineMs: Math.max(kubelet.deadlineMs, runtime.deadlineMs * CALLS_PER_LIST, apiDeadlineMs),
-    patienceMs: pods.maxAgeMs,
+    failoverAfterMs: pods.maxAgeMs,
     clock,
   });
 }
@@ -115,12 +118,12 @@ async function localKubelet(setup: PodSetup, clients: RemoteClients): Promise<Au
   const url = `${isOpen ? 'http' : 'https'}://${LOOPBACK}:${port}`;
   const name = `kubelet:${url}`;
   const remote = await localPodSource({ kind: 'kubelet', url }, setup, clients);
-  const { lookForKubelet = (): KubeletSighting | undefined => root?.kubelet } = setup;
+  const { detectKubelet: detectKubelet = (): KubeletDetection | undefined => root?.kubelet } = setup;
   return {
     name,
     list: async (signal) => {
       if (root === undefined || !(isOpen || hasKubeletCredentials(nodeqos.kubelet))) return undefined;
-      const running = listeningKubelet(root.files) ?? lookForKubelet()?.running;
+      const running = listeningKubelet(root.files) ?? detectKubelet()?.running;
       return running === undefined ? undefined : await remote.list(signal);
     },
   };

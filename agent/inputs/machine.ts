@@ -12,7 +12,7 @@ import { parseCounter } from '#cgroup/tree/parse.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { defined } from '#config/text/defined.ts';
-import { type Misplaced, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
+import { type MisplacedPods, misplacedWarnings } from '../decide/node/misplaced-pods.ts';
 import type { NodeObject } from '../model/node.ts';
 import { type CapturedTexts } from '../observe/captured/captured-inputs.ts';
 import { readNodeFile, readNodeText } from '../observe/manifests/node-object.ts';
@@ -48,12 +48,12 @@ export function machineOf(
   const observed: MachineObservation =
     root === undefined ? { pageSizeBytes: DEFAULT_PAGE_SIZE_BYTES, warnings: [] } : observeMachine(root);
   const { memoryCapacityBytes, ...rest } = observed;
-  const stated = statedCapacityBytes(overrides, nodeObject, captured);
-  const capacity = stated ?? memoryCapacityBytes;
+  const explicitBytes = explicitCapacityBytes(overrides, nodeObject, captured);
+  const capacity = explicitBytes ?? memoryCapacityBytes;
   const nodeHugepagesBytes = nodeObject?.hugepagesCapacityBytes ?? 0n;
   const machine = {
     ...rest,
-    ...(stated === undefined && root !== undefined ? { followsMemTotal: true as const } : {}),
+    ...(explicitBytes === undefined && root !== undefined ? { followsMemTotal: true as const } : {}),
     ...(nodeHugepagesBytes === 0n ? {} : { nodeHugepagesBytes }),
     // A capacity of 0 means unknown.
     ...(capacity === undefined || capacity <= 0n ? {} : { memoryCapacityBytes: capacity }),
@@ -64,8 +64,11 @@ export function machineOf(
   return { ...machine, ...defined({ hugepagesBytes: hugepagesBytesOf(readMeminfo(root?.files), machine) }) };
 }
 
-/** The command line overrides the capture; within each, an explicit capacity overrides a Node. */
-function statedCapacityBytes(
+/**
+ * The capacity that is given explicitly rather than detected. The command line overrides the capture; within each,
+ * `--memory-capacity` overrides a Node.
+ */
+function explicitCapacityBytes(
   overrides: MachineOverrides,
   nodeObject: NodeObject | undefined,
   captured: CapturedTexts | undefined,
@@ -75,12 +78,13 @@ function statedCapacityBytes(
   return given ?? captured?.memoryCapacityBytes ?? nodeObject?.memoryCapacityBytes;
 }
 
-/** k3d gives its kubelet a MemTotal that is 2.4% above the limit. */
+/** How far the kubelet's capacity may be from the container's limit. k3d gives its kubelet a MemTotal that is 2.4% above the limit. */
 const NEAR_LIMIT_PERCENT = 3n;
 
 /**
- * The machine with the capacity that its kubelet sees. In k3d and LXC that kubelet reads the container's limit from an imitated
- * /proc/meminfo, while a pod has the host's. The limit that it has given kubepods shows this.
+ * Corrects the machine's capacity to the one that its kubelet sees. In k3d and LXC, the kubelet reads the container's limit from
+ * an emulated /proc/meminfo, while a pod sees the host's file. The kubelet's capacity is inferred from the memory.max that it
+ * gave kubepods.
  */
 export function withKubeletsCapacity<Observed extends Machine>(
   machine: Observed,
@@ -114,14 +118,14 @@ export function driverOf(
   kubelet: KubeletSettings,
 ): DriverChoice & {
   readonly found: ReturnType<typeof detectDriver>;
-  readonly misplaced: Misplaced | undefined;
+  readonly misplaced: MisplacedPods | undefined;
 } {
   const found = root && detectDriver(root.cgroups, kubelet.cgroupRoot);
   const choice = chooseDriver({
     asked: overrides.cgroupDriver ?? root?.captured?.cgroupDriver,
     found,
     configured: kubelet.cgroupDriver,
-    configuredIsStated: kubelet.cgroupDriverStated,
+    isConfiguredExplicitly: kubelet.isCgroupDriverExplicit,
   });
   const misplaced = misplacedPods(root, kubelet, choice.driver);
   return { ...choice, found, misplaced, warnings: [...choice.warnings, ...misplacedWarnings(misplaced)] };
@@ -131,7 +135,7 @@ function misplacedPods(
   root: InputRoot | undefined,
   kubelet: KubeletSettings,
   driver: CgroupDriver,
-): Misplaced | undefined {
+): MisplacedPods | undefined {
   if (kubelet.hasNoPodCgroups === true) return { cause: 'no-pod-cgroups' };
   if (root === undefined) return undefined;
   const { length } = liveDrivers(root.cgroups, kubelet.cgroupRoot);
@@ -147,7 +151,7 @@ export function smallCapacityWarnings(bytes: bigint | undefined): readonly Warni
   return [warning('capacity-doubtful', message)];
 }
 
-/** A cluster may have Windows nodes. */
+/** Warns about a node that does not run Linux, since a cluster may have Windows nodes. */
 export function systemWarnings(node: NodeObject | undefined): readonly Warning[] {
   if (node?.operatingSystem === undefined || node.operatingSystem === 'linux') return [];
   const message = `node ${node.name} runs ${node.operatingSystem}, which has no cgroups; this answer holds for Linux only`;

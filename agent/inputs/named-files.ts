@@ -13,37 +13,41 @@ import { parseSourceName } from '../observe/pods/source-name.ts';
 import type { ConfigurationFiles, NodeParams } from './params.ts';
 import { hostPath, type InputRoot } from './root.ts';
 
-/** A file, directory or socket that a setting names. Those that nodeqos creates, such as `stateDir`, are not among them. */
+/** A file, directory or socket that a setting names. Paths that nodeqos creates, such as `stateDir`, are not included. */
 interface NamedFile {
   readonly key: string;
-  /** On this machine; undefined if the setting names none, or an option overrides it. */
+  /** The path on this machine; undefined if the setting names none, or an option overrides it. */
   readonly path: string | undefined;
   readonly noun: string;
 }
 
 export interface MissingFile {
-  /** On this machine. */
+  /** The path on this machine. */
   readonly path: string;
   readonly diagnostic: Diagnostic;
 }
 
 /** nodeqos.yaml, and the node that its paths are on. */
-interface Naming {
+interface ConfiguredPaths {
   readonly nodeqos: NodeQosSettings;
   readonly texts: { readonly nodeqos: ConfigurationTexts };
   readonly root: InputRoot | undefined;
 }
 
-/** All that `check` and `doctor` report. */
-export function missingFiles(naming: Naming, params: NodeParams): readonly MissingFile[] {
+/** All named files that are missing, for `check` and `doctor` to report. */
+export function missingFiles(naming: ConfiguredPaths, params: NodeParams): readonly MissingFile[] {
   return [...awaitedFiles(naming, params), ...missingOf(naming, peerFiles(naming, params))];
 }
 
 /**
- * Those that the agent waits for: the kubelet's, and the pod list. Any other stops only what needs it. A path that the `accepted`
- * settings name too is no typo, and is left out.
+ * The missing files that the agent waits for: the kubelet's configuration and the pod source. Any other missing file disables
+ * only the feature that needs it. A path that the `accepted` settings also name cannot be a typo, and is left out.
  */
-export function awaitedFiles(naming: Naming, params: NodeParams, accepted?: Naming): readonly MissingFile[] {
+export function awaitedFiles(
+  naming: ConfiguredPaths,
+  params: NodeParams,
+  accepted?: ConfiguredPaths,
+): readonly MissingFile[] {
   const known = new Set((accepted ? neededFiles(accepted, params) : []).map(({ path }) => path));
   return missingOf(
     naming,
@@ -51,17 +55,23 @@ export function awaitedFiles(naming: Naming, params: NodeParams, accepted?: Nami
   );
 }
 
-function neededFiles(naming: Naming, { files, pods }: NodeParams): readonly NamedFile[] {
+function neededFiles(naming: ConfiguredPaths, { files, pods }: NodeParams): readonly NamedFile[] {
   const ofPods = pods.source === undefined ? podFiles(naming.nodeqos.pods.source, naming.root) : [];
   return [...kubeletFiles(naming, files), ...ofPods];
 }
 
-/** All that a command has to check. Any other file fails when it is read, but the kubelet's would give way to its defaults. */
-export function missingKubeletFiles(naming: Naming, files: ConfigurationFiles): readonly MissingFile[] {
+/**
+ * The missing kubelet files. A command needs to check only these: any other file fails when it is read, but these would silently
+ * be replaced by the kubelet's defaults.
+ */
+export function missingKubeletFiles(
+  naming: ConfiguredPaths,
+  files: ConfigurationFiles,
+): readonly MissingFile[] {
   return missingOf(naming, kubeletFiles(naming, files));
 }
 
-/** A path that this user may not look at is not known to be missing. */
+/** Whether a path is known not to exist. A path that this user may not access does not count as missing. */
 export function isMissing(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) === undefined;
@@ -70,8 +80,8 @@ export function isMissing(path: string): boolean {
   }
 }
 
-function missingOf({ root, texts }: Naming, named: readonly NamedFile[]): readonly MissingFile[] {
-  // A capture has its inputs in other places.
+function missingOf({ root, texts }: ConfiguredPaths, named: readonly NamedFile[]): readonly MissingFile[] {
+  // Skip a capture, which stores its inputs at other paths.
   if (root === undefined || root.capture !== undefined) return [];
   const { main, dropIns } = texts.nodeqos;
   return named.flatMap(({ key, path, noun }) => {
@@ -81,8 +91,8 @@ function missingOf({ root, texts }: Naming, named: readonly NamedFile[]): readon
   });
 }
 
-/** The default file need not exist. */
-function kubeletFiles({ nodeqos, root }: Naming, files: ConfigurationFiles): readonly NamedFile[] {
+/** The kubelet's files that nodeqos.yaml names. The default file is left out, since it need not exist. */
+function kubeletFiles({ nodeqos, root }: ConfiguredPaths, files: ConfigurationFiles): readonly NamedFile[] {
   if (files.areMounted === true) return [];
   const { file, dropInDir } = nodeqos.kubeletConfiguration;
   const isRead = (files.kubelet ?? files.kubeletText) === undefined && file !== PLATFORMS.kubeadm.file;
@@ -94,7 +104,7 @@ function kubeletFiles({ nodeqos, root }: Naming, files: ConfigurationFiles): rea
 
 const KUBELET_CREDENTIALS = ['tokenFile', 'caFile', 'clientCertificateFile', 'clientKeyFile'] as const;
 
-function peerFiles({ nodeqos, root }: Naming, params: NodeParams): readonly NamedFile[] {
+function peerFiles({ nodeqos, root }: ConfiguredPaths, params: NodeParams): readonly NamedFile[] {
   const { stats, kubelet, api, runtime, taints } = nodeqos;
   const summary = params.stats === undefined ? /^summary:(.+)$/s.exec(stats.source)?.[1] : undefined;
   const endpoint = runtime.endpoint && socketPath(runtime.endpoint, (path) => hostPath(root, path));

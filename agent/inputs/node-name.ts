@@ -4,7 +4,7 @@ import { agentDirectory } from '#config/kubelet/rancher.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { nodeNameOf, nodeOfUser } from '../decide/node/node-name.ts';
 import { readInputFile } from '../observe/files/input-file.ts';
-import type { KubeletSighting } from '../observe/kubelet/sighting.ts';
+import type { KubeletDetection } from '../observe/kubelet/detection.ts';
 import { readKubeconfig } from '../peers/api/kubeconfig.ts';
 import type { LoadContext } from './params.ts';
 import { hostPath, type InputRoot, kubeconfigPaths } from './root.ts';
@@ -20,29 +20,38 @@ interface NamedNode {
 /** This node's name in its cluster. */
 export function readNodeName(
   node: NamedNode,
-  certified: () => string | undefined = () => readCertifiedName(node),
+  certified: () => string | undefined = () => readNodeNameFromCertificate(node),
 ): string {
   return nodeNameOf({ named: node.nodeName, env: node.env, certified, hostname: hostname() });
 }
 
-/** The name in the kubelet's certificate. A service with a token of its own finds that through the kubelet's kubeconfig. */
-export function readCertifiedName({
+/**
+ * The node name in the kubelet's client certificate. If nodeqos uses a token, the certificate is found through the kubelet's
+ * kubeconfig.
+ */
+export function readNodeNameFromCertificate({
   root,
   nodeqos,
 }: Pick<NamedNode, 'root' | 'nodeqos'>): string | undefined {
   return (
-    certifiedName(nodeqos.api.kubeconfig, root) ??
-    certifiedName(root && kubeconfigOfKubelet(root.kubelet), root)
+    nodeNameInKubeconfig(nodeqos.api.kubeconfig, root) ??
+    nodeNameInKubeconfig(root && kubeconfigOfKubelet(root.kubelet), root)
   );
 }
 
-function kubeconfigOfKubelet({ process, rancher }: KubeletSighting): string | undefined {
+function kubeconfigOfKubelet({ process, rancher }: KubeletDetection): string | undefined {
   if (process !== undefined) return process.kubeconfig;
   return rancher && `${agentDirectory(rancher)}/kubelet.kubeconfig`;
 }
 
-/** undefined for any mistake: a request that uses this kubeconfig reports it. */
-function certifiedName(kubeconfig: string | undefined, root: InputRoot | undefined): string | undefined {
+/**
+ * The node name in a kubeconfig's client certificate. Returns undefined on any error, which a request that uses the kubeconfig
+ * will report.
+ */
+function nodeNameInKubeconfig(
+  kubeconfig: string | undefined,
+  root: InputRoot | undefined,
+): string | undefined {
   if (kubeconfig === undefined) return undefined;
   try {
     const { client } = readKubeconfig(readInputFile(hostPath(root, kubeconfig)), kubeconfigPaths(root));

@@ -32,17 +32,20 @@ export interface NodeSetup extends PodSetup {
   readonly stats: StatsSource;
   readonly machineWarnings: readonly Warning[];
   readonly driverWarnings: readonly Warning[];
-  /** Set by `withPossibleAmounts`: `kubelet` and `nodeqos` are then the stated settings without the impossible amounts. */
+  /**
+   * Set by `withoutImpossibleAmounts`. `kubelet` and `nodeqos` then hold the configured settings without the amounts that exceed the
+   * node's capacity.
+   */
   readonly amounts?: {
-    readonly stated: BothSettings;
+    readonly configured: BothSettings;
     readonly impossible: readonly ImpossibleAmount[];
   };
 }
 
-/** The answer to OnNodeParams always has a root. */
+/** Marks `root` as defined, which it always is for a node that was loaded from OnNodeParams. */
 export type WithRoot<T> = T & { readonly root: InputRoot };
 
-/** The part of `loadNode` that `run` and `record` share, which watch pods instead of listing them. Throws Failure. */
+/** The part of `loadNode` that is shared with `run` and `record`, which watch pods instead of listing them. Throws Failure. */
 export function loadSetup(
   params: NodeParams,
   root: InputRoot | undefined,
@@ -83,7 +86,10 @@ export function memoryQosSetupOf({ nodeqos, policy }: NodeSetup): MemoryQosSetup
   };
 }
 
-/** What the command or its options leave out of `protect`. What nodeqos.yaml leaves out is a diagnostic with a line. */
+/**
+ * Warns about parts of the profile `protect` that the command or its options turn off. Parts that nodeqos.yaml turns off are
+ * reported elsewhere, with their line.
+ */
 export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
   if (nodeqos.profile !== 'protect') return [];
   const isUnthrottled =
@@ -99,7 +105,10 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
   ];
 }
 
-/** Says when a factor may not be what the node has. `protect` has no factor, so it also says when it takes the kubelet's. */
+/**
+ * Warns if the throttling factor may differ from the node's real one. `protect` has no factor of its own, so this also warns when
+ * it uses the kubelet's.
+ */
 export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
   const { memoryThrottlingFactor: factor } = policy;
   if ((whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor) !== undefined) return [];
@@ -110,8 +119,8 @@ export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: 
         : "memory.high is planned with the memoryThrottlingFactor of 0.9 that /configz shows even if none is set; this kubelet throttles nothing, and the agent on the node does so only if the kubelet's file sets the factor";
     return [warning('throttling-not-known', message)];
   }
-  // `settingWarnings` covers a gate that is stated as false, under either profile.
-  if (nodeqos.profile !== 'protect' || factor === null || kubelet.memoryQosGateStatedFalse) return [];
+  // `settingWarnings` already covers a MemoryQoS gate that is explicitly false, under either profile.
+  if (nodeqos.profile !== 'protect' || factor === null || kubelet.isMemoryQosExplicitlyOff) return [];
   const why = writesMemoryQos(kubelet)
     ? `as the kubelet does; to stop that, ${unthrottleRemedy(kubelet)}`
     : 'because the KubeletConfiguration sets memoryThrottlingFactor, which the kubelet itself ignores with its MemoryQoS gate off; delete it unless you want that';
@@ -126,13 +135,13 @@ export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: 
 const HUGEPAGE_AWARE_SINCE_MINOR = 37;
 
 function hugepageHandling({
-  hugepageGateStatedFalse,
+  isHugepageGateExplicitlyOff: isHugepageGateExplicitlyOff,
   version,
 }: Configuration['kubelet']): Pick<
   NodeSetup['machine'],
   'hugepagesCountAsAvailable' | 'kubeletIgnoresHugepages'
 > {
-  if (hugepageGateStatedFalse === true) return { hugepagesCountAsAvailable: true };
+  if (isHugepageGateExplicitlyOff === true) return { hugepagesCountAsAvailable: true };
   return version !== undefined && version.minor < HUGEPAGE_AWARE_SINCE_MINOR
     ? { kubeletIgnoresHugepages: true }
     : {};

@@ -1,11 +1,11 @@
-// Fetches this node's Node from the API server, for what it shows of the kubelet.
+// Fetches this node's Node object from the API server, because it shows some of the kubelet's settings.
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { PublishedKubelet } from '../model/node.ts';
 import type { PodOrigin } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
-/** Whether the Node can be fetched: a kubeconfig is stated, or the pods come from the API server. */
+/** Whether the Node can be fetched: a kubeconfig is configured, or the pods come from the API server. */
 export function canFetchNode({
   root,
   namedSource,
@@ -15,8 +15,11 @@ export function canFetchNode({
   return (namedSource ?? nodeqos.pods.source) === 'api' || nodeqos.api.kubeconfig !== undefined;
 }
 
-/** Gives the Failure instead of throwing it: nodeqos works without the Node. */
-export async function askPublishedKubelet(
+/**
+ * Fetches the values that the kubelet has published on its Node. Returns a Failure instead of throwing it, since nodeqos works
+ * without the Node.
+ */
+export async function fetchPublishedKubelet(
   clients: Pick<RemoteClients, 'api' | 'nodeName'>,
   signal: AbortSignal,
 ): Promise<PublishedKubelet | Failure> {
@@ -30,7 +33,7 @@ export async function askPublishedKubelet(
   }
 }
 
-/** What is missing without the Node. */
-export function uncheckedText(failure: Failure): string {
+/** The message that the kubelet's configuration is unchecked because the Node could not be fetched. */
+export function nodeUncheckedMessage(failure: Failure): string {
   return `the kubelet's configuration is not checked against its Node: ${failure.message}`;
 }

@@ -7,11 +7,14 @@ import { type WhatIf } from '#config/policy.ts';
 import type { Failure } from '../exit.ts';
 import { type Io } from '../io.ts';
 import type { PublishedKubelet } from '../model/node.ts';
-import type { KubeletFilePaths, KubeletFiles } from '../observe/files/configuration-files.ts';
+import type { KubeletConfigurationTexts, KubeletFilePaths } from '../observe/files/configuration-files.ts';
 import { type RootOptions } from '../observe/node/root.ts';
 import { type StatsSource } from './stats-source.ts';
 
-/** What a command asks about a node, parsed and validated. cli/parse-params.ts builds it; no code below cli/ sees an option. */
+/**
+ * A command's parsed and validated parameters for loading a node. cli/parse-params.ts builds them, so no code below cli/ sees an
+ * option.
+ */
 export interface NodeParams {
   /** undefined when offline: the answer is computed from files alone. */
   readonly location: RootOptions | undefined;
@@ -21,7 +24,7 @@ export interface NodeParams {
   readonly pods: PodSelection;
   /** Overrides `stats.source`. */
   readonly stats: StatsSource | undefined;
-  /** Where to fetch the inputs that no option names; there is no `location` then. */
+  /** The cluster from which to fetch the inputs that no option names. If it is set, `location` is undefined. */
   readonly cluster?: ClusterTarget;
 }
 
@@ -34,7 +37,7 @@ export interface ClusterTarget extends ClusterAccess {
 export interface ClusterAccess {
   readonly kubeconfig: string | undefined;
   readonly context: string | undefined;
-  /** For each request; by default long enough for a login. */
+  /** The timeout of each request. The default is long enough for a login. */
   readonly timeoutMs?: number;
 }
 
@@ -63,29 +66,35 @@ export interface RunParams extends OnNodeParams {
 /** Paths on this machine that replace the node's own configuration files. */
 export interface ConfigurationFiles {
   readonly nodeqos?: string;
-  /** Overrides the `profile` of that file. */
+  /** Overrides `profile` in nodeqos.yaml. */
   readonly profile?: Profile;
-  /** Last drop-ins of that file, which stand for other options. */
+  /** Command-line options in the form of drop-ins for nodeqos.yaml, which are applied last. */
   readonly optionDropIns?: readonly TextFile[];
   readonly kubelet?: string;
   /** A fetched /configz, in place of `kubelet`. */
   readonly kubeletText?: TextFile;
   readonly kubeletDropIns?: string;
-  /** Those two are the node's own, as the DaemonSet mounts them: the kubelet's flags count, and either may be missing. */
+  /**
+   * Whether `kubelet` and `kubeletDropIns` are the node's own files, mounted by the DaemonSet. The kubelet's flags then apply,
+   * and either path may be missing.
+   */
   readonly areMounted?: boolean;
   /** The caller waits for files that nodeqos.yaml names, so a missing one is no reason to fail. */
   readonly areAwaited?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;
-  /** What the API server's Node shows of the kubelet, or why it could not be fetched. Absent if it was not requested. */
+  /** The values that the kubelet has published on its Node, or why the Node could not be fetched. Absent if it was not requested. */
   readonly published?: PublishedKubelet | Failure;
   /** The kubelet's files as a running agent has last read them. */
-  readonly lastKubeletFiles?: Pick<KubeletFiles, 'main' | 'dropIns'> & { readonly paths: KubeletFilePaths };
+  readonly lastKubeletFiles?: Pick<KubeletConfigurationTexts, 'main' | 'dropIns'> & {
+    readonly paths: KubeletFilePaths;
+  };
   /** Takes the place of the kubelet's files and flags, which are then not read. */
-  readonly keptKubelet?: KubeletFiles & KubeletReadOptions & { readonly paths: KubeletFilePaths };
+  readonly keptKubelet?: KubeletConfigurationTexts &
+    KubeletReadOptions & { readonly paths: KubeletFilePaths };
 }
 
-/** Each overrides what is detected, and what a capture was made with. */
+/** Each field overrides the detected value, and the value that a capture was made with. */
 export interface MachineOverrides {
   readonly nodeFile?: string;
   /** A fetched Node, in place of `nodeFile`. */
@@ -107,5 +116,5 @@ export interface PodSelection {
   readonly nodeName: string | undefined;
 }
 
-/** What loading needs from the process. `warn` is called while loading, so a warning is shown even if a later step fails. */
+/** The parts of Io that loading needs. `warn` is called while loading, so a warning is shown even if a later step fails. */
 export type LoadContext = Pick<Io, 'warn' | 'env' | 'signal'> & Partial<Pick<Io, 'err'>>;

@@ -39,11 +39,11 @@ export function podsInManifests({ root, nodeName, kubelet }: PodSetup): PodSnaps
 /** The pods of the named files, else of the configured ones; undefined if there is no source. */
 export function podsInFiles(setup: PodSetup): PodSnapshot | undefined {
   const read = podsNamed(setup) ?? podsConfigured(setup);
-  return read && asOfRelease(read, setup.kubelet.version?.minor);
+  return read && admittedByRelease(read, setup.kubelet.version?.minor);
 }
 
-/** The manifests among the pods follow this release, or the newest. */
-export function asOfRelease(read: PodSnapshot, minor: number | undefined): PodSnapshot {
+/** Applies the admission rules of this Kubernetes release (by default the newest) to the pods that come from manifests. */
+export function admittedByRelease(read: PodSnapshot, minor: number | undefined): PodSnapshot {
   return { ...read, pods: read.pods.map((pod) => asAdmittedByRelease(pod, minor)) };
 }
 

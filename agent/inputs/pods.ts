@@ -4,7 +4,7 @@ import { podsOfNode } from '../decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '../exit.ts';
 import type { NodeObject } from '../model/node.ts';
 import type { Pod, PodSnapshot } from '../model/pod.ts';
-import type { KubeletSighting } from '../observe/kubelet/sighting.ts';
+import type { KubeletDetection } from '../observe/kubelet/detection.ts';
 import { PODS_FILE } from '../observe/node/root.ts';
 import { identitiesInTree } from '../observe/pods/fake-identities.ts';
 import { isRemote, parseSourceName } from '../observe/pods/source-name.ts';
@@ -20,7 +20,7 @@ export interface LoadedPods {
   readonly warnings: readonly Warning[];
 }
 
-/** The caller closes them. */
+/** Creates the clients for the node's peers. The caller must close them. */
 export function createClients(
   { kubelet, nodeqos, root, nodeName, namedSource }: PodSetup,
   env: LoadContext['env'],
@@ -31,7 +31,7 @@ export function createClients(
 }
 
 /** Filters a snapshot to the active pods of this node. Throws Failure 65 for conflicting pods. */
-export function countedPods(
+export function activePodsOfNode(
   setup: PodOrigin & { readonly layout: CgroupLayout },
   read: PodSnapshot,
 ): LoadedPods {
@@ -48,7 +48,7 @@ export interface PodOrigin {
   readonly root: InputRoot | undefined;
   /** The source that the command line names. */
   readonly namedSource: string | undefined;
-  /** Files that are read together with it. */
+  /** Further files that are read together with `namedSource`. */
   readonly moreFiles?: readonly string[];
   /** From the command line, the Node or the capture. */
   readonly nodeName: string | undefined;
@@ -58,9 +58,9 @@ export interface PodOrigin {
 export interface PodSetup extends PodOrigin, Configuration {
   /** Whether a kubelet or the API server should also list finished pods, of which there can be thousands. */
   readonly withFinishedPods?: boolean;
-  /** The running agent's look for the kubelet. A command goes by the look with which it loaded `root`. */
-  readonly lookForKubelet?: () => KubeletSighting;
-  /** Why the request for the Node has just failed. A command does not wait a second time for an API server that hangs. */
+  /** The running agent's function for detecting the kubelet. A command uses the result that was stored in `root` when it was loaded. */
+  readonly detectKubelet?: () => KubeletDetection;
+  /** Set if the request for the Node has just failed, so that a command does not wait a second time for an API server that hangs. */
   readonly nodeFailure?: Failure;
 }
 

@@ -1,4 +1,4 @@
-// Takes the amounts that exceed a node's capacity out of its setup, so that they evict nobody and enter no derived value.
+// Removes configured amounts that exceed the node's capacity, so that they cause no eviction and affect no derived value.
 
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
@@ -12,7 +12,7 @@ import { readNodeCounters } from '../observe/node/node-counters.ts';
 import type { Configuration } from './configuration.ts';
 import type { NodeSetup } from './node-setup.ts';
 
-/** The capacities of the machine. Throws nothing. */
+/** Reads the machine's capacity for each signal. Never throws. */
 export function readCapacities({
   root,
   layout,
@@ -25,24 +25,30 @@ export function readCapacities({
   return withReadings({ bySignal }, signalReadings(readNodeCounters(root, layout, machine).counters));
 }
 
-/** The capacities with those that these readings show. A missing reading changes nothing, and 0 means unknown. */
+/** Updates the known capacities from these readings. A missing reading changes nothing, and 0 means unknown. */
 export function withReadings(known: Capacities, readings: Readings): Capacities {
   const bySignal = new Map(known.bySignal);
   for (const [signal, { capacity }] of readings) if (capacity > 0n) bySignal.set(signal, capacity);
   return { bySignal, limitBytes: readings.get('memory.available')?.limitBytes ?? known.limitBytes };
 }
 
-/** Starts from the settings as they are stated, so an amount returns once the node is large enough for it. */
-export function withPossibleAmounts<Setup extends NodeSetup>(setup: Setup, capacities: Capacities): Setup {
-  const stated = setup.amounts?.stated ?? { kubelet: setup.kubelet, nodeqos: setup.nodeqos };
-  const { impossible, ...settings } = withinCapacity(stated, capacities);
-  return { ...setup, ...settings, amounts: { stated, impossible } };
+/**
+ * Removes the amounts that exceed the capacities. It always starts from the configured settings, so an amount returns once the
+ * node is large enough for it.
+ */
+export function withoutImpossibleAmounts<Setup extends NodeSetup>(
+  setup: Setup,
+  capacities: Capacities,
+): Setup {
+  const configured = setup.amounts?.configured ?? { kubelet: setup.kubelet, nodeqos: setup.nodeqos };
+  const { impossible, ...settings } = withinCapacity(configured, capacities);
+  return { ...setup, ...settings, amounts: { configured, impossible } };
 }
 
-/** For a setting that no file states. */
+/** The file names to show for a setting that is not set in any file. */
 const UNNAMED = { kubelet: 'KubeletConfiguration', nodeqos: 'nodeqos.yaml' } as const;
 
-/** The problem at the file, drop-in or flag that states its setting. */
+/** Locates a problem at the file, drop-in or flag that configures its setting. */
 export function locatedProblem(
   problem: SettingProblem,
   { kubelet, nodeqos }: Configuration['texts'],

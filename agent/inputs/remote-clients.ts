@@ -12,9 +12,8 @@ import type { Clock } from '../ports.ts';
 import { readNodeName } from './node-name.ts';
 import { hostPath, type InputRoot, kubeconfigPaths } from './root.ts';
 
-/** What the clients are created from. */
 export interface RemoteClientOptions {
-  /** Only the runtime's socket depends on it. */
+  /** Used only to find the runtime's socket. */
   readonly kubelet?: Pick<KubeletSettings, 'containerRuntimeEndpoint'>;
   readonly nodeqos: Pick<NodeQosSettings, 'kubelet' | 'api' | 'runtime'>;
   readonly root: InputRoot | undefined;
@@ -53,7 +52,7 @@ export class RemoteClients {
   /** Throws Failure 64 for an invalid URL. */
   async kubelet(url: string): Promise<KubeletClient> {
     const { kubeletClient } = await import('../peers/kubelet/kubelet-client.ts');
-    const { kubeletFiles } = await import('../peers/kubelet/credentials.ts');
+    const { kubeletCredentialFiles: kubeletFiles } = await import('../peers/kubelet/credentials.ts');
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
     const { nodeqos, root, clock } = this.options;
@@ -69,7 +68,7 @@ export class RemoteClients {
     return client;
   }
 
-  /** Rejects with Failure where credentials are missing or malformed; then the next call tries again. */
+  /** Rejects with Failure if the credentials are missing or malformed. The next call then tries again. */
   async api(): Promise<ApiClient> {
     const { nodeqos, root, env, clock } = this.options;
     const serviceAccountDirectory = hostPath(root, SERVICE_ACCOUNT_FOLDER);
@@ -134,7 +133,7 @@ export class RemoteClients {
     for (const kubelet of this.#kubelets.values()) kubelet.close();
   }
 
-  /** The files that nodeqos.yaml names are inside the root. */
+  /** Converts these paths from nodeqos.yaml, which are inside the root, to paths on this machine. */
   #withHostPaths<Access extends object, Key extends keyof Access>(
     access: Access,
     keys: readonly Key[],

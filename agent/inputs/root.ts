@@ -2,20 +2,20 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { rootRelative } from '#cgroup/tree/file-tree.ts';
 import { type CapturedTexts, capturedTexts } from '../observe/captured/captured-inputs.ts';
-import { type KubeletSighting, lookForKubelet } from '../observe/kubelet/sighting.ts';
+import { detectKubelet, type KubeletDetection } from '../observe/kubelet/detection.ts';
 import { type NodeRoot, openRoot, type RootOptions } from '../observe/node/root.ts';
 
 /** A root with its kubelet, and the inputs that were captured along with it. */
 export interface InputRoot extends NodeRoot {
   /** undefined unless the root is a capture. */
   readonly captured: CapturedTexts | undefined;
-  readonly kubelet: KubeletSighting;
+  readonly kubelet: KubeletDetection;
 }
 
 /** Opens this machine, a directory or an archive. Throws Failure 65, 66 and 77. */
 export async function loadRoot(location: RootOptions): Promise<InputRoot> {
   const root = await openRoot(location);
-  return { ...root, captured: capturedTexts(root), kubelet: lookForKubelet(root.files) };
+  return { ...root, captured: capturedTexts(root), kubelet: detectKubelet(root.files) };
 }
 
 /** Paths in a node's configuration are inside its root; this returns the path on this machine. */
@@ -24,8 +24,8 @@ export function hostPath(root: Pick<NodeRoot, 'files'> | undefined, path: string
 }
 
 /**
- * Maps the absolute paths in a kubeconfig that lies in this root to paths on this machine. One that spells out the root's own
- * directory stays in it, unless the root has such a file too.
+ * Maps the absolute paths in a kubeconfig inside this root to paths on this machine. A path that already starts with the root's
+ * directory is not prefixed again, unless the prefixed path exists.
  */
 export function kubeconfigPaths(root: Pick<NodeRoot, 'files'> | undefined): (path: string) => string {
   return (path) => {

@@ -10,7 +10,7 @@ export type StatsSource =
   | { readonly kind: 'summary'; readonly path: string }
   | { readonly kind: 'kubelet'; readonly url: string };
 
-/** What the configured source is resolved from. */
+/** The inputs from which the configured stats source is resolved. */
 export interface StatsOrigin {
   readonly root: Pick<NodeRoot, 'files' | 'capture'> | undefined;
   readonly nodeqos: Pick<NodeQosSettings, 'stats'>;
@@ -27,7 +27,10 @@ export function statsSource(named: StatsSource | undefined, { root, nodeqos }: S
   return source.kind === 'summary' ? { kind: 'summary', path: hostPath(root, source.path) } : source;
 }
 
-/** `--stats` as a drop-in, so that the agent's settings are checked against the source in force, and take their defaults from it. */
+/**
+ * Turns `--stats` into a drop-in, so that the agent's settings are validated against the effective source, and take their
+ * defaults from it.
+ */
 export function statsOption(named: StatsSource): TextFile {
   const source =
     named.kind === 'cgroup'
@@ -41,7 +44,7 @@ export function parseStatsSource(text: string, from: '--stats' | 'stats.source')
   const [, kind, rest = ''] = /^(summary|kubelet):(.+)$/s.exec(text) ?? [];
   if (kind === 'summary') return { kind, path: rest };
   if (kind === 'kubelet') return { kind, url: rest };
-  // A bare word is more likely a misspelt source than a file.
+  // Accept a plain path only if it has a dot or a slash: a bare word is more likely a misspelt source than a file.
   if (from === '--stats' && /^[^:]*[./][^:]*$/.test(text)) return { kind: 'summary', path: text };
   throw new Failure(
     EXIT.usage,

@@ -2,7 +2,7 @@ import { formatDiagnostic, type TextFile } from '#config/diagnostic.ts';
 import type { Capacities } from '#config/eviction/capacity.ts';
 import { readDocuments } from '#config/text/document.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
-import { type ExpectedNode, foreignStatistics } from '../decide/node/node-name.ts';
+import { type ExpectedNode, wrongNodeStatisticsError } from '../decide/node/node-name.ts';
 import { EXIT, Failure } from '../exit.ts';
 import { readSummary, type SummaryStatistics } from '../observe/summary/summary.ts';
 import { type CachedSummary, type SummaryCache, summaryCache } from '../peers/kubelet/kubelet-summary.ts';
@@ -46,7 +46,7 @@ export async function watchedSummary(
 /** Parses a /stats/summary. Throws Failure 65, naming the file, if it is malformed or from another node. */
 export function readSummaryText(input: TextFile, of: ExpectedNode): SummaryStatistics {
   const summary = readSummary(documentIn(input), of.pods);
-  const problem = summary.ok ? foreignStatistics(summary.value.nodeName, of) : summary.message;
+  const problem = summary.ok ? wrongNodeStatisticsError(summary.value.nodeName, of) : summary.message;
   if (summary.ok && problem === undefined) return summary.value;
   throw new Failure(EXIT.badData, `${input.file}: ${problem}`);
 }

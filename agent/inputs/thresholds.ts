@@ -1,4 +1,5 @@
-// The thresholds in force on a node. Under the profile protect they depend on the node, which is read for them here.
+// Computes a node's effective eviction thresholds. Under the profile protect they depend on facts about the node, which are read
+// here.
 
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
@@ -14,19 +15,19 @@ import type { Machine } from '../observe/node/machine.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import { readHiddenMemory } from '../observe/node/own-memory.ts';
 import type { Configuration } from './configuration.ts';
-import { type KubeletSignSources, kubeletOf } from './kubelet-signs.ts';
+import { type KubeletEvidenceSources, kubeletEvidenceOf } from './kubelet-evidence.ts';
 
 /** The part of a NodeSetup that the facts are read from. */
-export interface FactSources extends KubeletSignSources {
+export interface FactSources extends KubeletEvidenceSources {
   readonly layout: CgroupLayout;
   readonly machine: Machine;
 }
 
-/** Reads what derived thresholds depend on. Throws nothing. */
+/** Reads the facts that derived thresholds depend on. Never throws. */
 export function readNodeFacts(node: FactSources): NodeFacts {
   const { root, layout, machine } = node;
   const known = {
-    hasKubelet: kubeletOf(node) !== undefined,
+    hasKubelet: kubeletEvidenceOf(node) !== undefined,
     ...defined({ capacityBytes: machine.memoryCapacityBytes }),
   };
   if (root === undefined) return known;
@@ -38,12 +39,12 @@ export function readNodeFacts(node: FactSources): NodeFacts {
 
 type ConfiguredNode = FactSources & Pick<Configuration, 'kubelet' | 'nodeqos'>;
 
-/** The thresholds that the agent has on this node. `readings` tell the capacity where only a summary has it. */
+/** The agent's thresholds on this node. `readings` supply any capacity that is known only from a summary. */
 export function thresholdsOf(node: ConfiguredNode, readings: Readings): readonly Threshold[] {
   return evictionThresholds(node.kubelet, node.nodeqos, factsFor(node, readings));
 }
 
-/** The same for the whole policy. */
+/** Like `thresholdsOf`, but returns the whole eviction policy. */
 export function policyOf(node: ConfiguredNode, readings: Readings, compat: Compatibility): EvictionPolicy {
   return evictionPolicy(node.kubelet, node.nodeqos, compat, factsFor(node, readings));
 }

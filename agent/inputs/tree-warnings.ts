@@ -1,4 +1,4 @@
-// What is amiss in a tree of plain files, which no kernel keeps complete and consistent.
+// Finds problems in a cgroup tree made of plain files, where no kernel keeps the files complete and consistent.
 
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -14,10 +14,10 @@ import { podCgroups } from '../observe/pods/pods-in-tree.ts';
 import { loadConfiguration } from './configuration.ts';
 import { loadSetup, type NodeSetup } from './node-setup.ts';
 import type { LoadContext, NodeParams } from './params.ts';
-import { countedPods } from './pods.ts';
+import { activePodsOfNode } from './pods.ts';
 import type { InputRoot } from './root.ts';
 
-/** `requireCgroup2`, but the Failure of a tree that was made by hand lists all its problems, so that the next try works. */
+/** Like `requireCgroup2`, but for a hand-made tree the Failure lists all problems, so that they can be fixed in one go. */
 export async function requireTree(root: InputRoot, params: NodeParams, context: LoadContext): Promise<void> {
   const problem = cgroup2Problem(root);
   if (problem === undefined) return;
@@ -27,7 +27,10 @@ export async function requireTree(root: InputRoot, params: NodeParams, context: 
   throw problems.length === 0 ? problem : new Failure(problem.status, incompleteText(root), problems);
 }
 
-/** As far as the other inputs can be read. A mistake in them is only a warning here, since the tree decides the exit status. */
+/**
+ * The layout and pods that the tree should have, as far as the other inputs can be read. An error in those inputs is only a
+ * warning here, since the tree's problem decides the exit status.
+ */
 async function expectedCgroups(
   root: InputRoot,
   params: NodeParams,
@@ -37,10 +40,10 @@ async function expectedCgroups(
   try {
     const setup = loadSetup(params, root, (node) => loadConfiguration(params.files, root, context, node));
     const listed = podsInFiles(setup);
-    return { layout: setup.layout, pods: listed && countedPods(setup, listed).pods };
+    return { layout: setup.layout, pods: listed && activePodsOfNode(setup, listed).pods };
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    // That status is for a remote pod source, which is no mistake.
+    // A usage error here only means that the pod source is remote, so it needs no warning.
     if (error.status !== EXIT.usage) context.warn(error.message);
     return { layout: cgroupLayout('cgroupfs', '/') };
   }
@@ -50,7 +53,7 @@ function incompleteText({ name }: InputRoot): string {
   return `${name}: this tree needs the changes above; ${TREE_RECIPE}`;
 }
 
-/** None on a real node or a capture. */
+/** Warnings about an incomplete or inconsistent tree of plain files. A real node or a capture gets none. */
 export function treeWarnings(
   { root, layout, stats }: NodeSetup,
   pods: readonly Pod[] | undefined,
@@ -68,7 +71,7 @@ export function treeWarnings(
   const unsummed = `the pods use ${humanBytes(podsBytes)}, but ${layout.kubepods} only ${humanBytes(totalBytes)}, and no kernel adds up their usage here; for a shortage, run nodeqos fake-tree --grow POD, or also raise anon in the root's memory.stat`;
   return [
     ...lines.map((line) => warning('tree-incomplete', line)),
-    // A tenth allows for files that are being rewritten, and a few Mi hide no shortage.
+    // Tolerate a tenth, for files that are being rewritten, plus a few Mi, which are too little to hide a shortage.
     ...(podsBytes - totalBytes > totalBytes / 10n + NOISE_BYTES
       ? [warning('tree-inconsistent', unsummed)]
       : []),

@@ -8,7 +8,7 @@ import { hasRunningPods } from '../observe/pods/pods-in-tree.ts';
 import type { PodCache } from '../ports.ts';
 import type { NodeSetup } from './node-setup.ts';
 import { remotePodSource } from './pod-source.ts';
-import { countedPods, type LoadedPods, podPaths } from './pods.ts';
+import { activePodsOfNode, type LoadedPods, podPaths } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
 
 /** The pods of a node, kept up to date for `run` and `record`. */
@@ -40,7 +40,7 @@ export async function watchedPods(
   let logged = new Set<string>();
   let last: LoadedPods | undefined;
   const count = (read: PodSnapshot): readonly Pod[] => {
-    last = countedPods(setup, read);
+    last = activePodsOfNode(setup, read);
     if (setup.policy.overrides !== undefined) {
       const messages = annotationWarnings(last.pods, setup.policy).map(({ message }) => message);
       for (const message of messages) if (!logged.has(message)) warn?.(message);
@@ -74,12 +74,15 @@ export async function watchedPods(
   return { list: ownPods(inFiles, setup), warnings, first, isRemote: false, stop: () => undefined };
 }
 
-/** A list without pods hints at a wrong node name only while pods run here. */
+/**
+ * Whether this is the warning about an empty pod list on a node where no pod runs. Only running pods would suggest a wrong node
+ * name.
+ */
 function isIdleNode({ code }: Warning, { root, layout }: NodeSetup): boolean {
   return code === 'no-pods-of-node' && root !== undefined && !hasRunningPods({ tree: root.cgroups, layout });
 }
 
-/** Without a root, another node's pod list cannot be detected. */
+/** Adds a check that the list is not another node's. That check needs the cgroup tree, so it is skipped without a root. */
 function ownPods(list: PodCache, { root, layout }: NodeSetup): PodCache {
   return root === undefined ? list : new NodeCheckedPodCache(list, { tree: root.cgroups, layout });
 }

@@ -12,7 +12,7 @@ import type { NodeRoot } from '../observe/node/root.ts';
 import type { TaintReading } from '../ports.ts';
 import { hostPath } from './root.ts';
 
-/** Where this node's taints are to be found. */
+/** The node whose taints are read. */
 interface ThisNode {
   readonly root: NodeRoot;
   /** undefined if unknown. */
@@ -52,7 +52,7 @@ export class WatchedTaints {
     this.#last = new LastGood({ paths: this.paths, read });
   }
 
-  /** The current taints; unknown while the file holds another node. File errors are returned, not thrown. */
+  /** The current taints, which are unknown while the file describes another node. File errors are returned, not thrown. */
   read(nowMs: number): TaintReading {
     const { value, ...status } = this.#last.read(nowMs);
     this.#known = value;
@@ -66,8 +66,8 @@ export class WatchedTaints {
   }
 
   /**
-   * The first read. Throws Failure 65, 66 and 77 for an invalid, missing or unreadable Node file: later the last valid one
-   * is kept, but at startup this is an error.
+   * The first read. Throws Failure 65, 66 and 77 for an invalid, missing or unreadable Node file. Later reads keep the last valid
+   * taints instead.
    */
   first(nowMs: number): void {
     this.read(nowMs);
@@ -75,7 +75,7 @@ export class WatchedTaints {
     if (failure !== undefined) throw failure;
   }
 
-  /** Why the Node that was read last is not this one. */
+  /** A Failure if the Node that was read last is not this node. */
   get #foreign(): Failure | undefined {
     const node = this.#known?.node;
     if (node === undefined || this.#nodeName === undefined || node.name === this.#nodeName) return undefined;
@@ -85,7 +85,7 @@ export class WatchedTaints {
     );
   }
 
-  /** Warns about taints that both sources state. */
+  /** Warns about taints that are in both the Node file and `taints.extra`. */
   warnings(): readonly Warning[] {
     const { node, replaced = [] } = this.#known ?? {};
     if (node === undefined || replaced.length === 0) return [];

@@ -1,6 +1,6 @@
 import type {
-  LadderEvent,
-  LadderOutcome,
+  PreEvictionReclaimEvent,
+  PreEvictionReclaimOutcome,
   ReclaimEvent,
   StallKind,
   StuckAction,
@@ -14,7 +14,7 @@ interface Line {
   readonly isFailure?: boolean;
 }
 
-const GIVEN_UP: Readonly<Record<Exclude<LadderOutcome, 'cleared' | 'dry-run'>, string>> = {
+const GIVEN_UP: Readonly<Record<Exclude<PreEvictionReclaimOutcome, 'cleared' | 'dry-run'>, string>> = {
   insufficient: 'too little can be reclaimed',
   urgent: 'there is no time for it',
   'max-bytes': 'it would exceed reclaim.maxBytes in this minute',
@@ -47,7 +47,14 @@ export function reclaimLine({ step, pod, requestedBytes, freedBytes, outcome, er
   return { level: 'info', text: `reclaimed ${freed} ${from}, ${requested} requested` };
 }
 
-export function ladderLine({ outcome, signal, pod, requestedBytes, gainedBytes, tookMs }: LadderEvent): Line {
+export function preEvictionReclaimLine({
+  outcome,
+  signal,
+  pod,
+  requestedBytes,
+  gainedBytes,
+  tookMs,
+}: PreEvictionReclaimEvent): Line {
   if (outcome === 'dry-run')
     return {
       level: 'notice',

@@ -1,16 +1,16 @@
-import { atRest } from '#config/eviction/derived.ts';
+import { idleThreshold } from '#config/eviction/derived.ts';
 import { least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type Threshold } from '#config/signal.ts';
 import { availableForThresholds, bytesLeftBeforeOom } from '../decide/signals/own-pages.ts';
 import type { Readings, SignalReading } from '../model/node.ts';
 
-/** Never handed out, whatever the thresholds are: the kubelet's default for memory.available. */
+/** Memory that never counts as headroom, whatever the thresholds are. It is the kubelet's default for memory.available. */
 const RESERVE_BYTES = 100n * MIB;
 
 /**
- * What pods can take before nodeqos or the kubelet beside it would evict for memory, each by its own number. Without a
- * reading of memory.available there is none.
+ * How much more memory pods can use before nodeqos or the kubelet would evict, each by its own measure of available memory.
+ * Returns 0 if memory.available could not be read.
  */
 export function headroomBytes(
   readings: Readings,
@@ -18,12 +18,17 @@ export function headroomBytes(
 ): bigint {
   const reading = readings.get('memory.available');
   if (reading === undefined) return 0n;
-  // The kubelet's number ignores the limit of a node that is a container.
+  // If the node is a container, also stay under its limit, which the kubelet's memory.available ignores.
   const underLimitBytes =
     reading.limitBytes === undefined || reading.isHonest === true ? undefined : reading.honestBytes;
-  // A hard threshold is only confirmed once the reserve is spent too.
+  // Hard thresholds use `bytesLeftBeforeOom`, since they only lead to an eviction once the reading's `reserveBytes` is used up
+  // too.
   const ofType = (type: Threshold['type'], amount: (reading: SignalReading) => bigint): readonly bigint[] =>
-    marginsBytes(thresholds.own.filter((threshold) => threshold.type === type).map(atRest), readings, amount);
+    marginsBytes(
+      thresholds.own.filter((threshold) => threshold.type === type).map(idleThreshold),
+      readings,
+      amount,
+    );
   return least(
     bytesLeftBeforeOom(reading) - RESERVE_BYTES,
     ...(underLimitBytes === undefined ? [] : [underLimitBytes - RESERVE_BYTES]),
@@ -37,7 +42,10 @@ export function isForMemory({ signal }: Threshold): boolean {
   return conditionOf(signal) === 'MemoryPressure';
 }
 
-/** For each observed memory threshold, how far its signal is above it and its minimum reclaim; negative if below. */
+/**
+ * For each memory threshold with a reading, how far the signal is above the threshold plus its minimum reclaim; negative if
+ * below.
+ */
 export function marginsBytes(
   thresholds: readonly Threshold[],
   readings: Readings,

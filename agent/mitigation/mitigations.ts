@@ -2,32 +2,37 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { formatLimit } from '#cgroup/tree/memory-files.ts';
 import {
-  hasLadder,
+  hasPreEvictionReclaim,
   type MitigationSettings,
   type StuckSettings,
 } from '#config/nodeqos/mitigation-settings.ts';
 import type { Threshold } from '#config/signal.ts';
-import { type Candidate, candidateOf } from '../decide/eviction/ranking/candidate.ts';
+import { candidateOf, type RankedCandidate } from '../decide/eviction/ranking/candidate.ts';
 import type { EvictionPolicy } from '../decide/eviction/state/policy.ts';
 import type { EvictionState } from '../decide/eviction/state/state.ts';
 import { type SkipReason, withheldFor } from '../decide/eviction/verdict/reasons.ts';
 import { verdict } from '../decide/eviction/verdict/verdict.ts';
 import { residentOnly } from '../decide/signals/accounting.ts';
-import { type Sample, withSample } from '../decide/signals/memory-trend.ts';
+import { type MemoryTrendSample, withSample } from '../decide/signals/memory-trend.ts';
 import type { AgentMode } from '../model/agent-event.ts';
-import { type EvictionDecision, isEarly, type PressureOrder, type Withheld } from '../model/eviction.ts';
+import {
+  type EvictionDecision,
+  isEarly,
+  type PressureOrder,
+  type WithheldEviction,
+} from '../model/eviction.ts';
 import type { MemoryTotals } from '../model/node.ts';
 import type { Observation } from '../model/observation.ts';
 import type { NodeReader } from '../ports.ts';
-import { growthBytesPerMs } from './ladder.rules.ts';
-import { Ladder, type LadderPorts } from './ladder.ts';
 import { headroomBytes, isForMemory } from './margins.rules.ts';
+import { growthBytesPerMs } from './pre-eviction-reclaim.rules.ts';
+import { PreEvictionReclaim, type PreEvictionReclaimPorts } from './pre-eviction-reclaim.ts';
 import { Relief } from './relief.ts';
 import { TemporaryLimits } from './temporary-limits.ts';
 
-/** What is `enforce` in these settings is done, if the agent's mode is too. */
+/** The mitigation settings in effect. A mitigation set to `enforce` only acts if the agent is in enforce mode too. */
 export interface MitigationRules extends MitigationSettings {
-  /** Those of a kubelet that evicts on this node too. */
+  /** The thresholds of a kubelet that also evicts on this node. */
   readonly kubeletThresholds: readonly Threshold[];
   readonly mode: AgentMode;
   /** Whether nodeqos' memory.high is lifted when the agent stops enforcing. */
@@ -47,19 +52,19 @@ interface EvictingTick {
 
 type ReclaimingTick = EvictingTick & Pick<MemoryTotals, 'memAvailableBytes'>;
 
-/** What is tried short of an eviction: the reclaim ladder and the stuck detector, as the eviction step calls them. */
+/** The eviction step's entry point to the alternatives to an eviction: reclaim before eviction, and relief of stalled containers. */
 export class Mitigations {
-  readonly #ports: LadderPorts;
-  readonly #ladder: Ladder;
+  readonly #ports: PreEvictionReclaimPorts;
+  readonly #preEvictionReclaim: PreEvictionReclaim;
   readonly relief: Relief;
   #settings: MitigationRules;
-  #growth: readonly Sample[] = [];
+  #growth: readonly MemoryTrendSample[] = [];
   /** Whether `stop` is still lifting throttles. */
   isLifting = false;
 
-  constructor(ports: Omit<LadderPorts, 'temporary'>, settings: MitigationRules) {
+  constructor(ports: Omit<PreEvictionReclaimPorts, 'temporary'>, settings: MitigationRules) {
     this.#ports = { ...ports, temporary: new TemporaryLimits(ports) };
-    this.#ladder = new Ladder(this.#ports);
+    this.#preEvictionReclaim = new PreEvictionReclaim(this.#ports);
     this.relief = new Relief(this.#ports, stuckInForce(settings));
     this.#settings = settings;
   }
@@ -69,7 +74,7 @@ export class Mitigations {
     const before = this.#settings;
     this.#settings = settings;
     if (isDeepStrictEqual(settings, before)) return;
-    this.#ladder.cancel();
+    this.#preEvictionReclaim.cancel();
     this.relief.use(stuckInForce(settings));
     if (!before.liftsThrottles) return;
     const { temporary } = this.#ports;
@@ -78,25 +83,25 @@ export class Mitigations {
       temporary.liftAll('Memory QoS is turned off');
   }
 
-  /** Before a tick's decision: restores what is owed, and samples the node's growth. */
+  /** Call before a tick's decision. Retries pending restores of memory.high, and samples the node's unreclaimable memory. */
   beginTick(atMs: number, { unreclaimableBytes: bytes }: MemoryTotals): void {
     this.#ports.temporary.tick(atMs);
     this.#growth = bytes === undefined ? [] : withSample(this.#growth, { atMs, bytes });
   }
 
-  /** For dry-run: what enforce mode would write in place of this entry. */
+  /** For dry-run: the higher memory.high that enforce mode would write in place of this entry, if any. */
   wouldStartRelieved(entry: PlanEntry): Pick<PlanEntry, 'desired' | 'reason'> | undefined {
     const limit =
       this.#settings.stuckContainers.mode === 'enforce' ? this.relief.inPlaceOf(entry) : undefined;
     return limit && { desired: formatLimit(limit.to), reason: limit.reason };
   }
 
-  /** In place of an eviction: why it has to wait for the ladder, or undefined if it goes ahead. */
+  /** Tries reclaim before an eviction. Returns the reason why the eviction has to wait, or undefined if it goes ahead. */
   reclaimFirst(
     { pod, trigger, evidence, roomFor }: PressureOrder,
     tick: EvictingTick,
   ): SkipReason | undefined {
-    // A pod that is evicted early leaks too fast for the ladder.
+    // An early eviction does not wait, since that pod leaks too fast for reclaim to help.
     if (trigger.kind !== 'threshold' || isEarly(trigger)) return undefined;
     return this.#round(
       trigger.threshold,
@@ -105,8 +110,11 @@ export class Mitigations {
     );
   }
 
-  /** The decision's reasons for not evicting. Where page cache is one, the ladder may take it, which ends the pressure. */
-  reclaimInstead(tick: ReclaimingTick): readonly Withheld[] {
+  /**
+   * Returns the decision's reasons for not evicting. Where the reason is that page cache causes the pressure, this tries to
+   * reclaim that cache, and returns `reclaiming` as the reason meanwhile.
+   */
+  reclaimInstead(tick: ReclaimingTick): readonly WithheldEviction[] {
     const { decision, observation } = tick;
     return decision.withheld.map((one) => {
       if (one.reason !== 'page-cache' || observation.stopFile !== undefined) return one;
@@ -119,10 +127,11 @@ export class Mitigations {
   #round(
     threshold: Threshold,
     tick: ReclaimingTick,
-    chosen?: Pick<Candidate, 'pod' | 'roomFor'>,
+    chosen?: Pick<RankedCandidate, 'pod' | 'roomFor'>,
   ): SkipReason | undefined {
     const { reclaim } = this.#settings;
-    if (!isForMemory(threshold) || !hasLadder(reclaim) || this.#ladder.isSpent) return undefined;
+    if (!isForMemory(threshold) || !hasPreEvictionReclaim(reclaim) || this.#preEvictionReclaim.hasGivenUp)
+      return undefined;
     const { signal } = threshold;
     const { usage = new Map(), readings } = tick.observation;
     const { queue, next, rules } = verdict(signal, threshold, tick);
@@ -140,14 +149,16 @@ export class Mitigations {
       victim,
       makesRoom: roomFor !== undefined,
     };
-    return this.#ladder.round(node, signal, reclaim, tick.reader) ? { kind: 'reclaiming' } : undefined;
+    return this.#preEvictionReclaim.round(node, signal, reclaim, tick.reader)
+      ? { kind: 'reclaiming' }
+      : undefined;
   }
 
-  /** After a tick's eviction has started, if it has one. */
+  /** Call on every tick, after any eviction has started. Ends a finished reclaim attempt, and gives relief the node's headroom. */
   review(decision: EvictionDecision, observation: Observation, policy: EvictionPolicy): void {
     const { reclaim, kubeletThresholds } = this.#settings;
     const { atMs, pods, readings } = observation;
-    this.#ladder.review(decision, readings, reclaim);
+    this.#preEvictionReclaim.review(decision, readings, reclaim);
     this.relief.tick(
       atMs,
       pods,
@@ -155,9 +166,11 @@ export class Mitigations {
     );
   }
 
-  /** Restores what the ladder has lowered, lifts the throttles if that is the rule, and resolves when all is written. */
+  /**
+   * Restores any memory.high that reclaim has lowered, lifts the throttles if the settings call for it, and waits for all writes.
+   */
   async stop(): Promise<void> {
-    this.#ladder.cancel();
+    this.#preEvictionReclaim.cancel();
     this.relief.halt();
     const { temporary, queue } = this.#ports;
     temporary.retryRestores();

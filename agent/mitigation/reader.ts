@@ -3,7 +3,8 @@ import { neededBytes } from '#cgroup/memory-qos/stall.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter, parsePressure, workingSetInText } from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { flatKeyedValue, parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import { processCgroup } from '#cgroup/tree/placement.ts';
 import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../decide/pods/pod.ts';
@@ -14,12 +15,12 @@ import type { ThrottleSample } from './relief.rules.ts';
 /** A cgroup that may have a memory.high. */
 export type Throttleable = Pick<ThrottleSample, 'owner' | 'cgroup'>;
 
-/** What the ladder and the stuck detector read beyond a tick's signals. Unknown values are undefined; nothing throws. */
+/** Reads the cgroup files that reclaim and relief need beyond a tick's signals. Unknown values are undefined; nothing throws. */
 export class MitigationReader {
   readonly #cgroups: FileTree;
   readonly #layout: () => CgroupLayout;
   readonly #hasLocalEvents: boolean;
-  /** The `high` counts when they were last read: of kubepods with all below it, and of single cgroups. */
+  /** The last `high` event counts that were read: the total for kubepods and its descendants, and the count of each cgroup. */
   #total: bigint | undefined = 0n;
   #counts = new Map<string, bigint | undefined>();
 
@@ -60,7 +61,10 @@ export class MitigationReader {
     });
   }
 
-  /** Samples the `watched` cgroups, and those of `all` that were throttled since the last call. While there are none, it reads one file. */
+  /**
+   * Samples the `watched` cgroups, and those of `all` that were throttled since the last call. While no cgroup is watched or
+   * throttled, it reads only the memory.events of kubepods, unless the mount has memory_localevents.
+   */
   throttled(all: () => readonly Throttleable[], watched: readonly Throttleable[]): readonly ThrottleSample[] {
     const total = this.#highEvents(this.#layout().kubepods, 'memory.events');
     const isAnyThrottled = total !== this.#total || this.#hasLocalEvents;
@@ -78,16 +82,16 @@ export class MitigationReader {
   }
 
   sample({ owner, cgroup }: Throttleable, isThrottled = false): ThrottleSample | undefined {
-    const stat = this.#text(cgroup, 'memory.stat');
+    const stat = readMemoryStat(this.#cgroups, cgroup);
     const currentBytes = this.currentBytes(cgroup);
     const values = {
       inode: this.#cgroups.inodeOf(cgroup),
       high: this.limit(cgroup, 'memory.high'),
       max: this.limit(cgroup, 'memory.max'),
       currentBytes,
-      workingSetBytes: workingSetInText(currentBytes, stat),
+      workingSetBytes: stat.workingSetBytes(currentBytes),
       neededBytes: neededBytes(currentBytes, stat),
-      reclaimedPages: flatKeyedValue(stat, 'pgsteal'),
+      reclaimedPages: stat.reclaimedPages,
     };
     if (!isComplete(values)) return undefined;
     return {
@@ -96,7 +100,7 @@ export class MitigationReader {
       isThrottled,
       ...values,
       max: this.#lowestMax(cgroup, values.max),
-      refaultedPages: REFAULT_KEYS.reduce((sum, key) => sum + (flatKeyedValue(stat, key) ?? 0n), 0n),
+      refaultedPages: (stat.fileRefaultPages ?? 0n) + (stat.anonRefaultPages ?? 0n),
       stalledUs: parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs,
     };
   }
@@ -114,14 +118,11 @@ export class MitigationReader {
     return flatKeyedValue(this.#text(cgroup, file), 'high');
   }
 
-  /** Empty if it cannot be read, which every parser takes as unknown. */
+  /** A file's text; empty if the file cannot be read, which every parser treats as unknown. */
   #text(cgroup: string, file: string): string {
     return textOf(this.#cgroups, `${cgroup}/${file}`);
   }
 }
-
-/** Linux 5.9 split the last into the other two. */
-const REFAULT_KEYS = ['workingset_refault_file', 'workingset_refault_anon', 'workingset_refault'];
 
 function isComplete<T extends object>(values: T): values is T & { [K in keyof T]: Exclude<T[K], undefined> } {
   return !Object.values(values).includes(undefined);

@@ -1,5 +1,5 @@
-// memory.high may cost a container its idle page cache, and holds its growth for a while if the node has no room. It never
-// stalls a container on a node with room.
+// Decides when to raise a memory.high that stalls its container. memory.high may cost a container its idle page cache, and may
+// stop its growth for a while if the node has no headroom. It must never stall a container on a node that has headroom.
 import { wouldStall } from '#cgroup/memory-qos/stall.ts';
 import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
 import type { CgroupOwner } from '#cgroup/write/journal-record.ts';
@@ -7,22 +7,25 @@ import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { StallKind, StuckAction } from '../model/mitigation-events.ts';
 
-/** A container is held at its memory.high for this long at most. Then the thresholds decide. */
-const MAX_HOLD_MS = 10_000;
-/** A container that stays below its memory.high for this long may be held anew. */
-const HOLD_REMEMBERED_MS = 300_000;
-/** The kernel puts a throttled process to sleep for up to 2 s, in which it counts no event. */
+/** The longest that a stalled container is kept throttled for lack of headroom. Then the eviction thresholds take over. */
+const MAX_THROTTLED_MS = 10_000;
+/** The timer for MAX_THROTTLED_MS resets once a container has stayed below its memory.high for this long. */
+const THROTTLE_TIMER_RESET_MS = 300_000;
+/** The kernel puts a throttled process to sleep for up to 2 s, and counts no `high` event during that time. */
 const LONGEST_SLEEP_MS = 2500;
-/** Counters are compared with a baseline that is renewed at this age. Over less, PSI cannot tell a stall from reclaim at work. */
+/**
+ * Counters are compared with a baseline that is renewed at this age. Over a shorter time, PSI cannot tell a stall from useful
+ * reclaim.
+ */
 const WINDOW_MS = 900;
 const STALLED_SHARE = 0.75;
-/** Obtaining less memory than this is no progress. At the longest sleep, a thread obtains an eighth of it. */
+/** A cgroup that gains memory more slowly than this makes no progress. A thread at the longest sleep gains an eighth of this. */
 const MIN_PROGRESS_BYTES_PER_MS = Number(MIB) / 1000;
-/** Thrashing: one reclaimed page in this many is read back, and more than the few that any program misses. */
+/** A cgroup thrashes if at least one in this many reclaimed pages refaults. MIN_REFAULTS ignores the few that any program has. */
 const REFAULT_DIVISOR = 4n;
 const MIN_REFAULTS = 32n;
 const MIN_STEP_BYTES = 8n * MIB;
-/** How long a raise that had no effect on the file is not repeated. */
+/** How long to wait before repeating a raise that did not change the file. */
 const RETRY_MS = 5000;
 
 /** A cgroup with a memory.high: a container, or a pod with pod-level resources. */
@@ -36,9 +39,9 @@ export interface ThrottleSample {
   readonly currentBytes: bigint;
   readonly workingSetBytes: bigint;
   readonly neededBytes: bigint;
-  /** Whether it has breached its own memory.high since it was last looked at. */
+  /** Whether the cgroup has breached its own memory.high since the last poll. */
   readonly isThrottled: boolean;
-  /** Counters: pages reclaimed from it, pages that it read back, and PSI `full` where the kernel has that. */
+  /** Cumulative counters: pages reclaimed, pages refaulted, and PSI `full` time if the kernel provides it. */
   readonly reclaimedPages: bigint;
   readonly refaultedPages: bigint;
   readonly stalledUs: bigint | undefined;
@@ -48,19 +51,22 @@ interface Stall {
   readonly cause: StallKind;
   readonly sinceMs: number;
   readonly seenAtMs: number;
-  /** The last verdict on it, and when that was first given. */
+  /** The last verdict on this stall, and when it was given. */
   readonly verdict?: { readonly action: StuckAction; readonly atMs: number };
 }
 
-/** What is remembered of a cgroup from one sample to the next, while its memory.high stays the same. */
+/** The state that is kept for a cgroup from one sample to the next, while its memory.high stays the same. */
 export interface ThrottleHistory {
   readonly baseline: ThrottleSample;
   readonly baselineAtMs: number;
   readonly throttledAtMs: number;
   readonly stall?: Stall;
-  /** When it was first held for want of room. That outlasts the stall and a raise, so that the next one does not begin the hold anew. */
+  /**
+   * When the cgroup was first kept throttled for lack of headroom. This outlasts the stall and any raise, so that the next stall
+   * does not restart the timer.
+   */
   readonly waitingSinceMs?: number;
-  /** While it is relieved: since when it would fit under the original value. */
+  /** For a relieved cgroup: since when its usage would fit under the original memory.high. */
   readonly fitsSinceMs?: number;
 }
 
@@ -85,16 +91,19 @@ export interface StuckVerdict {
 type Remedy = Pick<StuckVerdict, 'action' | 'raiseTo'>;
 
 interface StuckDecision {
-  /** By cgroup: those that have to be sampled again, throttled or not. */
+  /** The cgroups that must be sampled again, throttled or not, with their histories. */
   readonly histories: ReadonlyMap<string, ThrottleHistory>;
   readonly verdicts: readonly StuckVerdict[];
   /** The relieved cgroups that get their original value back. */
   readonly restore: readonly string[];
-  /** What is left of the room. */
+  /** The node's headroom that is left after these raises. */
   readonly headroomBytes: bigint;
 }
 
-/** Compares each cgroup with its earlier samples. A verdict is given once, and again when it or memory.high changes. */
+/**
+ * Finds stalled cgroups by comparing each with its earlier samples, and picks a remedy. A verdict is repeated only if it or
+ * memory.high changes, or to retry a raise.
+ */
 export function decideStuck(
   before: ReadonlyMap<string, ThrottleHistory>,
   node: StuckObservation,
@@ -109,12 +118,12 @@ export function decideStuck(
     const { cgroup } = sample;
     const history = nextHistory(before.get(cgroup), sample, node);
     const { stall, fitsSinceMs, throttledAtMs, waitingSinceMs } = history;
-    const keptMs = waitingSinceMs === undefined ? LONGEST_SLEEP_MS : HOLD_REMEMBERED_MS;
+    const keptMs = waitingSinceMs === undefined ? LONGEST_SLEEP_MS : THROTTLE_TIMER_RESET_MS;
     if (relieved.has(cgroup) || atMs - throttledAtMs <= keptMs) histories.set(cgroup, history);
     if (fitsSinceMs !== undefined && atMs - fitsSinceMs >= settings.restoreAfterMs) restore.push(cgroup);
-    // One that has been stuck before does not have to prove it again for each step.
-    const proofMs = relieved.has(cgroup) || waitingSinceMs !== undefined ? 0 : settings.afterMs;
-    if (stall === undefined || stall.seenAtMs - stall.sinceMs < proofMs) continue;
+    // A cgroup that has been stuck before does not wait for `stuckContainers.after` again at each step.
+    const requiredStallMs = relieved.has(cgroup) || waitingSinceMs !== undefined ? 0 : settings.afterMs;
+    if (stall === undefined || stall.seenAtMs - stall.sinceMs < requiredStallMs) continue;
     const remedy = remedyFor(sample, history, { ...node, headroomBytes }, settings);
     if (isRepeated(remedy, stall, atMs, settings)) continue;
     if (typeof remedy.raiseTo === 'bigint')
@@ -123,15 +132,15 @@ export function decideStuck(
     histories.set(cgroup, {
       ...history,
       stall: { ...stall, verdict: { action: remedy.action, atMs } },
-      waitingSinceMs: waitingSinceMs ?? (isHold(remedy) ? atMs : undefined),
+      waitingSinceMs: waitingSinceMs ?? (keepsThrottled(remedy) ? atMs : undefined),
     });
   }
   return { histories, verdicts, restore, headroomBytes };
 }
 
 /**
- * What to write in place of a planned memory.high that would stall the cgroup at once, or take back its relief; undefined
- * if the planned value is harmless.
+ * The value to write in place of a planned memory.high that would stall the cgroup at once or undo its relief; undefined if the
+ * planned value is harmless.
  */
 export function relievedStart(
   { high, max, neededBytes }: ThrottleSample,
@@ -143,7 +152,7 @@ export function relievedStart(
   return isHarmful && compareLimits(plannedBytes, max) < 0 ? max : undefined;
 }
 
-/** Whether the node can afford a step. */
+/** Whether the node has enough headroom for the smallest raise. */
 export function canRaise(headroomBytes: bigint): boolean {
   return headroomBytes / 2n >= MIN_STEP_BYTES;
 }
@@ -156,7 +165,7 @@ function nextHistory(
   const { atMs } = node;
   const fresh = { baseline: sample, baselineAtMs: atMs, throttledAtMs: atMs };
   const known: ThrottleHistory = last?.baseline.inode === sample.inode ? last : fresh;
-  // The events that it has counted may be those of the former value.
+  // Start a new history when memory.high changes, since the events counted so far may belong to the former value.
   const change = compareLimits(sample.high, known.baseline.high);
   if (change !== 0) return { ...fresh, waitingSinceMs: change > 0 ? known.waitingSinceMs : undefined };
   const original = node.relieved.get(sample.cgroup);
@@ -177,7 +186,7 @@ function nextHistory(
   };
 }
 
-/** A stall lasts through the sleeps in which it gives no sign. */
+/** Updates the stall. It lasts for LONGEST_SLEEP_MS after its last evidence, since a sleeping process causes no events. */
 function nextStall(
   history: ThrottleHistory,
   sample: ThrottleSample,
@@ -190,7 +199,7 @@ function nextStall(
   return stall !== undefined && atMs - stall.seenAtMs <= LONGEST_SLEEP_MS ? stall : undefined;
 }
 
-/** Events alone mean nothing: a container that streams files collects them by the thousand, and is fine. */
+/** How the cgroup is stalled, if it is. `high` events alone prove nothing: a healthy container that streams files has thousands. */
 function stallKind(
   { baseline: then, baselineAtMs }: ThrottleHistory,
   now: ThrottleSample,
@@ -214,7 +223,9 @@ function isThrashing(then: ThrottleSample, now: ThrottleSample): boolean {
   return refaults >= MIN_REFAULTS && refaults * REFAULT_DIVISOR >= now.reclaimedPages - then.reclaimedPages;
 }
 
-/** One step takes at most half of the node's room, so that a step alone never causes an eviction. */
+/**
+ * Picks the remedy for a stall. A raise takes at most half of the node's headroom, so that it cannot cause an eviction by itself.
+ */
 function remedyFor(
   { high, currentBytes, max }: ThrottleSample,
   { waitingSinceMs }: ThrottleHistory,
@@ -224,7 +235,7 @@ function remedyFor(
   if (high === 'max' || compareLimits(high, max) >= 0) return { action: 'at-limit' };
   const mostBytes = headroomBytes / 2n;
   if (!canRaise(headroomBytes)) {
-    if (waitingSinceMs !== undefined && atMs - waitingSinceMs >= MAX_HOLD_MS)
+    if (waitingSinceMs !== undefined && atMs - waitingSinceMs >= MAX_THROTTLED_MS)
       return { action: 'release', raiseTo: max };
     return { action: withoutRoom === 'evict-first' && mode === 'enforce' ? 'evict-first' : 'no-room' };
   }
@@ -236,7 +247,7 @@ function remedyFor(
   return { action: 'relax', raiseTo: max === 'max' ? wanted : least(wanted, max) };
 }
 
-function isHold({ action }: Remedy): boolean {
+function keepsThrottled({ action }: Remedy): boolean {
   return action === 'no-room' || action === 'evict-first';
 }
 

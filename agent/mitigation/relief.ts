@@ -16,12 +16,12 @@ import {
 } from './relief.rules.ts';
 import type { TemporaryLimit, TemporaryLimits, WritePorts } from './temporary-limits.ts';
 
-/** Between two samples while a container is throttled. Most stalls show in the first, thrashing in the second. */
+/** The time between samples while a container is throttled. Most stalls show in the first sample, and thrashing in the second. */
 const SAMPLE_INTERVAL_MS = 200;
-/** The same for ticks, which come ten times a second when memory is short. */
+/** The shortest time between samples that ticks start. Ticks come ten times a second when memory is short. */
 const TICK_INTERVAL_MS = 900;
 
-/** Nothing here is awaited in the loop. */
+/** The ports that relief uses. The agent's loop never waits for any of them. */
 export interface ReliefPorts extends WritePorts {
   readonly reader: MitigationReader;
   readonly pageSizeBytes: number;
@@ -35,9 +35,12 @@ export class Relief {
   #histories: ReadonlyMap<string, ThrottleHistory> = new Map();
   #sampledAtMs = Number.NEGATIVE_INFINITY;
   #timer: AbortController | undefined;
-  /** As of the last tick, less what has been granted since; undefined before the first. */
+  /** The pods and headroom at the last tick, less the raises granted since; undefined before the first tick. */
   #node: { readonly pods: readonly Pod[]; headroomBytes: bigint } | undefined;
-  /** The pods that `evict-first` has moved up the ranking, by cgroup. They stay there until the node has room. */
+  /**
+   * The pods that `evict-first` has moved up the ranking, by cgroup. They stay there until the stall ends or the node has
+   * headroom.
+   */
   readonly #marked = new Map<string, string>();
 
   constructor(ports: ReliefPorts, settings: StuckSettings) {
@@ -45,7 +48,7 @@ export class Relief {
     this.#settings = settings;
   }
 
-  /** Forgets all verdicts, and drops the raises that have not been written. Those that have been stay. */
+  /** Switches to new settings. Forgets all verdicts and drops the raises that are still queued; written raises stay in effect. */
   use(settings: StuckSettings): void {
     this.#settings = settings;
     this.#histories = new Map();
@@ -77,7 +80,10 @@ export class Relief {
     });
   }
 
-  /** Takes over a planned write of memory.high that would do harm, and returns whether it has. */
+  /**
+   * If a planned memory.high would stall the cgroup or undo its relief, writes a higher value instead. Returns whether the caller
+   * must skip its own write.
+   */
   startsRelieved(entry: PlanEntry): boolean {
     const { temporary } = this.#ports;
     const { cgroup } = entry;
@@ -91,7 +97,7 @@ export class Relief {
     return limit !== undefined;
   }
 
-  /** The value that has to stand in for a planned one; undefined if that is harmless. */
+  /** The temporary memory.high to write in place of a planned one; undefined if the planned value is harmless. */
   inPlaceOf(entry: PlanEntry): TemporaryLimit | undefined {
     const { reader, temporary } = this.#ports;
     const { cgroup, file } = entry;
@@ -107,7 +113,7 @@ export class Relief {
     return { owner, cgroup, inode: sample.inode, from: sample.high, to, restoreTo: planned, reason };
   }
 
-  /** Marks the pods that move up the ranking. */
+  /** Sets `isStuck` in the usage of the pods that `evict-first` moves up the ranking. */
   markStuck(usage: UsageByUid): UsageByUid {
     if (this.#marked.size === 0) return usage;
     const names = new Set(this.#marked.values());
@@ -129,9 +135,9 @@ export class Relief {
       (cgroup) => reader.limit(cgroup, 'memory.high'),
       settings.mode === 'enforce',
     );
-    const followed = [...this.#histories.values()].map(({ baseline }) => baseline);
+    const watched = [...this.#histories.values()].map(({ baseline }) => baseline);
     const samples = reader
-      .throttled(() => this.#candidates(node.pods), distinct([...followed, ...raised]))
+      .throttled(() => this.#candidates(node.pods), distinct([...watched, ...raised]))
       .filter(({ cgroup }) => !temporary.lowered.has(cgroup))
       .filter((sample) => settings.scope === 'all' || temporary.isOwn(sample));
     const relieved = new Map(raised.map(({ cgroup, originalBytes }) => [cgroup, originalBytes]));
@@ -152,7 +158,7 @@ export class Relief {
     }
   }
 
-  /** nodeqos' own values come from the journal, so they are relieved even while no pod list is available. */
+  /** The cgroups to check. Those that nodeqos throttled come from the journal, so they are relieved even without a pod list. */
   #candidates(pods: readonly Pod[]): readonly Throttleable[] {
     const { reader, temporary } = this.#ports;
     const own = temporary.ownThrottles();

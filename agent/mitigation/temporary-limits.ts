@@ -1,4 +1,5 @@
-// Changes memory.high for a while. The journal is the only state: whoever finds a record with `restoreTo` can undo it.
+// Changes memory.high temporarily. The journal is the only persistent state: any later run can undo a record that has
+// `restoreTo`.
 
 import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import type { StateFailure } from '#cgroup/disk/state-files.ts';
@@ -9,7 +10,7 @@ import type { Journal } from '#cgroup/write/journal.ts';
 import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
 import { isOutgrown } from '#cgroup/write/originals.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
-import { JOURNAL_WAIT_MS, type Lifted, liftThrottles, namesOf } from '../act/memory-qos/lift-throttles.ts';
+import { JOURNAL_WAIT_MS, type LiftScope, liftThrottles, namesOf } from '../act/memory-qos/lift-throttles.ts';
 import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
 import { dryRunWriteEvent, writeEvent } from '../act/memory-qos/write-event.ts';
 import { finishesWithin } from '../deadline.ts';
@@ -35,7 +36,10 @@ export interface TemporaryLimit extends CgroupIdentity {
   readonly owner: CgroupOwner;
   readonly from: Limit;
   readonly to: Limit;
-  /** The value that it stands in for, if that has not been written. Else that of an earlier temporary value, or `from`. */
+  /**
+   * The planned value that this limit replaces, if that was never written. Defaults to the `restoreTo` of an earlier temporary
+   * value, or else to `from`.
+   */
   readonly restoreTo?: bigint;
   readonly reason: string;
 }
@@ -51,18 +55,18 @@ export interface WritePorts {
 /** A lowered value is always restored, by the next run if need be. A raised one lasts until it is released, across runs. */
 export class TemporaryLimits {
   readonly #ports: WritePorts;
-  /** The last that were available: a stalled container is relieved, and a value restored, even if the lock has been lost since. */
+  /** The last files and journal that were available. Kept so that relief and restores still work after the lock has been lost. */
   #limits: JournalledLimits | undefined;
-  /** What the ladder has lowered, with the raised value that it replaces, if any. Such a cgroup is stuck on purpose. */
+  /** The cgroups that reclaim has throttled on purpose, each with the raised value to return to, if it had one. */
   readonly lowered = new Map<string, TemporaryLimit | undefined>();
   /** The cgroups whose raise is about to be written. */
   readonly raising = new Set<string>();
   /** The cgroups whose value is still to be restored, with the reason. */
-  readonly #owed = new Map<string, string>();
+  readonly #pendingRestores = new Map<string, string>();
   #retryAtMs = 0;
   /** Ends the running task's wait for the journal. */
   #stopWaiting: (() => void) | undefined;
-  /** While the throttles are overdue to be lifted, no task ahead of that waits for the journal. */
+  /** Set while `liftAll` has waited too long for its turn. The tasks ahead of it in the queue then stop waiting for the journal. */
   #isLiftOverdue = false;
   #indexed: { readonly journal: Journal; readonly throttles: readonly JournalRecord[] } | undefined;
 
@@ -79,12 +83,15 @@ export class TemporaryLimits {
         if (raisedFromBytes(record) === undefined && !this.lowered.has(record.cgroup))
           this.release(record.cgroup, 'an earlier run left a temporary value');
     }
-    if (this.#ports.queue.isBusy || this.#owed.size === 0 || atMs < this.#retryAtMs) return;
+    if (this.#ports.queue.isBusy || this.#pendingRestores.size === 0 || atMs < this.#retryAtMs) return;
     this.#retryAtMs = atMs + RETRY_MS;
     this.retryRestores();
   }
 
-  /** Call from a task of the queue. Resolves with whether it was written; until `release`, it counts as lowered anyway. */
+  /**
+   * Lowers memory.high; call it from a task of the queue. Resolves with whether the value was written. Either way, the cgroup
+   * counts as lowered until `release`.
+   */
   async lower(limit: TemporaryLimit, isWanted: () => boolean): Promise<boolean> {
     const { cgroup, from, to } = limit;
     const restoreTo = this.raisedFromBytes(cgroup);
@@ -96,7 +103,7 @@ export class TemporaryLimits {
     return await this.#write(limit, this.#ports.limits(), isWanted, 'lower');
   }
 
-  /** In the background, after the writes that are queued. */
+  /** Raises memory.high in the background, after the writes that are queued. */
   raise(limit: TemporaryLimit, isWanted: () => boolean = () => true): void {
     if (this.raising.has(limit.cgroup)) return;
     this.raising.add(limit.cgroup);
@@ -115,18 +122,21 @@ export class TemporaryLimits {
     const raisedBefore = this.lowered.get(cgroup);
     this.lowered.delete(cgroup);
     if (raisedBefore !== undefined) this.raise(raisedBefore);
-    else if (!this.#owed.has(cgroup)) {
-      this.#owed.set(cgroup, reason);
+    else if (!this.#pendingRestores.has(cgroup)) {
+      this.#pendingRestores.set(cgroup, reason);
       this.#restore(cgroup, reason);
     }
   }
 
   retryRestores(): void {
-    for (const [cgroup, reason] of this.#owed) this.#restore(cgroup, reason);
+    for (const [cgroup, reason] of this.#pendingRestores) this.#restore(cgroup, reason);
   }
 
-  /** Takes every memory.high of nodeqos off in the background, since nobody will relieve it, or only those of a smaller size. */
-  liftAll(why: string, which: Lifted = 'all'): void {
+  /**
+   * Lifts, in the background, every memory.high that nodeqos wrote, since nothing would relieve a stall any more. With
+   * `outgrown`, it lifts only the values that were computed for a smaller memory limit.
+   */
+  liftAll(why: string, which: LiftScope = 'all'): void {
     const { queue, clock, reporter } = this.#ports;
     const turn = new AbortController();
     void clock.sleep(LIFT_WAIT_MS, turn.signal).then(() => {
@@ -146,7 +156,7 @@ export class TemporaryLimits {
     });
   }
 
-  /** Waits for a change of the journal, but not at the price of throttles that stay behind. */
+  /** Waits for a journal write, but gives up once the wait would keep `liftAll` from lifting the throttles. */
   #awaitJournal(change: Promise<StateFailure | undefined>): Promise<StateFailure | undefined> {
     return new Promise((resolve, reject) => {
       this.#stopWaiting = () => {
@@ -157,10 +167,10 @@ export class TemporaryLimits {
     });
   }
 
-  /** The original value; undefined unless the cgroup's is raised. */
+  /** The memory.high that the cgroup had before it was raised; undefined if it is not raised. */
   raisedFromBytes(cgroup: string): bigint | undefined {
     const record = highRecord(this.#limits, cgroup);
-    return record === undefined || this.#owed.has(cgroup) ? undefined : raisedFromBytes(record);
+    return record === undefined || this.#pendingRestores.has(cgroup) ? undefined : raisedFromBytes(record);
   }
 
   /** Whether nodeqos wrote this memory.high. */
@@ -174,7 +184,10 @@ export class TemporaryLimits {
     return this.#throttles().map(throttleable);
   }
 
-  /** The raised cgroups. With `mayWrite`, it releases those that are gone, or that another writer has changed. */
+  /**
+   * Lists the cgroups whose memory.high is raised. With `mayWrite`, it releases those that are gone or that another writer has
+   * changed.
+   */
   raised(
     highOf: (cgroup: string) => Limit | undefined,
     mayWrite: boolean,
@@ -182,7 +195,8 @@ export class TemporaryLimits {
     return this.#throttles().flatMap((record) => {
       const { cgroup } = record;
       const originalBytes = raisedFromBytes(record);
-      if (originalBytes === undefined || this.#owed.has(cgroup) || this.lowered.has(cgroup)) return [];
+      if (originalBytes === undefined || this.#pendingRestores.has(cgroup) || this.lowered.has(cgroup))
+        return [];
       const high = highOf(cgroup);
       const isInForce = high !== undefined && high !== originalBytes && isOurs(formatLimit(high), record);
       if (isInForce || this.raising.has(cgroup)) return [{ ...throttleable(record), originalBytes }];
@@ -206,7 +220,7 @@ export class TemporaryLimits {
     direction: 'lower' | 'raise',
   ): Promise<boolean> {
     const write = requestedWrite(limit);
-    this.#owed.delete(limit.cgroup);
+    this.#pendingRestores.delete(limit.cgroup);
     if (limits === undefined) return this.#report({ write, outcome: 'failed', error: NO_JOURNAL });
     const earlier = highRecord(limits, write.cgroup);
     const isKnown = earlier?.inode === limit.inode;
@@ -217,7 +231,8 @@ export class TemporaryLimits {
     const record = async (records: readonly JournalRecord[]) => {
       const recorded = limits.journal.record(records.map((one) => ({ ...one, restoreTo })));
       if (direction === 'lower' || !isKnown) return await this.#awaitJournal(recorded);
-      // `reset` has the file's first value already, so a disk that is full or slow need not keep the container stalled.
+      // The journal already has the original value for `reset`, so wait only briefly: a full or slow disk must not keep the
+      // container stalled.
       await finishesWithin(this.#awaitJournal(recorded), JOURNAL_WAIT_MS, this.#ports.clock);
       return undefined;
     };
@@ -243,12 +258,13 @@ export class TemporaryLimits {
       const record = highRecord(limits, cgroup);
       if (limits !== undefined && record !== undefined) {
         const result = await restoreTemporary(limits.files, record, `restored: ${reason}`);
-        // The file comes first, so that a full disk leaves no pod throttled. The record stays open if either fails.
+        // Restore the file before updating the journal, so that a full disk leaves no pod throttled. If either write fails, the
+        // record keeps its `restoreTo`.
         if (result?.outcome !== 'failed')
           await this.#awaitJournal(limits.journal.endTemporary(targetKey(record)));
         if (result !== undefined) this.#report(result);
       }
-      if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#owed.delete(cgroup);
+      if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#pendingRestores.delete(cgroup);
     });
   }
 
@@ -274,7 +290,7 @@ async function restoreTemporary(
     read.kind === 'failed' || (from === restoreTo ? writer !== undefined : isOurs(from, record));
   const desired = isOutgrown(record, files.readMemoryMax?.(cgroup)) ? 'max' : restoreTo;
   const write = { ...namesOf(owner), cgroup, file, from, desired, reason };
-  // By the way that it came: what systemd has stored, it writes again at its next reload.
+  // Restore through the writer that set the value, since systemd would write its stored value again at its next reload.
   const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
   return needsWrite
     ? await writePrepared({ kind: 'ready', write, target, text: `${desired}\n` }, files)
@@ -285,12 +301,12 @@ function highRecord(limits: JournalledLimits | undefined, cgroup: string): Journ
   return limits?.journal.journal.records.get(targetKey({ cgroup, file: 'memory.high' }));
 }
 
-/** Whether a file holds the last value of its record, or the one before it because the last was never written. */
+/** Whether a file contains the last value in its journal record, or the previous one because the last was never written. */
 function isOurs(text: string | null, { written, previous }: JournalRecord): boolean {
   return text === written || (previous !== undefined && text === limitText(previous));
 }
 
-/** A journal of the first release names no owners. */
+/** Falls back to the cgroup's path as the owner, since journals of the first release name no owners. */
 function throttleable({ cgroup, owner }: JournalRecord): Throttleable {
   return { cgroup, owner: owner ?? { namespace: 'cgroup', pod: cgroup, container: null } };
 }

@@ -1,7 +1,7 @@
 /**
- * Runs writes that may block in the kernel in the background, one at a time. They then hold one of the pool's four threads.
- * Memory QoS holds at most two more, which leaves one for the records that precede an eviction. Keeping memory free starts no
- * write while this queue is busy, and nothing here waits for one of its writes.
+ * Runs writes that may block in the kernel, in the background and one at a time, so they occupy only one of the four threads of
+ * libuv's pool. Memory QoS occupies at most two more, which leaves one for the records that are written before an eviction. The
+ * keep-free loop starts no write while this queue is busy, and this queue never waits for a keep-free write.
  */
 export class WriteQueue {
   #last: Promise<void> = Promise.resolve();

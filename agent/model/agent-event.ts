@@ -1,20 +1,31 @@
 import type { LimitWriter } from '#cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
 import type { NodeCondition, Threshold } from '#config/signal.ts';
-import type { EvictionOrder, EvictionOutcome, FreezeReport, Withheld, WithheldForTaint } from './eviction.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
+import type {
+  EvictionOrder,
+  EvictionOutcome,
+  EvictionTrigger,
+  FreezeReport,
+  WithheldEviction,
+  WithheldForTaint,
+} from './eviction.ts';
 import type { ForecastNotice } from './forecast.ts';
+import type { ReportedMakeRoomTaint } from './make-room.ts';
 import type { MitigationEvent } from './mitigation-events.ts';
 import type { OomFigures } from './oom.ts';
 import type { Pod, QosClass } from './pod.ts';
 import type { ProtectionLoss, ProtectionObstacle } from './rereads.ts';
-import type { ReportedRoomTaint } from './room.ts';
 
 export type AgentMode = 'dry-run' | 'enforce';
 
 /** The outcome of one write; `wanted` is a write suppressed by dry-run. */
 export type WriteOutcome = 'written' | 'failed' | 'vanished' | 'wanted';
 
-/** A container's limit has both fields and a pod's only `pod`. Both are null for a tier, the node or an unknown owner. */
+/**
+ * The owner of a cgroup value. A container's value has both fields, and a pod's only `pod`. Both are null for a tier, the node or
+ * an unknown owner.
+ */
 export interface LimitOwner {
   /** `namespace/name`. */
   readonly pod: string | null;
@@ -75,7 +86,7 @@ export interface EvictionSetup {
   readonly hasKubelet: boolean;
 }
 
-/** A fact of the machine that is no longer what it was; `from` is null if it was unknown. */
+/** A fact about the machine that has changed; `from` is null if it was unknown. */
 export type MachineChange =
   | {
       readonly fact: 'memoryCapacityBytes' | 'swapTotalBytes';
@@ -84,11 +95,14 @@ export type MachineChange =
     }
   | { readonly fact: 'cgroupDriver'; readonly from: string; readonly to: string };
 
-/** The agent has `started` or `stopped` keeping memory free, or would start in enforce mode (`wanted`). Single writes are no events. */
+/**
+ * The agent has `started` or `stopped` keeping memory free, or would start in enforce mode (`wanted`). Individual writes to
+ * memory.reclaim are not events.
+ */
 export interface KeepFreeEvent {
   readonly kind: 'keep-free';
   readonly state: 'started' | 'wanted' | 'stopped';
-  /** The most that it keeps free; absent once it has stopped. */
+  /** The most memory that the agent keeps free; absent once it has stopped. */
   readonly bytes?: bigint;
   /** Why it has stopped. */
   readonly because?: string;
@@ -105,8 +119,9 @@ export type AgentEvent =
       readonly version: string;
       /** Facts about the host for the first record: kernel, memory, cgroup driver, root, thresholds. */
       readonly host: Readonly<Record<string, unknown>>;
+      readonly summary?: ConfigurationSummary;
       readonly evictionMode: ReportedEvictionMode;
-      /** The files and directories whose changes the agent follows, whether or not they exist yet. */
+      /** The files and directories that the agent watches for changes, whether or not they exist yet. */
       readonly watched?: readonly string[];
     }
   /** The eviction mode, when the agent's mode does not imply it: at startup and on every change. */
@@ -131,8 +146,8 @@ export type AgentEvent =
       /** The signals whose thresholds caused it, sorted; empty when it clears. */
       readonly signals: readonly string[];
     }
-  /** The taint that keeps room free was `set` or prolonged, has `ended`, or is `forbidden` to these credentials. */
-  | (ReportedRoomTaint & { readonly kind: 'taint'; readonly outcome: 'set' })
+  /** The make-room taint was `set` or extended, has `ended`, or is `forbidden` with these credentials. */
+  | (ReportedMakeRoomTaint & { readonly kind: 'taint'; readonly outcome: 'set' })
   | { readonly kind: 'taint'; readonly outcome: 'ended' }
   | { readonly kind: 'taint'; readonly outcome: 'forbidden'; readonly error: string }
   | {
@@ -155,9 +170,9 @@ export type AgentEvent =
       readonly writer?: LimitWriter;
       /** Why it was written directly rather than through systemd. */
       readonly because?: string;
-      /** It only undid a reset for which no report was due. */
+      /** The write only undid an external reset for which no report was due. */
       readonly isRoutine?: true;
-      /** It only moves a value that follows usage. It is audited, and logged at the level debug. */
+      /** The write only adjusts a usage-based value. It is audited, and logged at debug level. */
       readonly isAdjustment?: true;
     })
   | (LimitOwner & {
@@ -176,7 +191,7 @@ export type AgentEvent =
       readonly kind: 'evicting';
       readonly order: EvictionOrder;
       readonly evictor: string;
-      /** The configured evictor, where a fallback stands in for it. */
+      /** The configured evictor, if a fallback is used instead. */
       readonly insteadOf?: string;
     }
   | {
@@ -194,14 +209,26 @@ export type AgentEvent =
       readonly isOomKilled?: boolean;
       /** A PodDisruptionBudget refused the eviction, and nodeqos deleted the pod anyway. */
       readonly isBudgetOverridden?: boolean;
-      /** What went wrong without ending the eviction. */
+      /** Problems that did not stop the eviction. */
       readonly warnings?: readonly string[];
       /** The agent stopped first: the eviction has not failed, it stays pending for the next run. */
       readonly isHandedOver?: boolean;
-      /** The evictor stood in for the configured one. */
+      /** The evictor is a fallback for the configured one. */
       readonly isFallback?: boolean;
+      /** Set if an earlier run of the agent began the eviction: how long before this run resumed it. */
+      readonly resumedAfterMs?: number;
     }
-  | ({ readonly kind: 'no-eviction' } & (Withheld | WithheldForTaint))
+  /** The outcome of an eviction that an earlier run began and this run did not resume. Its audit record has the kind `eviction`. */
+  | {
+      readonly kind: 'unresumed-eviction';
+      readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
+      readonly trigger: EvictionTrigger;
+      readonly gracePeriodSeconds: number;
+      readonly outcome: EvictionOutcome;
+      /** How long ago the eviction began; undefined if the node has rebooted since. */
+      readonly ageMs: number | undefined;
+    }
+  | ({ readonly kind: 'no-eviction' } & (WithheldEviction | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
   | KeepFreeEvent
   /** A container's protection has begun to fail. `reason` is set if an obstacle is known. */
@@ -215,14 +242,14 @@ export type AgentEvent =
       readonly sentence: string;
       readonly over: boolean;
     }
-  /** `values` is what has become of the cgroup values that nodeqos wrote. */
+  /** `values` says what happened to the cgroup values that nodeqos wrote. */
   | {
       readonly kind: 'stop';
       readonly reason: string;
       readonly values?: 'kept' | 'unrecorded' | 'restored' | 'none';
     };
 
-/** Whether an event is left to the metrics, and to a later report that counts it: a kubelet causes several each minute. */
+/** Whether an event appears only in the metrics and in the count of a later report, because a kubelet causes several each minute. */
 export function isRoutine(event: AgentEvent): boolean {
   if (event.kind === 'write') return event.isRoutine === true;
   return event.kind === 'drift' && event.reset !== undefined && event.reset.count === undefined;
@@ -238,7 +265,7 @@ export interface TimedEvent {
 
 /** Processes of one cgroup below kubepods that the kernel's OOM killer killed since the tick before. */
 export interface OomKill extends OomFigures {
-  /** The deepest cgroup that is still there and counted them. */
+  /** The deepest cgroup that still exists and whose memory.events counted the kills. */
   readonly cgroup: string;
   readonly processes: number;
   readonly qosClass: QosClass;

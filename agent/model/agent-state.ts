@@ -1,13 +1,16 @@
 // The part of /state that the tools read back. agent/report/http/state-document.ts writes it.
+
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
+import { CONFIGURATION_SUMMARY } from '#config/summary.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
+import { openEnum } from '#config/text/open-enum.ts';
 import { PROTECTION_OUTCOME } from './rereads.ts';
 
 const text = z.string();
 const threshold = z.object({
-  signal: z.enum(SIGNALS),
-  type: z.enum(['hard', 'soft']),
+  signal: openEnum(SIGNALS),
+  type: openEnum(['hard', 'soft']),
   value: z.union([z.object({ quantity: integer }), z.object({ percentage: z.number() })]),
 });
 const growingPod = z.object({
@@ -27,32 +30,37 @@ const setup = z.object({
 });
 
 /**
- * Why a workload is asked for page cache. `streaming`: it does not come back for what it has read. `displacing`: it brings in
- * more than any other, and another one is rereading its cache. `making-room`: another workload is warming up.
+ * Why a workload is the reclaim target. `streaming`: it is reading data that it does not come back to. `making-room`: it has the most
+ * unprotected cache that is not being reread. `displacing`: every candidate is refaulting, and this one is reading the most.
  */
 export const RECLAIM_REASONS = ['streaming', 'displacing', 'making-room'] as const;
 export type ReclaimReason = (typeof RECLAIM_REASONS)[number];
 
-/** A container or service that has been made to give up page cache within the last minute. */
+/** A container or service from which the agent has reclaimed page cache within the last minute. */
 export type ReclaimedFrom = z.output<typeof reclaimedFrom>;
 const reclaimedFrom = z.object({
   cgroup: text,
-  /** `namespace/name`. Both names are absent unless it is a container that the agent knows. */
+  /** `namespace/name`. Absent unless the agent knows the pod. Leftover cache has no container. */
   pod: text.optional(),
   container: text.optional(),
-  /** What it has given in the last `overMs`. */
+  /** The cache was left in this pod, tier or slice by cgroups that have been removed. */
+  isLeftover: z.literal(true).optional(),
+  /** The amount reclaimed from it in the last `overMs`. */
   bytes: integer,
   overMs: z.number(),
-  /** The reason for most of that. */
-  reason: z.enum(RECLAIM_REASONS),
+  /** The reason for most of that reclaim. */
+  reason: openEnum(RECLAIM_REASONS),
 });
 
-/** As in the tick's record. `keptBytes` is absent unless the agent keeps memory free. */
+/** Why the agent keeps less memory free than its settings ask for. */
+export const KEEP_FREE_LIMITS = ['little-cache', 'unreachable-cache', 'unprotected-pods'] as const;
+
+/** The keep-free state, with the fields of `KeepFreeStats`. `keptBytes` is absent unless the agent keeps memory free. */
 export type KeepFreeState = z.output<typeof keepFree>;
 const keepFree = z.object({
   keptBytes: integer.optional(),
   freeBytes: integer.optional(),
-  limitedBy: z.enum(['little-cache', 'unreachable-cache', 'unprotected-pods']).optional(),
+  limitedBy: openEnum(KEEP_FREE_LIMITS).optional(),
   /** The protected pods that may use only some of the NUMA nodes, as `namespace/name`; absent if there are none. */
   boundPods: listOf(text).optional(),
   reclaimedFrom: listOf(reclaimedFrom).optional(),
@@ -60,8 +68,8 @@ const keepFree = z.object({
 
 export const AGENT_STATE = z.object({
   kind: z.literal('AgentState'),
-  /** With their transition period. */
-  conditions: listOf(z.enum(NODE_CONDITIONS)),
+  /** The node conditions, including those still in their pressure transition period. */
+  conditions: listOf(openEnum(NODE_CONDITIONS)),
   /** `metSinceMs` is wall clock, and null if the threshold is not met. */
   thresholds: listOf(threshold.extend({ metSinceMs: z.number().nullable(), inGrace: z.boolean() })),
   forecasts: listOf(
@@ -76,8 +84,8 @@ export const AGENT_STATE = z.object({
     /** A path of this machine, which distinguishes this agent from one on another root. */
     stateDir: text,
     version: text,
-    mode: z.enum(['dry-run', 'enforce']),
-    evictions: z.enum(['on', 'dry', 'off']),
+    mode: openEnum(['dry-run', 'enforce']),
+    evictions: openEnum(['on', 'dry', 'off']),
     evictionsBecause: text.optional(),
     /** RFC 3339. */
     startedAt: text,
@@ -86,7 +94,11 @@ export const AGENT_STATE = z.object({
     /** Why the configuration on disk is not the one in force. */
     configurationError: text.optional(),
     psiTrigger: z.boolean(),
-    /** Set while the Node is tainted to keep room free. */
+    /** Set while the parents' memory.low is capped, because the pods' requests exceed the memory that is left. */
+    requestsDoNotFit: z.literal(true).optional(),
+    /** Absent from an older agent, and dropped if a newer one reports a value that this version does not know. */
+    summary: CONFIGURATION_SUMMARY.optional().catch(undefined),
+    /** Set while the Node has the make-room taint. */
     roomTaint: z.object({ pod: text, cause: text, until: text }).optional(),
   }),
   /** Absent from an older agent. */
@@ -104,12 +116,12 @@ export const AGENT_STATE = z.object({
 export type AgentState = z.output<typeof AGENT_STATE>;
 export type ReportedThreshold = AgentState['thresholds'][number];
 
-/** What Memory QoS achieves, which only a running agent knows. */
+/** The results of Memory QoS, which only a running agent knows. */
 export type MemoryQosOutcome = Pick<AgentState, 'protection' | 'keepFree'>;
 
-/** What `status` and the page begin with. A part that is absent is not known. */
+/** The Memory QoS summary at the top of `status` and the web page. An absent field is not known. */
 export interface MemoryQosSummary extends MemoryQosOutcome {
-  /** The running agent's, else that of the configuration. */
+  /** The running agent's setup, or else the one in the configuration. */
   readonly setup: MemoryQosSetup;
   readonly values?: { readonly asPlanned: number; readonly toWrite: number };
   /** The memory in use that memory.min or memory.low covers now. */

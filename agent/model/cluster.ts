@@ -22,20 +22,20 @@ export interface PodResourceClaim {
   readonly name: string;
 }
 
-/** What is read only of a pod without a node. Lists are absent rather than empty. */
+/** Fields that are read only for a pod without a node. Lists are absent rather than empty. */
 interface PendingFields {
   /** status.nominatedNodeName: the node where pods are being preempted for it. */
   readonly nominatedNodeName?: string;
   /** metadata.creationTimestamp in Unix nanoseconds. */
   readonly createdAt?: bigint;
-  /** Absent for the default scheduler. */
-  readonly schedulerName?: string;
+  /** It comes from a manifest, and the cluster has it already. */
+  readonly isInCluster?: true;
   readonly schedulingGates?: readonly string[];
   readonly preferredNodeTerms?: readonly Weighted<NodeSelectorTerm>[];
   readonly spreadConstraints?: readonly SpreadConstraint[];
-  /** What it uses that a node has to declare support for (scheduler: NodeDeclaredFeatures). */
+  /** The features that the pod uses and that a node has to declare support for (scheduler: NodeDeclaredFeatures). */
   readonly nodeFeatures?: readonly string[];
-  /** Why it is not known what its RuntimeClass does to it. */
+  /** Why the effect of the pod's RuntimeClass is not known. */
   readonly runtimeClassUnknown?: string;
   /** The fields of its manifest that nodeqos does not know, and that the cluster's release may have. */
   readonly unknownFields?: readonly string[];
@@ -49,8 +49,10 @@ interface PendingFields {
 
 /** A v1 Pod with what its scheduling and preemption need. */
 export interface SchedulingPod extends Pod, PendingFields {
-  /** Why the API would reject its manifest, with the place. */
+  /** Why the API would reject the pod's manifest, including the location of the error. */
   readonly refusal?: string;
+  /** Absent for the default scheduler. */
+  readonly schedulerName?: string;
   /** spec.preemptionPolicy; absent reads as PreemptLowerPriority. */
   readonly preemptionPolicy?: PreemptionPolicy;
   /** `startTime` in Unix nanoseconds. */
@@ -70,7 +72,7 @@ export interface SchedulingPod extends Pod, PendingFields {
   /** The sources, such as iscsi, of other volumes that not every node can provide. */
   readonly inlineStorage?: readonly string[];
   readonly resourceClaims?: readonly PodResourceClaim[];
-  /** Containers whose status has `resources` without requests, which the scheduler tells from no `resources`. */
+  /** Containers whose status has `resources` without requests, which the scheduler treats differently from no `resources`. */
   readonly containersWithEmptyStatus?: readonly string[];
 }
 
@@ -83,9 +85,13 @@ export interface ClusterNode {
   /** It is cordoned, but spec.taints does not say so yet. */
   readonly isCordonUnlisted?: boolean;
   readonly kubeletVersion?: string;
-  /** status.allocatable, or the capacity where it is not stated (API defaulting); without both nothing is known to fit. */
+  /** status.allocatable, or the capacity if that is missing (API defaulting). Without either, no pod is known to fit. */
   readonly allocatable?: Resources;
   readonly conditions: readonly ReportedCondition[];
+  /** status.nodeInfo.operatingSystem. */
+  readonly operatingSystem?: string;
+  /** status.features.supplementalGroupsPolicy. */
+  readonly hasSupplementalGroupsPolicy?: boolean;
 }
 
 /** A policy/v1 PodDisruptionBudget as the scheduler reads it. */
@@ -95,7 +101,7 @@ export interface PodDisruptionBudget {
   /** Absent if the budget has none or an empty one: to a scheduler before 1.38 that matches nothing. */
   readonly selector?: LabelSelector;
   readonly hasEmptySelector?: true;
-  /** As to a scheduler of 1.38: an empty selector matches every pod, and a pod without labels can match. */
+  /** Set for the semantics of a 1.38 scheduler: an empty selector matches every pod, and a pod without labels can match. */
   readonly isLiteral?: true;
   /** status.disruptionsAllowed; 0 where there is no status. */
   readonly disruptionsAllowed: number;
@@ -124,7 +130,7 @@ interface SchedulingGroup {
   readonly name: string;
   /** spec.parentCompositePodGroupName, of the same namespace. */
   readonly parent?: string;
-  /** Absent if the object states none. */
+  /** Absent if the object declares none. */
   readonly policy?: GroupPolicy;
   /** Absent reads as single. */
   readonly disruptionMode?: DisruptionMode;
@@ -141,7 +147,7 @@ interface SchedulingGroup {
 /** A scheduling.k8s.io PodGroup, in the shape of 1.36 (v1alpha2) or 1.37 (v1beta1). */
 export interface PodGroup extends SchedulingGroup {
   readonly kind: 'PodGroup';
-  /** As to a scheduler of 1.38: a member that is disrupted alone ranks like a pod without a group. */
+  /** Set to model a 1.38 scheduler, which ranks a member that can be preempted on its own like a pod without a group. */
   readonly membersRankAlone?: true;
 }
 
@@ -173,10 +179,12 @@ export interface ClusterSnapshot {
   readonly priorityClasses: readonly PriorityClass[];
   readonly podGroups: readonly PodGroup[];
   readonly compositePodGroups: readonly CompositePodGroup[];
+  /** Set if nodeqos listed the groups itself, so that one which is missing here does not exist. */
+  readonly hasAllGroups?: boolean;
   /** The labels of each Namespace. */
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly podSelectors: readonly PodSelector[];
-  /** By each of their names. */
+  /** The images, keyed by each of their names. */
   readonly images: ReadonlyMap<string, PulledImage>;
   readonly storage: ClusterStorage;
   readonly devices: ClusterDevices;

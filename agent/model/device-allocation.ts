@@ -2,7 +2,7 @@ import type { Device, DeviceName, DeviceTaintRule, ResourceClaim } from './devic
 import type { Toleration } from './pod.ts';
 import type { NodeSelectorTerm } from './selector.ts';
 
-/** A device with what allocating it depends on. */
+/** A device, with the properties that its allocation depends on. */
 export interface AllocatableDevice extends Device {
   /** The nodes that can reach a device without `nodeName`; undefined for all. */
   readonly nodeTerms: readonly NodeSelectorTerm[] | undefined;
@@ -31,7 +31,7 @@ export interface ClaimSpec {
 export interface ClaimAllocation extends Pick<ResourceClaim, 'devices' | 'reservedFor'> {
   /** The nodes that can use it; undefined for all. */
   readonly nodeTerms: readonly NodeSelectorTerm[] | undefined;
-  /** Its devices without those of admin access, which stay available to others. */
+  /** The allocated devices, except those with admin access, which stay available to other claims. */
   readonly exclusive: readonly DeviceName[];
 }
 

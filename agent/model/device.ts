@@ -40,7 +40,7 @@ export interface AllocatedDevice extends DeviceName {
   readonly tolerations: readonly Toleration[];
 }
 
-/** What a claim asks for, as far as taints are concerned. */
+/** One request of a ResourceClaim, with only the fields that matter for taints. */
 export interface DeviceRequest {
   readonly name: string;
   readonly tolerations: readonly Toleration[];

@@ -1,4 +1,5 @@
 import type { Signal, Threshold } from '#config/signal.ts';
+import type { Open } from '#config/text/open-enum.ts';
 
 /** A pod whose usage of a signal's resource rises steadily. */
 export interface GrowingPod {
@@ -21,8 +22,8 @@ export interface Forecast {
 
 /** A forecast in JSON documents. */
 export interface ForecastEntry extends Omit<Forecast, 'threshold'> {
-  readonly signal: Signal;
-  readonly type: Threshold['type'];
+  readonly signal: Open<Signal>;
+  readonly type: Open<Threshold['type']>;
   readonly value: Threshold['value'];
 }
 

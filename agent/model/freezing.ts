@@ -22,13 +22,13 @@ export interface Victim extends FreezePlan {
   readonly progress: 'undeleted' | 'terminating' | 'exited' | 'over';
 }
 
-/** The pods that are frozen until a victim's memory is back. */
+/** The pods that are frozen until a victim's memory is released. */
 export interface Freeze {
   readonly pods: readonly Pod[];
   readonly sinceMs: number;
   /** When the first of these pods will have used up its freeze time. */
   readonly untilMs: number;
-  /** How fast memory was falling before, and will be again after the thaw. */
+  /** How fast available memory was falling before the freeze, and will fall again after the thaw. */
   readonly bytesPerMs: number;
 }
 
@@ -56,4 +56,6 @@ export interface StoredEvictions {
   readonly pending: readonly PendingEviction[];
   /** The evictions that count towards eviction.limits. */
   readonly recent?: readonly RecentEviction[];
+  /** The evictions that were pending when the node rebooted. They are never resumed, but the audit log needs their outcomes. */
+  readonly fromEarlierBoot?: readonly PendingEviction[];
 }

@@ -1,8 +1,8 @@
-/** What a container or pod holds. The kubelet's statistics only give bounds for what it needs. */
+/** The memory usage of a container or pod. The kubelet's statistics give only bounds for how much it needs. */
 export interface MemoryUse {
   /** memory.current, page cache included. */
   readonly usedBytes: bigint;
-  /** What it cannot give up without harm; absent if not even a lower bound is known. */
+  /** The memory that it cannot lose without harm; absent if not even a lower bound is known. */
   readonly neededBytes?: bigint;
   /** Set if it may need more than `neededBytes`. */
   readonly neededAtMostBytes?: bigint;

@@ -1,9 +1,10 @@
-// The events of the reclaim ladder and of the stuck detector. Their changes of memory.high are `write` events.
-import type { LadderStep } from '#config/nodeqos/mitigation-settings.ts';
+// The events of reclaim before eviction, and of the detection of stuck containers. Their changes to memory.high are `write`
+// events.
+import type { PreEvictionReclaimStep } from '#config/nodeqos/mitigation-settings.ts';
 import type { Signal } from '#config/signal.ts';
 
-/** Why the ladder ended. Only `cleared` has avoided an eviction. */
-export const LADDER_OUTCOMES = [
+/** Why reclaim before eviction ended. Only `cleared` has avoided an eviction. */
+export const PRE_EVICTION_RECLAIM_OUTCOMES = [
   'cleared',
   'insufficient',
   'urgent',
@@ -12,19 +13,22 @@ export const LADDER_OUTCOMES = [
   'cancelled',
   'dry-run',
 ] as const;
-export type LadderOutcome = (typeof LADDER_OUTCOMES)[number];
+export type PreEvictionReclaimOutcome = (typeof PRE_EVICTION_RECLAIM_OUTCOMES)[number];
 
-/** What is done about a stuck container, or why nothing is. */
+/** The action taken for a stuck container, or the reason for taking none. */
 export const STUCK_ACTIONS = ['relax', 'no-room', 'evict-first', 'at-limit', 'release'] as const;
 export type StuckAction = (typeof STUCK_ACTIONS)[number];
 
-/** How a stall shows: no page cache is left to reclaim, what is reclaimed is read back, or neither and yet nothing moves. */
+/**
+ * The kind of stall: no page cache is left to reclaim, reclaimed cache is reread, or neither is true but the container makes no
+ * progress.
+ */
 export type StallKind = 'no-cache' | 'thrashing' | 'no-progress';
 
-/** One step of the ladder on one pod. */
+/** One step of reclaim before eviction, on one pod. */
 export interface ReclaimEvent {
   readonly kind: 'reclaim';
-  readonly step: LadderStep;
+  readonly step: PreEvictionReclaimStep;
   /** `namespace/name`. */
   readonly pod: string;
   readonly requestedBytes: bigint;
@@ -34,12 +38,12 @@ export interface ReclaimEvent {
   readonly error?: string;
 }
 
-/** The end of the ladder for one shortage. */
-export interface LadderEvent {
+/** The end of reclaim before eviction for one shortage. */
+export interface PreEvictionReclaimEvent {
   readonly kind: 'ladder';
-  readonly outcome: LadderOutcome;
+  readonly outcome: PreEvictionReclaimOutcome;
   readonly signal: Signal;
-  /** `namespace/name` of the pod that was to be evicted when it began. */
+  /** `namespace/name` of the pod that was to be evicted when the reclaim began. */
   readonly pod: string;
   readonly requestedBytes: bigint;
   /** How far the signal rose, or fell if negative; null if it can no longer be read. */
@@ -61,4 +65,4 @@ export interface StuckEvent {
   readonly cause: StallKind;
 }
 
-export type MitigationEvent = ReclaimEvent | LadderEvent | StuckEvent;
+export type MitigationEvent = ReclaimEvent | PreEvictionReclaimEvent | StuckEvent;

@@ -6,27 +6,33 @@ import type { Resources } from './pod.ts';
 
 export type { Taint };
 
-/** What is measured of a memory signal besides the kubelet's number. An absent field is not known, or is none. */
+/** Measurements of a memory signal besides the kubelet's number. An absent field is unknown or zero. */
 export interface MemoryDetails {
-  /** The part of `available` that is the agent's own protected page cache, taken off before deciding. */
+  /** The part of `available` that is the agent's own protected page cache. It is subtracted before a decision. */
   readonly ownProtectedBytes?: bigint;
-  /** Free and reclaimable memory, less the page cache that memory.min and memory.low protect. */
+  /**
+   * The kernel's view of available memory: free and reclaimable memory, less the page cache that memory.min and memory.low
+   * protect.
+   */
   readonly honestBytes?: bigint;
   /** The limit of a node that is a container, where it is below the capacity. The kubelet does not know of it. */
   readonly limitBytes?: bigint;
-  /** What `honestBytes` would be on a host with room; only while others leave the host of such a node with less. */
+  /**
+   * For a node that is a container: the value that `honestBytes` would have if its host had enough memory. Set only while the host
+   * has less.
+   */
   readonly honestAloneBytes?: bigint;
-  /** What the cache of ZFS can give back: part of `honestBytes`, and not of MemAvailable. */
+  /** The reclaimable part of the ZFS cache (ARC). It is included in `honestBytes`, but not in MemAvailable. */
   readonly arcBytes?: bigint;
   /** The idle pages that GPU drivers keep in a pool (GPUReclaim): part of `honestBytes`, and not of MemAvailable. */
   readonly gpuReclaimBytes?: bigint;
-  /** What a raised vm.watermark_scale_factor takes off MemAvailable. It is part of `honestBytes`. */
+  /** The amount by which a raised vm.watermark_scale_factor lowers MemAvailable. It is included in `honestBytes`. */
   readonly watermarkBytes?: bigint;
   /** The free pages on the per-CPU lists: part of `honestBytes`, and not of MemAvailable. */
   readonly cpuListBytes?: bigint;
   /** Slab that the kernel calls reclaimable although it is in use. It is not part of `honestBytes`. */
   readonly slabInUseBytes?: bigint;
-  /** The active page cache that the kubelet's number counts as used and the honest one does not; absent if there is none. */
+  /** The active page cache that the kubelet's number counts as used and `honestBytes` does not; absent if there is none. */
   readonly activeCacheBytes?: bigint;
   /** Set for the eviction of a pod that grows beyond its request: the page cache that others keep reading. It counts as used. */
   readonly cacheInUseBytes?: bigint;
@@ -36,13 +42,16 @@ export interface MemoryDetails {
   readonly kubeletHugepagesBytes?: bigint;
   /** The page cache that only memory.low protects. */
   readonly lowProtectedBytes?: bigint;
-  /** Rises by the page cache that was there already when memory.min came to protect it. Nobody has taken that memory. */
+  /** A running total of existing page cache that came under memory.min. It lowers `honestBytes` although no pod has grown. */
   readonly newlyProtectedBytes?: bigint;
   /** Memory of pods that could still be swapped out; absent without swap. */
   readonly swappableBytes?: bigint;
   /** The node's total of full memory stalls; absent without PSI. */
   readonly stallUs?: bigint;
-  /** Rises while the kernel reclaims because this signal's memory is short, and not for the limit of one pod or container. */
+  /**
+   * A counter that rises while the kernel reclaims because this signal's memory is short, but not for the limit of one pod or
+   * container.
+   */
   readonly reclaimCount?: bigint;
 }
 
@@ -73,9 +82,9 @@ export interface SignalReading extends MemoryDetails {
   readonly capacity: bigint;
   /** Set by the policy: thresholds are compared with `honestBytes`. */
   readonly isHonest?: true;
-  /** Set by the policy: what the kernel can still take at a price, from memory.low or by swapping, before it has to kill. */
+  /** Set by the policy: the memory that the kernel can still reclaim from below memory.low or by swapping, before it has to kill. */
   readonly reserveBytes?: bigint;
-  /** Set for an early eviction: what pods above their requests would take within `eviction.lookahead`. It counts as used. */
+  /** Set for an early eviction: the expected growth of pods above their requests within `eviction.lookahead`. It counts as used. */
   readonly expectedGrowthBytes?: bigint;
   /** The sample's time, monotonic or wall clock depending on its source; absent if the source has none. */
   readonly atMs?: number;
@@ -128,9 +137,9 @@ export interface NodeObject {
   readonly memoryCapacityBytes?: bigint;
   readonly memoryAllocatableBytes?: bigint;
   readonly hugepagesCapacityBytes: bigint;
-  /** status.capacity; empty where it is not stated. */
+  /** status.capacity; empty if it is not reported. */
   readonly capacity: Resources;
-  /** status.allocatable: what pods may request together; absent if it is not stated. */
+  /** status.allocatable, the total that pods may request; absent if it is not reported. */
   readonly allocatable?: Resources;
   /** In the node's order; a node that is unschedulable has the taint for it, whether it is listed or not. */
   readonly taints: readonly Taint[];
@@ -142,7 +151,7 @@ export interface NodeObject {
   readonly conditions: readonly ReportedCondition[];
   /** status.nodeInfo.operatingSystem: what its kubelet was built for. */
   readonly operatingSystem?: string;
-  /** status.features.supplementalGroupsPolicy; false where it is not stated. */
+  /** status.features.supplementalGroupsPolicy; false if it is not reported. */
   readonly hasSupplementalGroupsPolicy?: boolean;
   /** Absent unless the node runs k3s or RKE2. */
   readonly rancher?: RancherNode;
@@ -165,36 +174,36 @@ export interface Pressure {
 
 /** A node that is itself a container, as in kind. */
 export interface Nesting {
-  /** Undefined if the container shows none. */
+  /** The container's memory limit; undefined if none is visible. */
   readonly limitBytes: bigint | undefined;
   /** The container has a memory.min or memory.low. Without one, nothing in it is protected from the host's reclaim. */
   readonly isProtected: boolean;
-  /** /proc/meminfo is an imitation, as that of lxcfs is, and says nothing about the host. */
+  /** /proc/meminfo is emulated, as by lxcfs, and says nothing about the host. */
   readonly hasOwnMeminfo: boolean;
 }
 
-/** What reclaim cannot free on the host of a nested node: of that node, and of all else. */
-export interface HostUse {
+/** The unreclaimable memory on the host of a nested node, split between that node and everything else. */
+export interface NestedHostUsage {
   readonly ownBytes: bigint;
   readonly othersBytes: bigint;
 }
 
 /** The memory of a nested node. */
 export interface NestedMemory {
-  /** Only if it is below the capacity. */
+  /** The container's memory limit; set only if it is below the capacity. */
   readonly limitBytes: bigint | undefined;
   /** The counterpart of MemAvailable under that limit, or under the capacity. */
   readonly freeableBytes: bigint;
   readonly slabInUseBytes?: bigint;
   /** Undefined if /proc/meminfo does not describe the host. */
-  readonly host: HostUse | undefined;
+  readonly host: NestedHostUsage | undefined;
 }
 
-/** The numbers behind honest availability and the ladder that every tick reads anyway. */
+/** The inputs of the kernel's view of available memory and of reclaim before eviction that every tick reads anyway. */
 export interface MemoryTotals
   extends Pick<MemoryDetails, 'gpuReclaimBytes' | 'watermarkBytes' | 'cpuListBytes' | 'slabInUseBytes'> {
   readonly memAvailableBytes?: bigint;
-  /** What the cache of ZFS can give back; undefined without ZFS. */
+  /** The reclaimable part of the ZFS cache (ARC); undefined without ZFS. */
   readonly arcBytes?: bigint;
   /** active_file of the root cgroup. */
   readonly activeFileBytes?: bigint;
@@ -205,9 +214,9 @@ export interface MemoryTotals
   readonly nested?: NestedMemory;
   /** Absent on a node without swap. */
   readonly swapFreeBytes?: bigint;
-  /** What is neither page cache nor free. */
+  /** The memory that is neither page cache nor free. */
   readonly unreclaimableBytes?: bigint;
-  /** The page cache plus all that was ever reclaimed: it rises by what is newly cached. */
+  /** The page cache plus everything ever reclaimed, so it rises by the amount that is newly cached. */
   readonly cacheTurnoverBytes?: bigint;
   readonly psi?: Pressure | null;
 }
@@ -215,7 +224,10 @@ export interface MemoryTotals
 /** How the kernel ages pages. */
 export type Lru = 'classic' | 'multi-generational';
 
-/** What a kubelet publishes of its own configuration on its Node. It holds nothing that changes while the kubelet stays the same. */
+/**
+ * The facts about its configuration that a kubelet publishes on its Node. They change only when the kubelet or its configuration
+ * does.
+ */
 export interface PublishedKubelet {
   readonly minor: number | undefined;
   /** undefined until the kubelet has reported it. */

@@ -16,18 +16,18 @@ export interface Observation {
   readonly podsAgeMs?: number;
   /** Why there is no newer list: its source does not answer, or the answer was rejected. */
   readonly podsError?: string;
-  /** How old the node's taints are, where they evict. */
+  /** The age of the node's taints; set only if taint evictions are enabled. */
   readonly taintsAgeMs?: number;
   /** undefined: there are no pod statistics yet, so pods cannot be ranked. */
   readonly usage: UsageByUid | undefined;
-  /** The same as it was read: in `usage`, a pod that is being evicted has the most that it has used since. */
+  /** The usage as last read. It differs from `usage`, where a pod that is being evicted has its peak since the eviction began. */
   readonly usageNow?: UsageByUid;
   readonly layout: FilesystemLayout;
   /** How many running pods are missing from the list; absent if none is known to be. */
   readonly unlistedPods?: number;
   /** `namespace/name` of a pod whose eviction the API server or the runtime has not answered yet. */
   readonly unanswered?: string;
-  /** What derived thresholds depend on besides the readings, so that a replay has the same ones. */
+  /** The other inputs of derived thresholds besides the readings, recorded so that a replay derives the same thresholds. */
   readonly node?: Pick<NodeFacts, 'hasKubelet' | 'kernelBytes'>;
   /** Whether evictions go through the API server, which leaves it to the kubelet to end a pod. */
   readonly evictsThroughApi?: true;

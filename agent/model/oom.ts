@@ -1,4 +1,4 @@
-/** A pod that took memory shortly before a shortage, page cache aside. */
+/** A pod whose usage, excluding page cache, grew shortly before a shortage. */
 export interface GrownPod {
   readonly namespace: string;
   readonly name: string;
@@ -8,8 +8,9 @@ export interface GrownPod {
 }
 
 /**
- * `inner`: that of a cgroup which the container has made itself. `container-or-pod`: both cgroups were gone before their counters
- * could be read. `node`: no limit at or below kubepods.
+ * The limits at which an OOM kill can happen. `inner`: the limit of a cgroup that the container created itself.
+ * `container-or-pod`: both cgroups were gone before their counters could be read. `node`: no limit at or below kubepods was
+ * reached.
  */
 export const OOM_LIMITS = [
   'container',
@@ -21,11 +22,11 @@ export const OOM_LIMITS = [
   'inner',
 ] as const;
 
-/** Why the kernel killed, and what led up to it. What is not known is absent. */
+/** Why the kernel killed, and what led up to it. Unknown fields are absent. */
 export interface OomFigures {
   /** Whose limit was reached. */
   readonly limit?: { readonly of: (typeof OOM_LIMITS)[number]; readonly bytes?: bigint };
-  /** The container at its fullest reading of the minute before, `ageMs` before the kill was seen. */
+  /** The container's highest reading in the minute before the kill, taken `ageMs` before the kill was seen. */
   readonly memory?: {
     readonly ageMs: number;
     readonly currentBytes: bigint;
@@ -35,7 +36,7 @@ export interface OomFigures {
     readonly kernelBytes: bigint;
     readonly cacheBytes: bigint;
   };
-  /** What the container went through in the `overMs` before. */
+  /** The container's growth, stalls, refaults and throttling in the `overMs` before the kill. */
   readonly before?: {
     readonly overMs: number;
     readonly grownBytes: bigint;
@@ -43,17 +44,17 @@ export interface OomFigures {
     readonly refaultedBytes?: bigint;
     readonly highEvents?: bigint;
   };
-  /** The page cache that was spared from reclaim just after the kill, by memory.min and by memory.low alone; only where pods share the limit. */
+  /** The page cache protected just after the kill, by memory.min and by memory.low alone. Set only if pods share the limit. */
   readonly protectedCache?: { readonly minBytes: bigint; readonly lowBytes: bigint };
-  /** Only where no limit was reached although the node seems to have had room. */
+  /** Set only if no limit was reached although the node seems to have had memory available. */
   readonly spare?: {
-    /** Just after the kill, less what the kill is known to have freed. */
+    /** The available memory just after the kill, less what the kill is known to have freed. */
     readonly availableBytes: bigint;
     readonly capacityBytes: bigint;
     readonly numaNodes?: number;
-    /** The other pods that may use only some of them; absent if the victim may be bound itself. */
+    /** The number of other pods that are bound to only some NUMA nodes; absent if the victim may be bound itself. */
     readonly boundPods?: number;
   };
-  /** Fastest first; only where pods share the limit. */
+  /** The pods that grew before the kill, fastest first. Set only if pods share the limit. */
   readonly growing?: readonly GrownPod[];
 }

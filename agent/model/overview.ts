@@ -1,21 +1,22 @@
-// A node at a glance, as `top` and the web page show it. It is for display and survives JSON: amounts are doubles, times are
-// milliseconds since the epoch, and null means unknown. Texts are raw, so whoever shows them has to escape them.
-// A field that is optional here is absent from an older agent.
+// A node at a glance, as `top` and the web page show it. It is meant for display and can be sent as JSON: amounts are doubles,
+// times are milliseconds since the epoch, and null means unknown. Texts are raw, so each view has to escape them. An optional
+// field is absent from an older agent. Enums are closed only if they can never get new values.
 
 import * as z from 'zod';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { listOf } from '#config/text/json-schemas.ts';
+import { openEnum } from '#config/text/open-enum.ts';
 import { STORAGE_LIMITS } from './eviction.ts';
 import { OUTCOME_FLAGS } from './recorded-eviction.ts';
 import { REREAD_CAUSES } from './rereads.ts';
-import { ASSUMPTIONS, type StorageLimitEntry, type VerdictEntry } from './verdict.ts';
+import { ASSUMPTIONS, type ReportedVerdict, type StorageLimitEntry } from './verdict.ts';
 
 const number = z.number();
 const text = z.string();
 const known = number.nullable();
 /** The range of a Date. */
 const time = number.min(0).max(8.64e15);
-const signal = z.enum(SIGNALS);
+const signal = openEnum(SIGNALS);
 const qosClass = z.enum(['Guaranteed', 'Burstable', 'BestEffort']);
 
 export type Severity = z.output<typeof severity>;
@@ -27,21 +28,21 @@ const limit = z.union([known, z.literal('max')]);
 export type OverviewAgent = z.output<typeof agent>;
 const agent = z.object({
   pid: number,
-  mode: z.enum(['dry-run', 'enforce']),
-  evictions: z.enum(['on', 'dry', 'off']),
-  /** null when they are on. */
+  mode: openEnum(['dry-run', 'enforce']),
+  evictions: openEnum(['on', 'dry', 'off']),
+  /** Why evictions are not on; null when they are. */
   evictionsBecause: text.nullable(),
 });
 
 export type OverviewThreshold = z.output<typeof threshold>;
 const threshold = z.object({
   type: z.enum(['hard', 'soft']),
-  /** In the signal's unit, also if it is configured as a percentage. */
+  /** In the signal's unit, even if the threshold is configured as a percentage. */
   amount: number,
   severity,
-  /** null: it is met, or the signal is not known to be falling. */
+  /** The time until the threshold is crossed; null if it is met, or if the signal is not known to be falling. */
   crossedInMs: known,
-  /** Until it evicts, grace period included; 0: it is due. null: there is no forecast. */
+  /** The time until an eviction, including the grace period; 0 if one is due, null if there is no forecast. */
   evictsInMs: known,
 });
 
@@ -49,13 +50,13 @@ const threshold = z.object({
 export type OverviewSignal = z.output<typeof reading>;
 const reading = z.object({
   signal,
-  /** What thresholds are compared with. */
+  /** The amount that thresholds are compared with. */
   available: number,
-  /** The part of that which is page cache in use. The thresholds of `protect` count it as used. */
+  /** The part of `available` that is page cache in use. The thresholds of `protect` count it as used. */
   cacheInUse: number.optional(),
   capacity: number,
   changePerMinute: known,
-  /** The worst of its thresholds. */
+  /** The worst severity among the signal's thresholds. */
   severity,
   /** Highest first, the order in which a falling signal crosses them. */
   thresholds: listOf(threshold),
@@ -68,26 +69,28 @@ const next = z.object({
   severity,
   /** `namespace/name`; null: no pod can be evicted. */
   pod: text.nullable(),
+  /** Set if `pod` is null while an eviction is under way: a short sentence that names its pods. */
+  underWay: text.optional(),
   /** Why this pod and not the one after it, or why none. */
   why: text,
   /** Such as "in about 3 min, when memory.available falls below 500Mi". */
   when: text,
-  /** What keeps nodeqos from doing it, such as dry-run, and whether a kubelet would evict; null: neither. */
+  /** Why nodeqos would not carry out the eviction, such as dry-run, and whether a kubelet would evict; null if neither applies. */
   caveat: text.nullable(),
   /** No threshold is near, for the kubelet either, so the pod is only the first in line. */
   isCalm: z.boolean().optional(),
-  /** What is not known, so that no view may claim calm; absent if the node can be seen. */
+  /** Names the missing input, so that no view reports the node as healthy; absent if nothing is missing. */
   blindness: text.optional(),
   /** Neither nodeqos nor a kubelet is known to act on this. */
   isHypothetical: z.boolean().optional(),
 });
 
-const verdict: z.ZodType<VerdictEntry> = z.object({
+const verdict: z.ZodType<ReportedVerdict> = z.object({
   signal,
   threshold: z.enum(['hard', 'soft']).nullable(),
-  state: z.enum(['due', 'grace', 'ahead']),
+  state: openEnum(['due', 'grace', 'ahead']),
   deferred: z.literal(true).optional(),
-  noThreshold: z.enum(['node', 'nodeqos']).optional(),
+  noThreshold: openEnum(['node', 'nodeqos']).optional(),
   pod: text.nullable(),
   reason: text.nullable(),
   why: text,
@@ -96,7 +99,7 @@ const verdict: z.ZodType<VerdictEntry> = z.object({
 
 const storageLimitEntry: z.ZodType<StorageLimitEntry> = z.object({
   pod: text,
-  limit: z.enum(STORAGE_LIMITS),
+  limit: openEnum(STORAGE_LIMITS),
   message: text,
   reason: text.nullable(),
   why: text.nullable(),
@@ -114,16 +117,18 @@ const cgroup = z.object({
   effectiveLowBytes: known,
 });
 
-/** The share and the rates are of about the last minute. */
+/** One container. The stall share and the rates cover about the last minute. */
 export type OverviewContainer = z.output<typeof container>;
 const container = z.object({
   name: text,
   /** memory.current, and the part that reclaim cannot take. */
   currentBytes: number,
   heldBytes: number,
-  /** null: it has none of its own. */
+  /** null if the container has no limit of its own. */
   limitBytes: known,
   requestBytes: number.optional(),
+  /** It has no memory request of its own, but a share of a pod-level one. */
+  sharesPodRequest: z.boolean().optional(),
   /** Its memory files as they are now. */
   minBytes: limit.optional(),
   lowBytes: limit.optional(),
@@ -132,11 +137,11 @@ const container = z.object({
   stallPercent: known,
   /** Page cache that was read back after reclaim had taken it. */
   refaultedBytesPerMinute: known,
-  /** The same since it started, and the parts of that whose cause the agent has seen. */
+  /** The total reread since the container started, and the parts of it whose cause the agent has seen. */
   refaultedBytes: number.optional(),
-  rereadBytesByCause: z.partialRecord(z.enum(REREAD_CAUSES), number).optional(),
+  rereadBytesByCause: z.record(text, number).optional(),
   /** The cause of its latest rereads; absent if that is not known. */
-  rereadCause: z.enum(REREAD_CAUSES).optional(),
+  rereadCause: openEnum(REREAD_CAUSES).optional(),
   highHits: known,
   highHitsPerMinute: known,
 });
@@ -153,7 +158,7 @@ const pod = z.object({
   turn: known,
   /** Why it is not evicted, in a few words such as `critical`; null if it has a turn. */
   exemption: text.nullable(),
-  /** The same as its kind. */
+  /** The code for that exemption. */
   reason: text.nullish(),
   /** One sentence, as `rank` gives it. */
   why: text,
@@ -165,24 +170,27 @@ const pod = z.object({
   /** Negative within its request. */
   overRequestBytes: known,
   changeBytesPerMinute: known,
-  /** Its usage and request of what the pods are ranked for, such as PIDs; absent if that is memory. */
+  /** The pod's usage and request of the resource that pods are ranked for, such as PIDs; absent if that is memory. */
   ranked: z.object({ usage: known, request: number }).optional(),
-  /** How often the pod and its containers were throttled at memory.high: in all, and lately. */
+  /** How often the pod and its containers were throttled at memory.high, in total and per minute. */
   highHits: known,
   highHitsPerMinute: known,
   cgroup: cgroup.nullable(),
   /** In a few words, what puts it before the next pod, or what spares it. */
   decidedBy: text.optional(),
-  /** Those that run, as far as their cgroups can be read. */
+  /** The running containers whose cgroups can be read. */
   containers: listOf(container).optional(),
 });
 
-/** Guaranteed pods have no cgroup in common: that tier has the sums of theirs, and neither `high` nor `max`. */
+/**
+ * kubepods or a QoS tier. Guaranteed pods share no cgroup, so that tier has the sums of their values, and neither `high` nor
+ * `max`.
+ */
 export type OverviewTier = z.output<typeof tier>;
 const tier = cgroup.extend({
   tier: z.union([z.literal('kubepods'), qosClass]),
   pods: number,
-  /** The sum of its pods'. */
+  /** The sum of the working sets of the tier's pods. */
   workingSetBytes: known.optional(),
   requestBytes: number,
 });
@@ -195,7 +203,10 @@ const eviction = z.object({
   uid: text.nullable(),
   /** A signal, a storage limit, or `taint KEY`. */
   cause: text,
-  /** That of its audit record, or `evicting` while there is none. */
+  /**
+   * The outcome in the audit record. It is `evicting` while there is none, and after a stopping agent has handed the eviction
+   * over.
+   */
   outcome: text,
   ...OUTCOME_FLAGS,
 });
@@ -221,16 +232,16 @@ const OVERVIEW = z.object({
   honestAvailableBytes: known,
   /** The share of the last ten seconds in which some task waited for memory (PSI). */
   stallPercent: known,
-  conditions: listOf(z.enum(NODE_CONDITIONS)),
-  /** Those of them whose thresholds are no longer met. Absent if there are none. */
-  clearing: listOf(z.object({ condition: z.enum(NODE_CONDITIONS), inMs: number })).optional(),
+  conditions: listOf(openEnum(NODE_CONDITIONS)),
+  /** The conditions whose thresholds are no longer met, with the time until each clears. Absent if there are none. */
+  clearing: listOf(z.object({ condition: openEnum(NODE_CONDITIONS), inMs: number })).optional(),
   next,
-  /** As every command gives it. `next` is for another signal only while this evicts no pod. */
+  /** The verdict, the same as in every other command. `next` is about another signal only while this verdict evicts no pod. */
   verdict: verdict.optional(),
   /** Absent if no pod exceeds a limit on its own storage. */
   overStorageLimit: listOf(storageLimitEntry).optional(),
   /** Empty in an agent's view. */
-  assumes: listOf(z.enum(ASSUMPTIONS)).default([]),
+  assumes: listOf(openEnum(ASSUMPTIONS)).default([]),
   /** In eviction order for `next.signal`; pods that are not evicted come last. */
   pods: listOf(pod),
   /** kubepods, then the three classes; empty without a cgroup tree. */
@@ -239,7 +250,7 @@ const OVERVIEW = z.object({
   protected: z.object({ podsBytes: number, servicesBytes: number }).optional(),
   /** null: there is no audit log that can be read. */
   recent: recent.nullable(),
-  /** What is wrong with the agent or with the inputs, one message each. */
+  /** Problems with the agent or the inputs, one message each. */
   warnings: listOf(text),
 });
 

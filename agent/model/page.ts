@@ -1,7 +1,7 @@
 import type { NodeOverview, OverviewLimit } from './overview.ts';
-import type { ProtectionOutcome } from './rereads.ts';
+import type { PROTECTION_STATES } from './rereads.ts';
 
-/** Everything that the web page shows at one moment. Like the overview, it survives JSON and its texts are raw. */
+/** Everything that the web page shows at one moment. Like the overview, it can be sent as JSON and its texts are raw. */
 export interface PageSnapshot {
   readonly origin: PageOrigin;
   readonly overview: NodeOverview;
@@ -14,9 +14,9 @@ export interface PageSnapshot {
   readonly plan: PagePlan | { readonly unavailable: string };
 }
 
-/** The lines with which `status` begins, and what they come to. */
+/** The Memory QoS lines at the top of `status`, and the overall state of protection. */
 export interface PageMemoryQos {
-  readonly state: ProtectionOutcome['state'] | 'off';
+  readonly state: (typeof PROTECTION_STATES)[number] | 'off';
   readonly facts: readonly { readonly term: string; readonly text: string }[];
 }
 
@@ -33,7 +33,7 @@ export type PageOrigin =
   | {
       readonly kind: 'trace';
       readonly file: string;
-      /** Without a clock, as a trace of 0.1.0 is, all its times count from its first observation. */
+      /** Whether the trace has wall-clock times. If not, as in a trace from 0.1.0, all times count from its first observation. */
       readonly hasClock: boolean;
       /** The times that can be shown, and the index of this one. */
       readonly momentsMs: readonly number[];
@@ -73,12 +73,12 @@ export interface PlannedWrite {
   readonly reason: string;
 }
 
-/** What would happen if memory.available fell to a given amount. */
+/** The evictions that would follow if memory.available fell to a given amount. */
 export interface ShortageOutcome {
   readonly evictions: readonly PredictedEviction[];
   /** Why no further pod would be evicted, as a message. */
   readonly conclusion: string;
-  /** What spares the pods while memory stays short; else null. */
+  /** The code for why no pod is evicted while memory stays short; otherwise null. */
   readonly reason: string | null;
   /** Who would evict, if not nodeqos, and what the answer assumes; whole sentences. */
   readonly notes: readonly string[];

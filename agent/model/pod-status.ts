@@ -1,9 +1,9 @@
-// What a pod's status says of its past. Times are RFC 3339.
+// The restarts, exits and disruption in a pod's status. Times are RFC 3339.
 
-/** What runc says in a StartError if the limit is too low to start the container at all. */
+/** runc's message in a StartError if the limit is too low to start the container at all. */
 export const INIT_OOM_KILLED = 'container init was OOM-killed';
 
-/** One run of a container that has ended. Of the status's message only a known phrase is kept: it may hold the program's output. */
+/** One finished run of a container. Only a known phrase is kept from the status message, which may contain the program's output. */
 export interface ContainerExit {
   readonly exitCode: number;
   /** Such as OOMKilled, Error or Completed. */
@@ -26,7 +26,7 @@ export interface ContainerPast {
 
 /** Why Kubernetes has ended a pod, or is ending it. */
 export interface Disruption {
-  /** `status.reason` of a failed pod, such as Evicted; else that of the condition DisruptionTarget. */
+  /** `status.reason` of a failed pod, such as Evicted, or else the reason of the condition DisruptionTarget. */
   readonly reason: string;
   readonly message?: string;
   readonly time?: string;

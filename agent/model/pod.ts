@@ -32,13 +32,13 @@ export interface StatusRequests {
   readonly actualLimits?: Resources;
 }
 
-/** What DRA claims add to the spec of a container or of a whole pod (KEP-5517). */
-export interface Claiming {
+/** The resources that DRA claims add to the spec of a container or of a whole pod (KEP-5517). */
+export interface ClaimedResources {
   /** From the pod's status; absent without any. A container's limits include what it shares with others, its requests do not. */
   readonly claimed?: ResourceRequirements;
 }
 
-export interface Container extends ResourceRequirements, StatusRequests, Claiming {
+export interface Container extends ResourceRequirements, StatusRequests, ClaimedResources {
   readonly name: string;
   readonly type: ContainerType;
   /** Absent while the status names none. */
@@ -90,7 +90,7 @@ export interface PodVolume {
  * and sidecars in spec order, then regular ones, then ephemeral ones. The pod's own status requests are the total of
  * its containers, including overhead.
  */
-export interface Pod extends StatusRequests, Claiming {
+export interface Pod extends StatusRequests, ClaimedResources {
   readonly namespace: string;
   readonly name: string;
   /** metadata.uid; absent in a manifest that the API has not seen. */
@@ -108,7 +108,7 @@ export interface Pod extends StatusRequests, Claiming {
   readonly runtimeClassName?: string;
   /** spec.schedulingGroup.podGroupName, a PodGroup of the pod's own namespace. */
   readonly podGroupName?: string;
-  /** Absent if it is in no group, or the input does not hold the group that it names. */
+  /** Absent if the pod is in no group, or if its group is missing from the input. */
   readonly group?: GroupPriority;
   /** kubernetes.io/config.source is set and is not "api". */
   readonly isStatic: boolean;
@@ -116,14 +116,17 @@ export interface Pod extends StatusRequests, Claiming {
   readonly isMirror: boolean;
   /** Its source does not report its priority or its whole request, so it is not evicted. */
   readonly mayBeCritical?: true;
-  /** A kubelet has created it, but its source does not report its memory requests. The 0 in their place is no basis for a value. */
+  /**
+   * A kubelet has created the pod, but its source does not report its memory requests. They read as 0, and no value may be planned
+   * from that.
+   */
   readonly hasUnknownRequests?: true;
   /** Its source lists only the running containers, and no overhead, so the pod may request more than they do together. */
   readonly hasPartialRequest?: true;
   /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;
   readonly controllerName?: string;
-  /** What an Event about the controller needs besides. */
+  /** The other fields that an Event about the controller needs. */
   readonly controllerUid?: string;
   readonly controllerApiVersion?: string;
   /** The containers that its controller created it with, without those that admission added. Absent if the source does not say. */
@@ -134,7 +137,7 @@ export interface Pod extends StatusRequests, Claiming {
   readonly hostPorts?: readonly HostPort[];
   /** Condition PodResizePending has the reason Infeasible: the node can never satisfy the new spec. */
   readonly isResizeInfeasible?: true;
-  /** Condition PodResizePending has the reason Deferred: the node has no room for the resize at present. */
+  /** Condition PodResizePending has the reason Deferred: the resize does not fit on the node at present. */
   readonly isResizeDeferred?: true;
   /** Condition PodResizeInProgress: a resize is granted and not carried out, which can last for ever. */
   readonly isResizeInProgress?: true;
@@ -146,7 +149,7 @@ export interface Pod extends StatusRequests, Claiming {
   /** spec.resources, if set and not empty. */
   readonly podLevel?: ResourceRequirements;
   /** spec.resources of a manifest as it is written, even if empty: its defaults depend on the release. */
-  readonly statedPodLevel?: ResourceRequirements;
+  readonly declaredPodLevel?: ResourceRequirements;
   /** Its spec.resources is empty, which before 1.37 makes it BestEffort whatever its containers ask for. */
   readonly isBestEffortByPodLevel?: true;
   /** `claimed` is from the status field of 1.37, whose kubelet does not count it when it ranks pods. */
@@ -177,7 +180,7 @@ export interface GroupPriority {
   readonly broken?: 'circle' | 'too-deep';
 }
 
-/** What one container has written, by part; a part that is absent was not measured. */
+/** One container's disk usage. An absent field was not measured. */
 export interface ContainerStorage {
   readonly rootfsBytes?: bigint;
   readonly logsBytes?: bigint;
@@ -191,13 +194,13 @@ export interface PodUsage {
   readonly activeFileBytes?: bigint;
   /** slab_reclaimable: caches of directory entries and inodes within its working set. */
   readonly reclaimableSlabBytes?: bigint;
-  /** The part of that which is known to be in use, such as the inodes of open or watched files. */
+  /** The part of `reclaimableSlabBytes` that is known to be in use, such as the inodes of open or watched files. */
   readonly slabInUseBytes?: bigint;
   /** Huge pages within its working set; only a mount with memory_hugetlb_accounting charges them. */
   readonly hugetlbBytes?: bigint;
   /** The part of its working set that memory.stat does not show yet, and that may well be page cache. */
   readonly unflushedBytes?: bigint;
-  /** It is stuck at memory.high on a node without room, and `stuckContainers.withoutRoom` is `evict-first`. */
+  /** The pod is stuck at memory.high, the node has no headroom to raise that, and `stuckContainers.withoutRoom` is `evict-first`. */
   readonly isStuck?: true;
   /** Memory that is in swap only; absent on a node without swap. */
   readonly swapBytes?: bigint;
@@ -227,8 +230,8 @@ export interface PodUsage {
 export type UsageByUid = ReadonlyMap<string, PodUsage>;
 
 /**
- * `totals` may leave out the working sets of containers and the count of processes, which take most of the time to read.
- * `memory` may leave out tasks too: it is for following growth, not for choosing a victim.
+ * How much of a pod's usage to read. `totals` may leave out the containers' working sets and the process count, which take most of
+ * the time. `memory` may also leave out the task count: it is for tracking growth, not for choosing a victim.
  */
 export type UsageDetail = 'memory' | 'totals' | 'full';
 

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { SIGNALS } from '#config/signal.ts';
 import { integer, lenient, listOf } from '#config/text/json-schemas.ts';
-import { PROMOTERS, ROOM_REASONS, STORAGE_LIMITS } from './eviction.ts';
+import { MAKE_ROOM_REASONS, PROMOTION_REASONS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 
 const text = z.string();
@@ -16,8 +16,8 @@ const candidate = z.object({
   priority: z.number(),
   group: text.optional(),
   firstBecause: text.optional(),
-  firstBy: z.enum(PROMOTERS).optional(),
-  roomFor: z.object({ pod: text, reason: z.enum(ROOM_REASONS) }).optional(),
+  firstBy: z.enum(PROMOTION_REASONS).optional(),
+  roomFor: z.object({ pod: text, reason: z.enum(MAKE_ROOM_REASONS) }).optional(),
   isPriorityUnknown: z.literal(true).optional(),
   pageCacheBytes: integer.optional(),
   usage: integer.nullable(),
@@ -48,18 +48,21 @@ const shortage = z.object({
   metSince: text.optional(),
 });
 
+/** The `evictor` of an `unresumed` record. Only the record of the eviction's start names the real evictor. */
+export const UNKNOWN_EVICTOR = 'unknown';
+
 const taint = z.object({ key: text, value: text, effect: text });
 
 export type RecordedCause = z.output<typeof CAUSE>;
 export const CAUSE = z.union([shortage, z.object({ signal: z.enum(STORAGE_LIMITS) }), z.object({ taint })]);
 
-/** What is known when an eviction begins, apart from its `CAUSE`. The record of its end repeats it. */
+/** The fields recorded when an eviction begins, apart from its `CAUSE`. The record of its end repeats them. */
 export type RecordedStart = z.output<typeof start>;
 const start = z.object({
   ...identity,
   /** The kind of its controller; null if it has none. */
   controller: text.nullish(),
-  /** Of the whole pod. Absent if a container has none, and in records of 0.1.0. */
+  /** The limit of the whole pod. Absent if a container has none, and in records from 0.1.0. */
   memoryLimitBytes: integer.optional(),
   /** A signal or a storage limit; null for a taint. */
   signal: text.nullish(),
@@ -69,23 +72,25 @@ const start = z.object({
   message: text,
   rank: listOf(candidate),
   evictor: text,
-  /** The configured evictor, if a fallback stood in for it. */
+  /** The configured evictor, if a fallback was used instead. */
   insteadOf: text.optional(),
   attempt: z.number().optional(),
   gracePeriodSeconds: z.number(),
 });
 
-/** What qualifies an outcome. Lists of evictions carry these fields too. */
+/** Flags that qualify an outcome. Lists of evictions carry these fields too. */
 export const OUTCOME_FLAGS = {
-  /** The kernel's OOM killer was first. */
+  /** The kernel's OOM killer struck before the eviction had finished. */
   oomKilled: z.boolean().optional(),
   /** The API server no longer had the pod. */
   alreadyDeleted: z.boolean().optional(),
   /** The pod was deleted although a PodDisruptionBudget had refused. */
   budgetOverridden: z.boolean().optional(),
+  /** An earlier run of the agent began the eviction, and this run only found its outcome. */
+  unresumed: z.boolean().optional(),
 };
 
-/** What the record of the kind `eviction` adds. */
+/** The fields added by the record of the eviction's end, whose kind is `eviction`. */
 export type RecordedEnd = z.output<typeof EVICTION_END>;
 export const EVICTION_END = z.object({
   /** Absent if only the start of the eviction was recorded. */
@@ -113,6 +118,7 @@ export const EVICTION_SUMMARY = EVICTION.pick({
   uid: true,
   signal: true,
   taint: true,
+  handedOver: true,
 }).extend({ outcome: text.optional(), ...OUTCOME_FLAGS });
 
 export interface RecordedEviction extends z.output<typeof EVICTION> {
@@ -126,7 +132,7 @@ export const FORECAST = z.object({
   time: text,
   signal: z.enum(SIGNALS),
   growing: listOf(z.object({ ...identity, growthPerSecond: z.number().min(0).max(Number.MAX_SAFE_INTEGER) })),
-  /** It was withdrawn. */
+  /** The forecast was withdrawn. */
   over: z.boolean(),
 });
 

@@ -1,23 +1,51 @@
 import * as z from 'zod';
 import { listOf } from '#config/text/json-schemas.ts';
+import { openEnum } from '#config/text/open-enum.ts';
 
-/** What can take a container's page cache. The first that fits counts. */
+/** The reasons why a container's page cache can be reclaimed. The first that fits is used. */
 export const REREAD_CAUSES = ['limit', 'throttled', 'within-request', 'beyond-request'] as const;
 export type RereadCause = (typeof REREAD_CAUSES)[number];
 
-/** How often a cgroup was throttled at memory.high, and how often it met memory.max. */
+/** How often a cgroup was throttled at memory.high, and how often it hit memory.max. */
 export interface LimitEvents {
   readonly highEvents?: bigint;
   readonly maxEvents?: bigint;
 }
 
-/** What a container's pod showed at one of the container's samples. */
+/** The pod's counters at the time of one of its container's samples. */
 export interface PodSample extends LimitEvents {
-  /** Without huge pages. It is read only for a container that relies on a pod-level request. */
+  /** The pod's usage without huge pages. It is read only for a container that relies on a pod-level request. */
   readonly usageBytes?: bigint;
+  /** Read together with the usage. */
+  readonly lowEvents?: bigint;
 }
 
-/** What applied to a container at one of its samples. */
+/** The fields of a container's sample that its ledger depends on. */
+export interface LedgerSample extends LimitEvents {
+  readonly atMs: number;
+  readonly currentBytes: bigint;
+  readonly cacheBytes: bigint;
+  readonly anonBytes: bigint;
+  readonly sharedBytes: bigint;
+  readonly swapBytes: bigint;
+  readonly hugetlbBytes?: bigint;
+  readonly refaultedBytes: bigint;
+  readonly reclaimedBytes: bigint;
+  readonly lacksCounters?: true;
+  readonly nestedLimitEvents?: bigint;
+  readonly lowEvents?: bigint;
+}
+
+/** The reading that a container's next sample is compared with. */
+export interface LedgerReading {
+  readonly latest: LedgerSample;
+  /** The samples of the last minute, up to `latest`. They are not stored. */
+  readonly minute?: readonly LedgerSample[];
+  readonly podSample?: PodSample;
+  readonly terms?: ProtectionTerms;
+}
+
+/** A container's request and protection at the time of one of its samples. */
 export interface ProtectionTerms {
   /** Its own request, or the pod-level request that it relies on. */
   readonly requestBytes: bigint;
@@ -26,27 +54,35 @@ export interface ProtectionTerms {
 }
 
 /** Page cache that was reclaimed for one cause and has not been reread yet. */
-export interface Balance {
+export interface ReclaimBalance {
   readonly cause: RereadCause;
   readonly bytes: bigint;
-  /** When it was booked, monotonic. */
+  /** When the reclaim was recorded, monotonic. */
   readonly atMs: number;
+  /** Set if a protected container lost this cache within its request. */
+  readonly loss?: LossCircumstances;
 }
 
-/** What happened to a container's page cache between two samples. */
-export interface Turnover {
+/** When a loss was recorded, in RFC 3339, and its likely cause. */
+export interface LossCircumstances {
+  readonly lostAt: string;
+  readonly cause: FailureCause;
+}
+
+/** A container's reclaimed and reread page cache between two samples. */
+export interface CacheTurnover {
   /** In the order in which it was lost. */
-  readonly reclaimed: readonly Omit<Balance, 'atMs'>[];
+  readonly reclaimed: readonly Omit<ReclaimBalance, 'atMs'>[];
   readonly rereadBytes: bigint;
   /** The time of the later sample. */
   readonly atMs: number;
 }
 
 /** A container's ledger, which matches its rereads with the reclaim that the agent has seen. */
-export interface Rereads {
+export interface RereadLedger {
   /** Oldest first. */
-  readonly balances?: readonly Balance[];
-  /** The rereads since it has been watched. A cause without rereads is absent. */
+  readonly balances?: readonly ReclaimBalance[];
+  /** The total rereads by cause since the agent began to watch the container. A cause without rereads is absent. */
   readonly bytes: Readonly<Partial<Record<RereadCause, bigint>>>;
   /** For each cause, the ten minutes up to its last rereads; the newest is the last. */
   readonly minutes?: Readonly<Partial<Record<RereadCause, readonly RereadMinute[]>>>;
@@ -57,6 +93,8 @@ export interface RereadMinute {
   readonly bytes: bigint;
   /** Monotonic. */
   readonly lastAtMs: number;
+  /** The largest part of this minute's rereads that was matched with a balance that has a `loss`. */
+  readonly source?: ReclaimBalance;
 }
 
 /** `none`: the settings protect no running container. `unknown`: the agent cannot observe its node. */
@@ -64,29 +102,80 @@ export const PROTECTION_STATES = ['holds', 'fails', 'not-in-force', 'dry-run', '
 
 /** Why the planned protection has no effect. `message` is a clause that names the file, cgroup or setting. */
 export type ProtectionObstacle = z.output<typeof obstacle>;
-const obstacle = z.object({ code: z.enum(['unwritten', 'ancestor', 'lru-leak']), message: z.string() });
+const obstacle = z.object({ code: openEnum(['unwritten', 'ancestor', 'lru-leak']), message: z.string() });
+
+/** Why protection probably failed. `message` and `remedy` are clauses. `workload` names the reader of `fast-reader`. */
+export type FailureCause = z.output<typeof FAILURE_CAUSE>;
+export const FAILURE_CAUSE = z.object({
+  code: openEnum([
+    'not-in-force',
+    'agent-not-running',
+    'no-unprotected-cache',
+    'waiting-for-cpu',
+    'fast-reader',
+    'unknown',
+  ]),
+  message: z.string(),
+  remedy: z.string(),
+  workload: z.string().optional(),
+});
+
+/** The time and cause of the largest part of a loss. They are absent in dry-run, and from an older agent. */
+const circumstances = { lostAt: z.string().optional(), cause: FAILURE_CAUSE.optional() };
+
+/** `at` is when the container's rereads made its loss a failure, in RFC 3339. */
+export type ProtectionFailure = z.output<typeof PROTECTION_FAILURE>;
+export const PROTECTION_FAILURE = z.object({
+  pod: z.string(),
+  container: z.string(),
+  at: z.string(),
+  ...circumstances,
+});
+
+/** A container's latest failure. */
+export interface FailureRecord {
+  readonly failure: ProtectionFailure;
+  readonly isOngoing: boolean;
+  /** When a failure of this container last ended, monotonic. Losses from before then do not count towards a new failure. */
+  readonly endedAtMs?: number;
+}
+
+/** A container's last sample and its ledger, as the agent saves them. */
+export interface StoredContainer extends Omit<LedgerReading, 'minute'> {
+  readonly cgroup: string;
+  readonly rereads?: Omit<RereadLedger, 'bytes'>;
+}
+
+/** The content of verdict.json. */
+export interface StoredVerdict {
+  readonly containers: readonly StoredContainer[];
+  readonly failures: readonly FailureRecord[];
+}
 
 /** A container that has lost page cache within its request and is reading it back. `pod` is `namespace/name`. */
 export type ProtectionLoss = z.output<typeof loss>;
 const loss = z.object({
   pod: z.string(),
   container: z.string(),
-  /** In the last ten minutes. */
+  /** The rereads in the last ten minutes. */
   rereadBytes: z.number(),
   /** Those rereads, plus what it has not read back yet. Absent from an older agent. */
   lostBytes: z.number().optional(),
+  ...circumstances,
 });
 
 /** The verdict on protection. The optional fields are absent from an older agent. */
 export type ProtectionOutcome = z.output<typeof PROTECTION_OUTCOME>;
 export const PROTECTION_OUTCOME = z.object({
-  state: z.enum(PROTECTION_STATES),
+  state: openEnum(PROTECTION_STATES),
   /** The containers whose protection fails, or that enforcing would help; most rereads first. */
   containers: listOf(loss),
   /** Always set with `not-in-force`, and with `fails` if one is known. */
   reason: obstacle.optional(),
-  /** When this agent began to enforce protection, in RFC 3339. It knows of no failure before that. */
+  /** When this agent began to watch in its current mode, in RFC 3339. The verdict says nothing about earlier times. */
   watchingSince: z.string().optional(),
-  /** `at` is when the failure began, in RFC 3339. */
-  lastFailure: z.object({ pod: z.string(), container: z.string(), at: z.string() }).optional(),
+  /** The most recent failure, which may have been seen by an earlier agent since the node booted. */
+  lastFailure: PROTECTION_FAILURE.optional(),
+  /** The latest failure of each container that was failing within the last day, newest first. Absent if there is none. */
+  recentFailures: listOf(PROTECTION_FAILURE).optional(),
 });

@@ -1,5 +1,5 @@
 import type { Container, Pod } from './pod.ts';
-import type { PodSample, ProtectionTerms, Rereads } from './rereads.ts';
+import type { PodSample, ProtectionTerms, RereadLedger } from './rereads.ts';
 
 /** One reading of a container's cgroup. */
 export interface ContainerSample {
@@ -7,7 +7,7 @@ export interface ContainerSample {
   readonly atMs: number;
   /** memory.current. */
   readonly currentBytes: bigint;
-  /** Without what was freed lazily (`MADV_FREE`), which reclaim takes like page cache. */
+  /** Anonymous memory, without lazily freed pages (`MADV_FREE`), which are reclaimed like page cache. */
   readonly anonBytes: bigint;
   /** Shared memory and files in tmpfs. */
   readonly sharedBytes: bigint;
@@ -21,49 +21,53 @@ export interface ContainerSample {
   /** The page cache that reclaim could take, and the part of it that is active or mapped. */
   readonly cacheBytes: bigint;
   readonly activeCacheBytes: bigint;
-  /** From here on, since the cgroup was created. Page cache that was read again after reclaim had taken it. */
+  /**
+   * Page cache that was read again after being reclaimed. This and the following counters are totals since the cgroup was created.
+   */
   readonly refaultedBytes: bigint;
   readonly reclaimedBytes: bigint;
   /** memory.stat did not have those two counters, so their 0 is not a measurement. */
   readonly lacksCounters?: true;
-  /** How often cgroups inside the container met limits of their own; absent if it has had no limit event at all. */
+  /** How often cgroups inside the container hit their own limits; absent if it has had no limit event at all. */
   readonly nestedLimitEvents?: bigint;
   /** The time in which some task waited for memory; absent without PSI. */
   readonly stalledUs?: bigint;
-  /** How often it was throttled at its own memory.high, and how often it met its own memory.max. */
+  /** How often the container was throttled at its own memory.high, and how often it hit its own memory.max. */
   readonly highEvents?: bigint;
   readonly maxEvents?: bigint;
+  /** How often the kernel has reclaimed from it although it was within its effective memory.low. */
+  readonly lowEvents?: bigint;
   /** The processes in it that the OOM killer has killed, as the kernel counts them. */
   readonly oomKills?: bigint;
 }
 
-/** A container with its cgroup. One that is restarted is another. */
+/** A container with its cgroup. A restarted container counts as a new one. */
 export interface WatchedContainer {
   readonly pod: Pod;
   readonly container: Container;
   readonly cgroup: string;
-  /** It stands until the cgroup changes, so it can be many minutes old. */
+  /** The latest sample. It stays valid until the cgroup changes, so it can be many minutes old. */
   readonly latest: ContainerSample;
   /** Oldest first and some seconds apart, from the last one that is over a minute older than `latest`, up to `latest`. */
   readonly minute: readonly ContainerSample[];
   /** memory.peak at the latest sample; absent before Linux 5.19. */
   readonly peakBytes?: bigint;
-  /** How far above the latest sample it was while it went unchecked, if memory.peak shows that. */
+  /** How far usage rose above the latest sample between checks, if memory.peak shows that. */
   readonly missedBytes?: bigint;
-  /** What its pod is charged beyond all its running containers: the shared memory and page cache of those that have ended. */
+  /** The pod's usage beyond its running containers: the shared memory and page cache left by containers that have ended. */
   readonly inheritedBytes?: bigint;
   /** Its pod, as last read. The events are those at the pod's own limits. */
   readonly podSample?: PodSample;
   /** As of `latest`. The pod may have been resized since. */
   readonly terms?: ProtectionTerms;
-  readonly rereads?: Rereads;
+  readonly rereads?: RereadLedger;
   /** It started while the node was watched. */
   readonly isNew?: boolean;
   /** When it was found to be gone, monotonic. */
   readonly endedAtMs?: number;
 }
 
-/** What a container is known by across restarts and rollouts. */
+/** Identifies a container across restarts and rollouts. */
 export interface WorkloadContainer {
   readonly namespace: string;
   /** Deployment, CronJob, the kind of another controller, or Pod. */
@@ -72,11 +76,11 @@ export interface WorkloadContainer {
   readonly container: string;
 }
 
-/** What a container has asked for. */
-export interface Size {
+/** A container's request and limit, and the facts about its pod that advice depends on. */
+export interface ContainerSize {
   /** The pod in which it was last seen. */
   readonly pod: string;
-  /** Absent if the pod requests memory for all its containers together. Both are if a claim adds to them. */
+  /** Absent if the pod has a pod-level memory request. Both this and the limit are absent if a DRA claim adds to them. */
   readonly requestBytes?: bigint;
   readonly limitBytes?: bigint;
   readonly isGuaranteed: boolean;
@@ -86,7 +90,7 @@ export interface Size {
   readonly ownerGroup?: string;
   /** Nothing makes replicas of its pod, so one node's history is all there is. */
   readonly isOnlyReplica?: true;
-  /** For a job: what tells its latest run from the others. */
+  /** For a job: an ID that distinguishes its latest run from the others. */
   readonly run?: string;
   /** When that pod started, wall clock. */
   readonly podStartMs?: number;
@@ -98,8 +102,8 @@ export interface Size {
   readonly isFromHelm?: true;
 }
 
-/** What all the replicas of a container have needed in some time. A line of the stored history. */
-export interface ContainerHistory extends WorkloadContainer, Size {
+/** The memory needs of all replicas of a container over a period. One line of the stored history. */
+export interface ContainerHistory extends WorkloadContainer, ContainerSize {
   /** Wall clock. */
   readonly firstSeenMs: number;
   readonly lastSeenMs: number;
@@ -107,26 +111,26 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly watchedMs: number;
   /** The peak of the memory that cannot be reclaimed. */
   readonly heldBytes: bigint;
-  /** The peak of that and the page cache in use together. */
+  /** The peak of unreclaimable memory plus the page cache in use. */
   readonly neededBytes: bigint;
   /**
-   * The peak of all that it may have needed: that, and whatever else was not shown to be idle. Absent if any of this history
-   * is from a source that does not count everything: the kubelet's statistics, or nodeqos 0.2.0.
+   * The peak of everything that it may have needed: `neededBytes`, plus all other memory that was not shown to be idle. Absent if
+   * any of this history is from a source that does not count everything: the kubelet's statistics, or nodeqos 0.2.0.
    */
   readonly mostBytes?: bigint;
   /** The peak of the huge pages that count against its limit. */
   readonly hugetlbBytes?: bigint;
   /** The highest memory.peak. */
   readonly peakBytes?: bigint;
-  /** The page cache of which the kernel did not show whether it is in use, at its peak. */
+  /** The peak of the page cache that may or may not be in use, since the kernel does not show that. */
   readonly unjudgedCacheBytes?: bigint;
-  /** The peak of what it held with all its page cache, while such cache neither grew nor was turned over. */
+  /** The peak usage including all page cache, at times when that cache was neither growing nor being replaced. */
   readonly settledBytes?: bigint;
   /** A replica was watched from its start on. */
   readonly hasStart?: true;
   /** It is a job, and this is the history of more than one run. */
   readonly hasRunAgain?: true;
-  /** The largest size at which it kept reading back what reclaim took; absent if it never did. */
+  /** The highest usage at which it kept rereading reclaimed page cache; absent if it never did. */
   readonly thrashedAtBytes?: bigint;
   /** Whether it was still growing when it was last seen; absent if it was too young to tell. */
   readonly isGrowing?: boolean;
@@ -136,21 +140,21 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly refaultedBytes?: bigint;
   readonly stalledUs?: bigint;
   readonly highEvents?: bigint;
-  /** Those at its own limit, and those in a shortage of the node. */
+  /** The OOM kills at the container's own limit or in a shortage of the node. */
   readonly oomKills: number;
-  /** There was a kill that may be neither: long ago, before the agent came, or at another limit. */
+  /** There was an OOM kill that `oomKills` does not count: long ago, before the agent started, or at another limit. */
   readonly hasOtherOomKill?: true;
   /** The highest limit of its own at which it was OOM-killed. */
   readonly oomLimitBytes?: bigint;
-  /** Only the pod's status tells of the kill, and that does not say whose limit it was. Never stored. */
+  /** The kill is known only from the pod's status, which does not say which limit was reached. Never stored. */
   readonly isOomLimitAssumed?: true;
   /** Its largest working set in a pod that the kubelet has evicted for memory. Never stored. */
   readonly evictedAtBytes?: bigint;
-  /** No pod of the node has it now. Never stored. */
+  /** No pod on the node has this container now. Never stored. */
   readonly isGone?: true;
-  /** Some of it is from the kubelet's statistics, which do not tell page cache from shared memory. Never stored. */
+  /** Part of this history is from the kubelet's statistics, which do not distinguish page cache from shared memory. Never stored. */
   readonly isFromSummary?: true;
-  /** Absent if it is gone. Never stored. */
+  /** The container's current replicas; absent if it is gone. Never stored. */
   readonly listed?: ListedReplicas;
   /** Only from Prometheus: the nodes that it was seen on, and whether the agents saw all its replicas of the week. */
   readonly nodes?: number;
@@ -163,10 +167,10 @@ export interface ContainerHistory extends WorkloadContainer, Size {
   readonly wasTrialCause?: true;
 }
 
-/** What the pods that exist now say of a container. */
+/** Facts about a container from the pods that exist now. */
 export interface ListedReplicas {
   readonly replicas: number;
-  /** The start of the newest, whose size counts. RFC 3339; absent if it has yet to start. */
+  /** The start time of the newest replica, whose request and limit are used. RFC 3339; absent if it has yet to start. */
   readonly startTime?: string;
   /** The highest of their limits, which differ during a rollout. */
   readonly limitBytes?: bigint;
@@ -177,7 +181,7 @@ export interface ListedReplicas {
 export const SEVERITIES = ['high', 'medium', 'low'] as const;
 
 /** An entry of `advice`. The names of a pod are absent in advice about the node. */
-export interface Advice {
+export interface SizingAdvice {
   readonly code: string;
   readonly severity: (typeof SEVERITIES)[number];
   readonly namespace?: string;

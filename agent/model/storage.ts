@@ -6,7 +6,7 @@ export interface CsiVolume {
   readonly handle: string;
 }
 
-/** What has to agree between a claim and the volume that it binds. */
+/** The properties that must match between a claim and the volume that it binds. */
 export interface VolumeProperties {
   readonly storageClassName: string | undefined;
   readonly attributesClassName: string | undefined;

@@ -1,10 +1,11 @@
-import type { AgentMode } from './agent-event.ts';
-import type { MemoryQosSetup, ReclaimedFrom } from './agent-state.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
+import type { AgentComponent, AgentMode } from './agent-event.ts';
+import type { KEEP_FREE_LIMITS, MemoryQosSetup, ReclaimedFrom } from './agent-state.ts';
 import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
+import type { ReportedMakeRoomTaint } from './make-room.ts';
 import type { Pressure, Readings, Taint } from './node.ts';
 import type { QosClass } from './pod.ts';
-import type { ReportedRoomTaint } from './room.ts';
 
 /** The pod count, memory requests and usage of one QoS tier. */
 export interface TierStats {
@@ -29,23 +30,32 @@ export interface MemoryQosStats {
 }
 
 /**
- * `little-cache`: the node has too little unprotected page cache. `unreachable-cache`: most of that cache lies where the agent
- * cannot ask for it. `unprotected-pods`: the pods' protection has not been written yet.
+ * `little-cache`: the node has too little unprotected page cache. `unreachable-cache`: most of that cache is in cgroups that the
+ * agent cannot reclaim from. `unprotected-pods`: the pods' protection has not been written yet.
  */
-export type KeepFreeLimit = 'little-cache' | 'unreachable-cache' | 'unprotected-pods';
+export type KeepFreeLimit = (typeof KEEP_FREE_LIMITS)[number];
 
 /** The state of keeping memory free after a tick. */
 export interface KeepFreeStats {
   /** The goal: how much should be free above the kernel's watermarks. Absent unless the agent keeps memory free. */
   readonly keptBytes?: bigint;
-  /** How much was free above the watermarks at the last look; 0 below them. */
+  /** The free memory above the watermarks at the last poll; 0 if it is below them. */
   readonly freeBytes?: bigint;
   /** Why the goal is lower than the setting. */
   readonly limitedBy?: KeepFreeLimit;
-  /** The sum of the requests that the kernel has met in full, since the agent started. */
+  /** The sum of the memory.reclaim requests that the kernel has met in full since the agent started. */
   readonly reclaimedBytes: bigint;
-  /** Whoever has given most comes first. Absent if no workload was asked. */
+  /** The recent reclaim targets, largest amount first. Absent if there were none. */
   readonly reclaimedFrom?: readonly ReclaimedFrom[];
+  /** Absent unless a workload has been reading a lot while the agent was reclaiming. */
+  readonly fastestReader?: FastestReader;
+}
+
+/** The container or service that is reading the most into the page cache. */
+export interface FastestReader {
+  readonly cgroup: string;
+  /** An average over about five seconds. */
+  readonly bytesPerSecond: number;
 }
 
 /** A pod that tolerates a NoExecute taint for a limited time. */
@@ -78,20 +88,27 @@ export interface AgentStatus {
   /** Why evictions are dry-run only or off; absent when they are on. */
   readonly evictionsBecause?: string;
   readonly memoryQosSetup?: MemoryQosSetup;
+  readonly summary?: ConfigurationSummary;
+  readonly requestsDoNotFit?: true;
   readonly startedAtMs: number;
   readonly configurationValid: boolean;
   readonly configurationError?: string;
   /** When the configuration in force was read, wall clock. */
   readonly configurationLoadedAtMs: number;
   readonly psiTrigger: boolean;
-  /** Set while the Node is tainted to keep room free. */
-  readonly roomTaint?: ReportedRoomTaint;
+  /** Set while the Node has the make-room taint. */
+  readonly roomTaint?: ReportedMakeRoomTaint;
   /** Ticks in a row without memory.available, or without a list of pods. */
   readonly blindTicks: number;
   /** The consecutive blind ticks not solely due to an unresponsive peer, which a restart would not fix. */
   readonly ownBlindTicks: number;
-  /** Current errors, one message per component. */
-  readonly failures: readonly string[];
+  /** Current errors, one per component. */
+  readonly failures: readonly ComponentFailure[];
+}
+
+export interface ComponentFailure {
+  readonly component: AgentComponent;
+  readonly message: string;
 }
 
 /** Everything one tick observed and decided; every view of the agent is derived from it. */

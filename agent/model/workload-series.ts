@@ -11,7 +11,7 @@ export const WORKLOAD_SERIES = {
   trial: 'nodeqos_workload_last_dry_run_eviction_timestamp_seconds',
 } as const;
 
-/** Not `namespace` and `container`, which most scrape configurations give to the agent's own pod. */
+/** These avoid the names `namespace` and `container`, which most scrape configurations set to the agent's own pod. */
 export const WORKLOAD_LABELS = ['workload_namespace', 'workload_kind', 'workload_name'] as const;
 export const CONTAINER_LABELS = [...WORKLOAD_LABELS, 'workload_container'] as const;
 
@@ -41,8 +41,11 @@ export const PEAKS = {
 
 export type SizeName = 'request' | 'limit' | 'highest-limit' | 'room';
 
-/** The label `what`. They share a metric, so a server that lacks a doubt also lacks the start that a lower limit takes. */
-export type Sighting =
+/**
+ * The values of the label `what`. They share one metric, so a server that has dropped the evidence against lowering a limit has
+ * also dropped `start`, without which no limit is lowered.
+ */
+export type WorkloadObservation =
   | 'start'
   | 'growing'
   | 'cut-short'
@@ -52,7 +55,7 @@ export type Sighting =
   | 'uncounted-memory'
   | 'no-kernel-peak';
 
-/** The label `reason` of an eviction in dry-run, with its words. */
+/** The values of the label `reason` of an eviction in dry-run, each with its explanation. */
 export const TRIAL_REASONS = {
   growth: 'it grew beyond its request',
   'stand-in': "it exceeded its request, and had to make room for another pod's growth",

@@ -14,9 +14,9 @@ const IN_Q_OVERFLOW = 0x4000;
 const HEADER_BYTES = 16;
 const BUFFER_BYTES = 16 * 1024;
 const MAX_EVENT_BYTES = HEADER_BYTES + 256;
-/** Enough for a full queue; a writer that keeps filling it does not hold up the loop. */
+/** The most reads per batch. They are enough for a full queue, and the cap keeps a busy writer from blocking the event loop. */
 const MAX_READS = 64;
-/** A throttled container changes memory.events a hundred times a second, at every level above it. */
+/** The interval between batches. A throttled container changes memory.events a hundred times a second, in every ancestor too. */
 const BATCH_MS = 100;
 
 interface InotifyEvent {
@@ -25,7 +25,10 @@ interface InotifyEvent {
   readonly name: string;
 }
 
-/** An inotify instance of our own: `fs.watch` wakes the process for every event, and does not tell when the kernel has dropped some. */
+/**
+ * Opens a separate inotify instance, because `fs.watch` wakes the process for every event, and does not report when the kernel
+ * has dropped some.
+ */
 export function openInotify(system: System, onOverflow: () => void): NativeResult<Inotify> {
   const opened = system.resultOf(system.inotifyInit(constants.O_NONBLOCK | IN_CLOEXEC));
   if (!opened.ok) return opened;
@@ -80,7 +83,7 @@ export function openInotify(system: System, onOverflow: () => void): NativeResul
   return { ok: true, value: inotify };
 }
 
-/** All that is queued. Of a repeated event only the last is kept. */
+/** Reads all queued events. If an event repeats, only its last occurrence is kept. */
 function readEvents(fd: number, buffer: Buffer): readonly InotifyEvent[] {
   const words = new Int32Array(buffer.buffer);
   const events = new Map<string, InotifyEvent>();

@@ -48,7 +48,7 @@ function firstLine(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n', 1)[0] ?? '';
 }
 
-/** The native module over the C functions of this process. */
+/** Implements Native with the C functions of this process. */
 function nativeOver(system: System): Native {
   const { mallocTrim } = system;
   return {
@@ -88,8 +88,8 @@ function done(result: NativeResult<number>): NativeResult<void> {
 }
 
 /**
- * The struct sockaddr_un of a Unix socket: a path, or `@name` for a name in the abstract namespace, which begins with a NUL
- * and ends without one (unix(7)). undefined for what no socket can be called.
+ * The struct sockaddr_un of a Unix socket: a path, or `@name` for a name in the abstract namespace, which begins with a NUL and
+ * ends without one (unix(7)). Returns undefined for an invalid address.
  */
 export function unixSocketAddress(address: string): Uint8Array | undefined {
   const isAbstract = address.startsWith('@');

@@ -11,7 +11,7 @@ export interface ArmedTrigger {
 /** An entry of a directory was written (`change`), or created or removed (`rename`), as for `fs.watch`. */
 export type DirectoryListener = (event: 'change' | 'rename', name: string) => void;
 
-/** The first event is delivered at once, and those that follow in batches, ten a second. */
+/** An inotify instance. The first event is delivered at once, and later ones in batches, ten a second. */
 export interface Inotify {
   watch(directory: string, listener: DirectoryListener): NativeResult<{ close(): void }>;
   /** Delivers the events that wait for the next batch. */
@@ -21,7 +21,7 @@ export interface Inotify {
 
 /** System calls that Node.js does not expose. Errors are returned as values; nothing blocks. */
 export interface Native {
-  /** pidfd_open(2): a descriptor of the very process that has this PID now. */
+  /** pidfd_open(2): returns a descriptor that keeps referring to the same process even if its PID is reused. */
   pidfdOpen(pid: number): NativeResult<number>;
   /** pidfd_send_signal(2). */
   pidfdSendSignal(pidfd: number, signal: number): NativeResult<void>;
@@ -40,7 +40,7 @@ export interface Native {
   armPressureTrigger(path: string, trigger: string, fired: () => void): NativeResult<ArmedTrigger>;
 }
 
-/** Why the native module is unavailable, and which features that costs. */
+/** Why the native module is unavailable, and which features are lost as a result. */
 export interface NativeUnavailable {
   readonly whyUnavailable: string;
 }

@@ -5,18 +5,19 @@ import { errorCode } from '#cgroup/disk/system-error.ts';
 import type { ArmedTrigger, NativeResult } from './native.ts';
 import type { System } from './system.ts';
 
-/** proc and cgroup2 (linux/magic.h): a trigger is written to nothing but the kernel's own files. */
+/** The magic numbers of proc and cgroup2 (linux/magic.h). A trigger is written only to files on these filesystems. */
 const KERNEL_FILESYSTEMS: readonly number[] = [0x9fa0, 0x63677270];
 const EPOLL_CLOEXEC = 0o2000000;
 const EPOLL_CTL_ADD = 1;
 const EPOLLPRI = 0x2;
 const EPOLLERR = 0x8;
-/** struct epoll_event is packed to 12 bytes on x86-64 and padded to 16 elsewhere; its first word is the events. */
+/** struct epoll_event is packed to 12 bytes on x86-64 and padded to 16 elsewhere. Its first word is the event mask. */
 const EVENT_BYTES = 16;
 
 /**
- * Arms a PSI trigger and calls `fired` from the event loop. A trigger shows as POLLPRI, which Node.js cannot wait for; an
- * epoll descriptor that waits for it is readable when it fires, and that it can wait for. So no thread is held.
+ * Arms a PSI trigger and calls `fired` from the event loop. A trigger signals POLLPRI, which Node.js cannot wait for. So the
+ * trigger is added to an epoll descriptor, which becomes readable when it fires, and Node.js waits for that. No thread is
+ * blocked.
  */
 export function armPressureTrigger(
   system: System,
@@ -60,7 +61,10 @@ export function armPressureTrigger(
   return { ok: true, value: { disarm } };
 }
 
-/** The kernel overwrites the last byte with NUL, so without a newline the trigger would lose a digit (psi_write). */
+/**
+ * Opens the PSI file and writes the trigger. It needs a trailing newline, because the kernel overwrites the last byte with NUL
+ * (psi_write).
+ */
 function openTrigger(path: string, trigger: string): NativeResult<number> {
   let fd: number | undefined;
   try {
@@ -79,7 +83,10 @@ function openTrigger(path: string, trigger: string): NativeResult<number> {
   }
 }
 
-/** A trigger whose file was removed reports POLLERR for ever; an ordinary event has been consumed by now. */
+/**
+ * Whether the trigger's file was removed. Such a trigger reports POLLERR forever, whereas an ordinary event has been consumed by
+ * now.
+ */
 function isDead(system: System, epoll: number): boolean {
   const event = Buffer.alloc(EVENT_BYTES);
   const count = system.epollWait(epoll, event, 1, 0);

@@ -32,7 +32,7 @@ interface Poll {
   close(): void;
 }
 
-/** Binds the functions of the C library that this process has loaded. Throws where one is missing. */
+/** Binds the functions of the C library that this process has loaded. Throws if a required function is missing. */
 export function bindSystem(koffi: typeof Koffi): System {
   const library = koffi.load(null);
   const bind = (definition: string): CFunction => library.func(definition);

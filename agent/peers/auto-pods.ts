@@ -16,18 +16,18 @@ export interface AutoSource {
 }
 
 export interface AutoPodsOptions {
-  /** The best first. */
+  /** The sources in order of preference. */
   readonly sources: readonly AutoSource[];
   readonly everyMs: number;
   readonly deadlineMs: number;
   /** How long to wait for an unavailable source before failing over. */
-  readonly patienceMs: number;
+  readonly failoverAfterMs: number;
   readonly clock: Clock;
 }
 
 /** How often to probe for a better source than the current one. */
 const BETTER_EVERY_MS = 30_000;
-/** The same after a failover, as long as the lost source is simply down: a failed connection costs nothing. */
+/** How often to probe after a failover, as long as the lost source is simply down. A failed connection costs nothing. */
 const LOST_EVERY_MS = 3000;
 
 type Answer =
@@ -55,8 +55,8 @@ export function autoPods(options: AutoPodsOptions): PodSource {
 }
 
 /**
- * A source that is taken only where the manifests, which come after it, would miss a pod. Once it was taken it stays, so that
- * it does not come and go with the node's last pod.
+ * Wraps a source so that it is used only if the manifests, which come after it, would miss a pod. Once used, it stays in use, so
+ * that the choice does not flip whenever the node's last such pod comes or goes.
  */
 export function lastResort(
   source: PodSource<PodSnapshot>,
@@ -104,16 +104,16 @@ async function watch(
   }
 }
 
-/** A source that can be watched, as one whose `list` returns its latest update. The first `list` starts the watch. */
+/** Wraps a watchable source so that its `list` returns the latest update. The first `list` starts the watch. */
 function withLatestUpdate(source: AutoSource, signal: AbortSignal, onUpdate: () => void): AutoSource {
-  const { name, watch: follow } = source;
-  if (follow === undefined) return source;
+  const { name, watch: startWatch } = source;
+  if (startWatch === undefined) return source;
   let latest: Promise<PodUpdate> | undefined;
   return {
     name,
     list: async () => {
       latest ??= new Promise((resolve) => {
-        void follow((update) => {
+        void startWatch((update) => {
           resolve(update);
           latest = Promise.resolve(update);
           onUpdate();
@@ -143,25 +143,25 @@ class SourceInUse {
   readonly #options: AutoPodsOptions;
   #index: number | undefined;
   #goodAtMs = Number.NEGATIVE_INFINITY;
-  /** Of the best source that has ever been in use. */
+  /** The index of the best source that has ever been in use. */
   #bestIndex = Number.POSITIVE_INFINITY;
   #probeAtMs = Number.NEGATIVE_INFINITY;
   #hasListedPods = false;
-  /** As last reported, including the warnings about sources that were skipped. */
+  /** The snapshot that was last reported, including the warnings about sources that were skipped. */
   #snapshot: SourcedSnapshot | undefined;
 
   constructor(options: AutoPodsOptions) {
     this.#options = options;
   }
 
-  /** A watched source has sent an update. If it is better than the one in use, it is probed at once. */
+  /** Called when a watched source has sent an update. If it is better than the source in use, the next poll probes it. */
   hasNews(index: number): void {
     if (index < (this.#index ?? 0)) this.#probeAtMs = Number.NEGATIVE_INFINITY;
   }
 
   async ask(signal: AbortSignal): Promise<PodUpdate> {
     const nowMs = this.#options.clock.nowMs();
-    const { patienceMs, sources } = this.#options;
+    const { failoverAfterMs, sources } = this.#options;
     const current = this.#index === undefined ? undefined : sources[this.#index];
     if (this.#index === undefined || current === undefined) return this.#takeBest(sources.length, signal);
     if (nowMs >= this.#probeAtMs && this.#index > 0) {
@@ -173,11 +173,14 @@ class SourceInUse {
       const isElsewhere = answer.pods.length === 0 && (await this.#hasPodsBelow(this.#index, signal));
       return isElsewhere ? this.#takeBest(sources.length, signal) : this.#keep(answer, current.name);
     }
-    if (nowMs - this.#goodAtMs > patienceMs) return this.#takeBest(sources.length, signal);
+    if (nowMs - this.#goodAtMs > failoverAfterMs) return this.#takeBest(sources.length, signal);
     return { kind: 'unavailable', failure: answer ?? gone(current.name) };
   }
 
-  /** Until a first pod is listed, the pods may turn up in any source, as on a host that the cluster does not know. */
+  /**
+   * Whether a less preferred source has pods. This is checked only until a first pod is listed, since the pods may turn up in any
+   * source, as on a host that the cluster does not know.
+   */
   async #hasPodsBelow(index: number, signal: AbortSignal): Promise<boolean> {
     if (this.#hasListedPods) return false;
     const sources = this.#options.sources.slice(index + 1);
@@ -200,7 +203,7 @@ class SourceInUse {
     const startMs = clock.nowMs();
     const answer = await best(this.#options, index, signal);
     const isRefused = answer instanceof Failure && answer.status !== EXIT.unavailable;
-    // A source that hangs holds up the one in use.
+    // Probe a slow source rarely, because waiting for it delays the source in use.
     const isSlow = clock.nowMs() - startMs > everyMs;
     this.#probeAtMs = startMs + (isRefused || isSlow ? BETTER_EVERY_MS : this.#probeIntervalMs(index));
     if (answer === undefined || answer instanceof Failure) return undefined;
@@ -233,9 +236,9 @@ class SourceInUse {
 }
 
 /**
- * The first of the top `count` sources that lists a pod. If none does, the first that responds, unless a better one is down: an
- * empty directory of manifests says nothing about the pods of a kubelet that is slow to answer. Else the first failure; undefined
- * if no source exists.
+ * Picks the first of the top `count` sources that lists a pod. If none does, it picks the first that responds, unless a better
+ * one is down: an empty directory of manifests says nothing about the pods of a kubelet that is slow to answer. Otherwise it
+ * returns the first failure, or undefined if no source exists.
  */
 async function best(options: AutoPodsOptions, count: number, signal: AbortSignal): Promise<Answer> {
   const failures: Failure[] = [];
@@ -245,7 +248,7 @@ async function best(options: AutoPodsOptions, count: number, signal: AbortSignal
     if (answer instanceof Failure) failures.push(answer);
     if (answer === undefined || answer instanceof Failure) continue;
     const { pods } = answer;
-    // An empty list, as for a wrong node name, matters only if the source that is used instead lacks requests.
+    // Pass on the warnings of a better source with an empty list, as for a wrong node name, only if this source lacks requests.
     const ofEmpty = pods.some(({ hasUnknownRequests }) => hasUnknownRequests)
       ? (empty?.snapshot.warnings ?? [])
       : [];

@@ -1,40 +1,40 @@
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import type { Failure } from '../exit.ts';
 import { notPermitted, unavailable } from './https.ts';
-import { TooLong } from './transport.ts';
+import { BodyTooLarge } from './transport.ts';
 import { blockedByUnit } from './unit-network.ts';
 
-/** A server, and the messages that name its own settings. Each continues a sentence that starts with `name`. */
+/** A server, with the error messages that are specific to it. Each problem continues a sentence that starts with `name`. */
 export interface Peer {
   readonly name: string;
   readonly url: string;
   /** The remedy for a response that this server would not send. */
   readonly checkEndpoint: string;
   readonly noTls: string;
-  /** Its certificate is for another name. */
+  /** The message if the server's certificate is for another host name. */
   readonly otherName: string;
   readonly untrusted: string;
-  /** It rejects the client certificate, or misses one. */
+  /** The message if the server rejects the client certificate, or requires one and gets none. */
   readonly clientCertificate: string;
-  /** The remedy if it has no certificate to present. */
+  /** The remedy if the server has no certificate to present. */
   readonly checkCertificate?: string;
 }
 
-/** What OpenSSL finds wrong with a chain of certificates (X509_V_ERR_*, as Node names them). */
+/** OpenSSL's error codes for an invalid certificate chain (X509_V_ERR_*, as Node names them). */
 const UNTRUSTED =
   /^(?:UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|CERT_|CRL_|INVALID_(?:CA|PURPOSE)|PATH_LENGTH_|HOSTNAME_MISMATCH|ERROR_IN_CERT)/;
 
-/** TLS alerts by their numbers in RFC 8446, section 6. */
+/** The TLS alerts that reject a client certificate, by their numbers in RFC 8446, section 6. */
 const CLIENT_CERTIFICATE_ALERTS: readonly number[] = [42, 43, 44, 45, 46, 48, 49, 51, 116];
 const INTERNAL_ERROR_ALERT = 80;
 
-/** How a connection or a name lookup fails if its packets are dropped. */
+/** The error codes of a connection or a name lookup whose packets are dropped. */
 const UNSENT = /^(?:ETIMEDOUT|EPERM|EAI_AGAIN)$/;
 
 /** Maps an error of node:https, node:tls or the resolver to a Failure. */
 export function connectionFailure(peer: Peer, error: unknown): Failure {
   const { name } = peer;
-  if (error instanceof TooLong)
+  if (error instanceof BodyTooLarge)
     return unavailable(`${name} returned ${error.message}; ${peer.checkEndpoint}`);
   // Node.js reports an early alert as EPROTO, like a server without TLS. Only the message tells them apart.
   const [, alert] = /SSL alert number (\d+)/.exec(String(error)) ?? [];

@@ -13,7 +13,7 @@ export interface PeerRequest<T> {
 }
 
 /** A repeated request; it may return the previous object if nothing has changed. */
-export interface Polled<T> extends PeerRequest<T> {
+export interface PolledRequest<T> extends PeerRequest<T> {
   readonly everyMs: number;
 }
 
@@ -23,7 +23,10 @@ const MAX_DELAY_MS = 30_000;
 const MAX_DOUBLINGS = 16;
 
 /** A pod source that is watched by polling. `name` is as in the configuration. */
-export function polledSource(name: string, polled: Polled<SourcedSnapshot>): PodSource<SourcedSnapshot> {
+export function polledSource(
+  name: string,
+  polled: PolledRequest<SourcedSnapshot>,
+): PodSource<SourcedSnapshot> {
   return {
     name,
     list: (signal) => polled.list(signal),
@@ -43,7 +46,7 @@ export function polledSource(name: string, polled: Polled<SourcedSnapshot>): Pod
  * back at any moment, and a failed connection costs nothing.
  */
 export async function poll<T extends object>(
-  polled: Polled<T>,
+  polled: PolledRequest<T>,
   onUpdate: (answer: T | Failure) => void,
   signal: AbortSignal,
 ): Promise<void> {

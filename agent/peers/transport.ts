@@ -1,4 +1,4 @@
-// What requests to the kubelet and to the API server share.
+// HTTP code that the clients of the kubelet and of the API server share.
 
 import { X509Certificate } from 'node:crypto';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
@@ -9,11 +9,14 @@ import { childController } from '../deadline.ts';
 import type { Failure } from '../exit.ts';
 import type { Clock } from '../ports.ts';
 
-/** 250 large pods take about 5 MB. Anything over this limit is from some other server, and would not fit the agent's memory. */
+/**
+ * The size limit of a list. 250 large pods take about 5 MB, so a larger response is from some other server, and would not fit the
+ * agent's memory.
+ */
 export const MAX_LIST_MB = 64;
 
 /** A response exceeds the size limit. */
-export class TooLong extends Error {
+export class BodyTooLarge extends Error {
   constructor(limitMb: number) {
     super(`more than ${limitMb} MB`);
   }
@@ -34,7 +37,7 @@ export function send(
   return new Promise((resolve, reject) => {
     const sent = (scheme === 'https' ? httpsRequest : httpRequest)({
       ...options,
-      // Explicit, since the default comes from the environment.
+      // Set this explicitly, because an environment variable can change the default.
       rejectUnauthorized: true,
       checkServerIdentity: checkIdentity,
       headers: {
@@ -54,7 +57,7 @@ export function send(
       const isStale = sent.reusedSocket && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
       reject(isStale ? new StaleConnection(error.message, { cause: error }) : error);
     });
-    // Counts only without a response or an error, such as after an unsolicited protocol upgrade.
+    // This rejection matters only if neither a response nor an error came first, as after an unsolicited protocol upgrade.
     sent.on('close', () => {
       reject(new Error('the connection was closed'));
     });
@@ -62,17 +65,23 @@ export function send(
   });
 }
 
-/** Like tls.checkServerIdentity, which matches no IPv6 address in some releases of Node.js, such as 22.23.1 and 24.18.0. */
+/**
+ * Like tls.checkServerIdentity, but also matches IPv6 addresses, which that function fails to do in some releases of Node.js,
+ * such as 22.23.1 and 24.18.0.
+ */
 export function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
   const isAddress = isIPv6(host) && !host.includes('%');
   if (isAddress && new X509Certificate(certificate.raw).checkIP(host) !== undefined) return undefined;
   return checkServerIdentity(host, certificate);
 }
 
-/** Reduces a response while it arrives. */
+/** Filters a response body as it arrives, to make it smaller. */
 export type BodyFilter = (chunks: AsyncIterable<Buffer>) => AsyncIterable<Buffer>;
 
-/** The whole body, or what `filter` leaves of it. Rejects if it breaks off, and with TooLong. */
+/**
+ * Reads the whole body, through `filter` if there is one. Rejects if the body is truncated, or with BodyTooLarge if it exceeds the
+ * limit.
+ */
 export async function readBody(
   response: IncomingMessage,
   limitMb: number = MAX_LIST_MB,
@@ -81,7 +90,7 @@ export async function readBody(
   const requireFits = (bytes: number): void => {
     if (bytes <= limitMb * 1024 * 1024) return;
     response.destroy();
-    throw new TooLong(limitMb);
+    throw new BodyTooLarge(limitMb);
   };
   if (filter === undefined) requireFits(Number(response.headers['content-length'] ?? 0));
   const chunks: Buffer[] = [];
@@ -94,7 +103,10 @@ export async function readBody(
   return Buffer.concat(chunks, length);
 }
 
-/** Aborts the request where `work` misses the deadline, and then rejects with `timedOut`. The request may outlive `work`. */
+/**
+ * Runs `work`. If it misses the deadline, this aborts the request and rejects with `timedOut`. Otherwise the request may outlive
+ * `work`.
+ */
 export async function withTimeout<T>(
   request: AbortController,
   { clock, ms, timedOut }: { readonly clock: Clock; readonly ms: number; readonly timedOut: () => Failure },

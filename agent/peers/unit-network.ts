@@ -1,5 +1,5 @@
-// The packaged units deny all addresses but the loopback. The kernel then drops packets without an error, so that a server
-// merely seems slow. Only the unit's files tell the two apart.
+// Detects whether the systemd unit of nodeqos blocks a connection. The packaged units deny all addresses except loopback. The kernel
+// then drops packets without an error, so only the unit's files can tell a blocked server from a slow one.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 
@@ -21,7 +21,10 @@ const NAMED_NETWORKS: Readonly<Record<string, readonly string[]>> = {
   multicast: ['224.0.0.0/4', 'ff00::/8'],
 };
 
-/** How this process's unit keeps it from the server at `url`, and the remedy, as the end of a message; undefined if it does not. */
+/**
+ * If this process's unit blocks the server at `url`, returns the explanation and the remedy for the end of a message; otherwise
+ * undefined.
+ */
 export function blockedByUnit(url: string, root = ''): string | undefined {
   const [, unit] = /\/(nodeqos(?:-apply)?\.service)$/m.exec(textOf(`${root}/proc/self/cgroup`)) ?? [];
   if (unit === undefined || !URL.canParse(url)) return undefined;
@@ -56,7 +59,10 @@ function isAllowed(host: string, allowed: readonly string[]): boolean {
   return list.check(host, family(host));
 }
 
-/** The unit's file, then its drop-ins by name. Of two files with one name, that of the earlier directory counts. */
+/**
+ * Concatenates the unit's file and its drop-ins, in order of their names. Of two files with the same name, the one in the earlier
+ * directory wins.
+ */
 function unitText(unit: string, root: string): string {
   const first = (name: string): string =>
     UNIT_DIRECTORIES.map((directory) => textOf(`${root}${directory}/${name}`)).find((text) => text !== '') ??
@@ -66,7 +72,7 @@ function unitText(unit: string, root: string): string {
   return [unit, ...names.map((name) => `${unit}.d/${name}`)].map(first).join('\n');
 }
 
-/** Assignments add up, and an empty one resets the list. */
+/** The values of a list setting. As in systemd, assignments add up, and an empty assignment resets the list. */
 function listOf(key: string, text: string): readonly string[] {
   const lines = text.replaceAll('\\\n', ' ').matchAll(new RegExp(`^[ \\t]*${key}[ \\t]*=(.*)$`, 'gm'));
   const values = [...lines].map(([, value = '']) => value.trim());

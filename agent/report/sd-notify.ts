@@ -4,7 +4,7 @@ import type { ServiceManager } from '../ports.ts';
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const US_PER_MS = 1000;
-/** A manager that accepts nothing for this long is down; only the latest messages matter if it returns. */
+/** The most messages that are queued. A manager that rejects this many is down, and only the latest ones matter if it returns. */
 const MAX_UNSENT = 8;
 
 /**
@@ -107,7 +107,7 @@ function replaces(text: string, unsent: string): boolean {
   return unsent === text || (unsent.startsWith('STATUS=') && text.includes('STATUS='));
 }
 
-/** A line break in a status would begin another assignment. */
+/** Replaces line breaks, which in a status would begin another sd_notify assignment. */
 function oneLine(text: string): string {
   return text.replace(/[\n\r\0]+/g, ' ');
 }

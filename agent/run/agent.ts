@@ -45,6 +45,8 @@ type ProcessStatus = Pick<
   | 'pid'
   | 'version'
   | 'memoryQosSetup'
+  | 'summary'
+  | 'requestsDoNotFit'
   | 'startedAtMs'
   | 'configurationValid'
   | 'configurationError'
@@ -73,7 +75,7 @@ export interface AgentDependencies {
   readonly grownPods?: () => readonly GrownPod[];
 }
 
-/** What a tick has read of the node. */
+/** The readings that a tick has taken from the node. */
 interface Observed extends TickInput {
   readonly oomKills: readonly OomKill[];
   readonly left: MemoryLeft;
@@ -144,6 +146,7 @@ export class Agent {
     const pods = reader.pods(atMs);
     await this.#visibility.update({ atMs, signals, pods }, eviction, remoteInputs);
     const left = memoryLeft(signals.readings, eviction.policy.thresholds);
+    this.#deps.protection?.observe(atMs, this.#deps.keeper?.stats);
     return {
       atMs,
       signals,

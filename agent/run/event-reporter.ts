@@ -1,7 +1,9 @@
 import { finishesWithin } from '../deadline.ts';
 import type { AgentComponent, AgentEvent, AgentMode } from '../model/agent-event.ts';
-import type { TickRecord } from '../model/tick.ts';
+import type { ComponentFailure, TickRecord } from '../model/tick.ts';
 import type { Clock, EventRecorder, EventSink } from '../ports.ts';
+import { componentFailureText } from '../text/component-failure.ts';
+import { byText } from '../text/ordered-by.ts';
 
 /** How long the agent waits for an event to be recorded. */
 const DELIVERY_TIMEOUT_MS = 1000;
@@ -101,15 +103,15 @@ export class EventReporter implements EventRecorder {
   }
 
   /** The current problems, sorted by component. */
-  get failures(): readonly string[] {
-    const behind =
-      this.#isBehind && !this.#failures.has('audit')
-        ? [`audit: ${this.#undelivered} records wait for a slow disk`]
-        : [];
-    return [
-      ...[...this.#failures].map(([component, message]) => `${component}: ${message}`),
-      ...behind,
-    ].sort();
+  get failures(): readonly ComponentFailure[] {
+    const failures = [...this.#failures].map(([component, message]) => ({ component, message }));
+    if (this.#isBehind && !this.#failures.has('audit'))
+      failures.push({ component: 'audit', message: `${this.#undelivered} records wait for a slow disk` });
+    return failures.sort(byText(componentFailureText));
+  }
+
+  hasFailure(component: AgentComponent): boolean {
+    return this.#failures.has(component);
   }
 
   async #guarded(sink: EventSink, deliver: () => Promise<void> | void): Promise<void> {

@@ -1,5 +1,5 @@
 import type { ForecastSettings } from '#config/nodeqos/settings.ts';
-import { Announcer } from '../decide/forecast/announcer.ts';
+import { ForecastAnnouncer } from '../decide/forecast/announcer.ts';
 import { Forecaster } from '../decide/forecast/forecaster.ts';
 import { freshReadings } from '../decide/signals/plausibility.ts';
 import type { EvictionDecision } from '../model/eviction.ts';
@@ -19,7 +19,7 @@ interface ForecastConfiguration {
  */
 export class ForecastStep {
   readonly #reporter: EventReporter;
-  readonly #announcer = new Announcer();
+  readonly #announcer = new ForecastAnnouncer();
   #current: { readonly key: string; readonly forecaster: Forecaster } | undefined;
 
   constructor(reporter: EventReporter) {

@@ -1,7 +1,7 @@
 import { finishesWithin } from '../deadline.ts';
 import { dayOf } from '../decide/sizing/history.ts';
 import { LINGER_MS, recentHistories } from '../decide/sizing/recent.ts';
-import { type Moment, Today } from '../decide/sizing/today.ts';
+import { type ClockTimes, DailyHistory } from '../decide/sizing/today.ts';
 import type { OomKill } from '../model/agent-event.ts';
 import type { Lru } from '../model/node.ts';
 import type { Pod } from '../model/pod.ts';
@@ -30,7 +30,7 @@ export interface HistoryDependencies {
  */
 export class HistoryStep {
   readonly #deps: HistoryDependencies;
-  readonly #today: Today;
+  readonly #today: DailyHistory;
   readonly #startedAtMs: number;
   #day: string;
   #storedAtMs: number;
@@ -42,7 +42,7 @@ export class HistoryStep {
   constructor(deps: HistoryDependencies) {
     this.#deps = deps;
     this.#day = dayOf(deps.clock.wallMs());
-    this.#today = new Today(deps.store.read(this.#day));
+    this.#today = new DailyHistory(deps.store.read(this.#day));
     this.#today.lru = deps.lru();
     this.#startedAtMs = deps.clock.nowMs();
     this.#storedAtMs = this.#startedAtMs;
@@ -56,7 +56,7 @@ export class HistoryStep {
     if (hasChanged) this.#today.note(this.#deps.containers.all, now);
     for (const kill of oomKills) this.#noteOomKill(kill, pods, now);
     const { least, most } = STORE_EVERY_MS;
-    const everyMs = this.#today.hasNews
+    const everyMs = this.#today.needsSaving
       ? least
       : Math.min(Math.max((now.atMs - this.#startedAtMs) / 4, least), most);
     if (now.atMs - this.#storedAtMs >= everyMs) this.#writing ??= this.#store(now);
@@ -77,11 +77,11 @@ export class HistoryStep {
     await finishesWithin(last(), LAST_WRITE_MS, this.#deps.clock);
   }
 
-  #now(): Moment {
+  #now(): ClockTimes {
     return { atMs: this.#deps.clock.nowMs(), wallMs: this.#deps.clock.wallMs() };
   }
 
-  #noteOomKill(kill: OomKill, pods: readonly Pod[], now: Moment): void {
+  #noteOomKill(kill: OomKill, pods: readonly Pod[], now: ClockTimes): void {
     const isVictim = ({ namespace, name }: Pod): boolean =>
       namespace === kill.pod?.namespace && name === kill.pod.name;
     const pod = pods.find(isVictim) ?? this.#deps.containers.all.findLast((one) => isVictim(one.pod))?.pod;
@@ -90,7 +90,7 @@ export class HistoryStep {
       this.#today.noteOomKill(pod, container, kill.limit, now);
   }
 
-  async #store(now: Moment): Promise<void> {
+  async #store(now: ClockTimes): Promise<void> {
     const { store, reporter, containers } = this.#deps;
     this.#storedAtMs = now.atMs;
     this.#today.lru = this.#deps.lru();

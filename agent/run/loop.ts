@@ -3,6 +3,7 @@ import { childController } from '../deadline.ts';
 import { type MemoryPoll, memoryPoll } from '../decide/pacing/memory-poll.ts';
 import type { TickRecord } from '../model/tick.ts';
 import type { Clock, ServiceManager } from '../ports.ts';
+import { componentFailureText } from '../text/component-failure.ts';
 import type { Agent } from './agent.ts';
 import type { Wakeup } from './wakeup.ts';
 
@@ -82,8 +83,8 @@ function pollMemory(poll: MemoryPoll, { agent, clock, wakeup, signal }: LoopDepe
 }
 
 /**
- * How long to rest after a tick, even if the next one is overdue, so that watches, writes and evictions can make progress. Only
- * an urgent wake-up ends the rest early.
+ * How long to pause after a tick, even if the next one is overdue, so that watches, writes and evictions can make progress. Only an
+ * urgent wake-up ends the pause early.
  */
 function recoveryAfter(spentMs: number, nextInMs: number): number {
   return Math.min(spentMs, nextInMs) / 2;
@@ -103,7 +104,8 @@ export function statusLine({ agent, decision, memoryQos, podCount, tookMs }: Tic
     memoryQos === undefined
       ? []
       : [`${memoryQos.keep + memoryQos.write} values, ${memoryQos.write} to write`];
-  const failures = agent.failures.length === 0 ? [] : [`trouble: ${agent.failures.join('; ')}`];
+  const failures =
+    agent.failures.length === 0 ? [] : [`trouble: ${agent.failures.map(componentFailureText).join('; ')}`];
   return [
     mode,
     conditions,

@@ -11,7 +11,7 @@ interface LoadedConfiguration {
   readonly later: readonly string[];
 }
 
-/** A reloaded configuration, or the message with which it was rejected. `error` says why the kubelet's part of it was. */
+/** A reloaded configuration, or the message with which it was rejected. `error` is set if only the kubelet's part was rejected. */
 export type LoadResult =
   | { readonly kind: 'loaded'; readonly loaded: LoadedConfiguration; readonly error?: string }
   | { readonly kind: 'refused'; readonly message: string };
@@ -36,7 +36,7 @@ export class Reload {
   #loadedAtMs: number;
   #error: string | undefined;
 
-  /** `error` is what is wrong with the configuration at the start. */
+  /** `error` describes any problem with the configuration at startup. */
   constructor(deps: ReloadDependencies, settings: object, error?: string) {
     this.#error = error;
     this.#deps = deps;

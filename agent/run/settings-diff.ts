@@ -1,4 +1,4 @@
-// What a reload has changed, for the log and the audit record.
+// Lists the settings that a reload has changed, for the log and the audit record.
 import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import type { Threshold } from '#config/signal.ts';
 import { groupedBy } from '../text/grouped-by.ts';
@@ -6,9 +6,9 @@ import { thresholdAmountText } from '../text/threshold-amount.ts';
 
 type Setting = readonly [path: string, text: string];
 
-/** These come first, since they explain most other changes. */
+/** These settings are listed first, since they explain most other changes. */
 const LEADING = ['profile', 'mode'];
-/** This setting follows from the profile, and no file can state it. */
+/** This setting is omitted, since it is derived from the profile and cannot be set in a file. */
 const INTERNAL = 'eviction.actsByProfile';
 
 /**
@@ -20,7 +20,7 @@ export function settingsDiff(before: object, after: object): readonly string[] {
   const changed = [...new Set([...old.keys(), ...fresh.keys()])].filter(
     (path) => path !== INTERNAL && old.get(path) !== fresh.get(path),
   );
-  // When an empty list is filled or a list is emptied, its items say so.
+  // Omit the line for a list itself when it becomes empty or non-empty, since the lines for its items already show that.
   return changed
     .filter((path) => !changed.some((other) => other.startsWith(`${path}[`)))
     .sort()
@@ -28,7 +28,10 @@ export function settingsDiff(before: object, after: object): readonly string[] {
     .map((path) => `${path}: ${old.get(path) ?? 'none'} -> ${fresh.get(path) ?? 'none'}`);
 }
 
-/** A soft threshold without a grace period is a second hard one, so a path can have two values. */
+/**
+ * The text of each setting, by path. A path can have two values, since a soft threshold without a grace period is a second hard
+ * one.
+ */
 function byPath(settings: object): ReadonlyMap<string, string> {
   const groups = groupedBy(flattened(settings, ''), ([path]) => path);
   return new Map([...groups].map(([path, all]) => [path, all.map(([, text]) => text).join(' and ')]));
@@ -51,7 +54,10 @@ function listSettings(items: readonly unknown[], path: string): readonly Setting
   );
 }
 
-/** Thresholds go by their names, so that a new one does not shift the others. A derived copy changes with its original. */
+/**
+ * Identifies a threshold by type and signal instead of by index, so that adding one does not shift the others. Derived thresholds
+ * are omitted, since they change with their originals.
+ */
 function thresholdSettings(
   { signal, type, value, gracePeriodMs, minReclaim, derived }: Threshold,
   list: string,

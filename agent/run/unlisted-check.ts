@@ -32,8 +32,8 @@ export class UnlistedCheck {
    * the cgroup tree.
    */
   message(atMs: number, count: () => number): string | undefined {
-    const isAtRest = !this.#wasIncomplete && atMs - this.#changedAtMs >= LISTING_RESYNC_MS;
-    if (atMs - this.#checkedAtMs < (isAtRest ? LISTING_RESYNC_MS : UNLISTED_GRACE_MS)) return this.#message;
+    const isIdle = !this.#wasIncomplete && atMs - this.#changedAtMs >= LISTING_RESYNC_MS;
+    if (atMs - this.#checkedAtMs < (isIdle ? LISTING_RESYNC_MS : UNLISTED_GRACE_MS)) return this.#message;
     const unlisted = count();
     this.#checkedAtMs = atMs;
     this.#message = unlisted > 0 && this.#wasIncomplete ? incompleteList(unlisted) : undefined;

@@ -27,7 +27,7 @@ export class Wakeup {
     this.#end?.();
   };
 
-  /** Like `wake`, but also lets the sleep's first `recoveryMs` pass. It is for routine changes, such as pods that come and go. */
+  /** Like `wake`, but also waits out the sleep's first `recoveryMs`. Use it for routine changes, such as pods that come and go. */
   readonly wakeSoon = (): void => {
     this.#isRequested = true;
     if (!this.#isRecovering) this.#end?.();
@@ -42,16 +42,16 @@ export class Wakeup {
     const recoveredMs = Math.min(ms, Math.max(fixedMs, recoveryMs));
     this.#isRecovering = true;
     this.#isFixed = true;
-    await this.#rest(fixedMs, signal);
+    await this.#wait(fixedMs, signal);
     this.#isFixed = false;
-    if (!this.#isUrgent) await this.#rest(recoveredMs - fixedMs, signal);
+    if (!this.#isUrgent) await this.#wait(recoveredMs - fixedMs, signal);
     this.#isRecovering = false;
-    if (!this.#isRequested) await this.#rest(ms - recoveredMs, signal);
+    if (!this.#isRequested) await this.#wait(ms - recoveredMs, signal);
     this.#isRequested = false;
     this.#isUrgent = false;
   }
 
-  async #rest(ms: number, signal: AbortSignal): Promise<void> {
+  async #wait(ms: number, signal: AbortSignal): Promise<void> {
     if (ms <= 0 || signal.aborted) return;
     const woken = new AbortController();
     const end = (): void => {

@@ -1,11 +1,11 @@
-// What `top` and the page point out. The page's bundle has this file too.
+// Selects the pods and containers that `top` and the web page highlight. This file is also part of the page's bundle.
 
-import { conditionOf } from '#config/signal.ts';
+import { conditionOf, isSignal } from '#config/signal.ts';
 import type { NodeOverview, OverviewContainer, OverviewPod, Severity } from '../model/overview.ts';
 import { byNumber, orderedBy, whereFirst } from './ordered-by.ts';
 
 const MIB = 1 << 20;
-/** From here on the shipped alert fires. */
+/** The stall share at which the shipped alert fires. */
 const STALLED_PERCENT = 25;
 const MAX_NAMED = 3;
 
@@ -14,16 +14,17 @@ export function isGrowing({ changeBytesPerMinute }: OverviewPod): boolean {
   return (changeBytesPerMinute ?? 0) >= MIB;
 }
 
-/** The fastest, while memory is short. The pod that causes a shortage is often not the one that is evicted for it. */
+/** The fastest-growing pods, while memory is short. The pod that causes a shortage is often not the one that is evicted for it. */
 export function growingPods({ next, pods }: NodeOverview): readonly OverviewPod[] {
-  if (next.severity === 'ok' || conditionOf(next.signal) !== 'MemoryPressure') return [];
+  if (next.severity === 'ok' || !isSignal(next.signal) || conditionOf(next.signal) !== 'MemoryPressure')
+    return [];
   return pods
     .filter(isGrowing)
     .toSorted(byNumber((pod) => -(pod.changeBytesPerMinute ?? 0)))
     .slice(0, MAX_NAMED);
 }
 
-/** The node's conditions. One whose cause has passed says when it ends. */
+/** Labels for the node's conditions. If a condition's threshold is no longer met, its label says when it clears. */
 export function conditionLabels({
   conditions,
   clearing = [],
@@ -42,7 +43,7 @@ export interface NamedContainer extends OverviewContainer {
   readonly pod: string;
 }
 
-/** Those that suffer most now come first, then those that have suffered most, then the largest. */
+/** All containers, ordered by their current stalls, rereads and throttling, then by their totals, then by size. */
 export function containersOf(pods: readonly OverviewPod[]): readonly NamedContainer[] {
   return pods
     .flatMap(({ namespace, name, containers = [] }) =>
@@ -50,7 +51,7 @@ export function containersOf(pods: readonly OverviewPod[]): readonly NamedContai
     )
     .sort(
       orderedBy<NamedContainer>(
-        whereFirst((one) => strainOf(one).stall === 'met'),
+        whereFirst((one) => pressureSeveritiesOf(one).stall === 'met'),
         byNumber((one) => -Math.floor((one.refaultedBytesPerMinute ?? 0) / MIB)),
         byNumber((one) => -Math.floor(one.stallPercent ?? 0)),
         byNumber((one) => -(one.highHitsPerMinute ?? 0)),
@@ -61,8 +62,8 @@ export function containersOf(pods: readonly OverviewPod[]): readonly NamedContai
     );
 }
 
-/** How bad each of a container's three figures is. */
-export function strainOf(
+/** The severity of a container's stalls, rereads and throttling. */
+export function pressureSeveritiesOf(
   one: OverviewContainer,
 ): Readonly<Record<'stall' | 'rereads' | 'throttling', Severity>> {
   const percent = one.stallPercent ?? 0;
@@ -80,7 +81,7 @@ export function slowedContainers(
 ): readonly { readonly name: string; readonly what: string; readonly severity: Severity }[] {
   return containersOf(pods)
     .flatMap((one) => {
-      const { stall, throttling } = strainOf(one);
+      const { stall, throttling } = pressureSeveritiesOf(one);
       const parts = [
         ...(stall === 'ok' ? [] : [`stalled ${percentText(one.stallPercent)}`]),
         ...(throttling === 'ok' ? [] : ['throttled']),
@@ -95,7 +96,7 @@ export function percentText(percent: number | null): string {
   return percent === null ? '-' : `${Math.floor(percent)}%`;
 }
 
-/** Whether a headline has to say that the node cannot be seen. A shortage that is seen matters more. */
+/** Whether a headline has to say that the node cannot be observed. A known shortage takes precedence. */
 export function isBlind({ blindness, severity }: NodeOverview['next']): boolean {
   return blindness !== undefined && severity === 'ok';
 }

@@ -14,7 +14,7 @@ export function instantOf(text: string): bigint | undefined {
   return BigInt(ms) * 1_000_000n + BigInt(nanoseconds);
 }
 
-/** Date would roll an out-of-range day over into the next month. */
+/** Whether the day exists in its month. Date alone would roll an out-of-range day over into the next month. */
 function isDay(date: string, day: number): boolean {
   return day <= 28 || new Date(date).getUTCDate() === day;
 }

@@ -25,7 +25,7 @@ export function cacheKey(value: unknown): string {
   try {
     return JSON.stringify(value);
   } catch {
-    // It holds a bigint.
+    // JSON.stringify throws if the value contains a bigint.
     return jsonText({ value }, 0);
   }
 }

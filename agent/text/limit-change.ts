@@ -2,7 +2,7 @@ import { humanBytes, humanLimit } from './human.ts';
 
 const NUMBER = /^\d+$/;
 
-/** The content of a cgroup file for people. memory.oom.group holds 0 or 1, and every other file bytes or `max`. */
+/** Formats the content of a cgroup file for display. memory.oom.group contains 0 or 1, and every other file bytes or `max`. */
 export function limitValueText(file: string, value: string): string {
   return file !== 'memory.oom.group' && NUMBER.test(value) ? humanLimit(BigInt(value)) : value;
 }

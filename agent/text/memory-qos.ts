@@ -7,6 +7,7 @@ import { humanBytes } from './human.ts';
 import { reclaimedFromText } from './reclaimed-from.ts';
 import { protectionText } from './rereads.ts';
 import { truncatedList } from './sentences.ts';
+import { labelOf } from './unrecognised.ts';
 
 const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
   'little-cache': 'there is too little unprotected page cache to reclaim',
@@ -15,13 +16,15 @@ const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
   'unprotected-pods': "the pods' protection has not been written yet",
 };
 
-/** Leaves out what is not known. `isDryRun` is about the running agent. */
+/** The summary as labelled lines, without the unknown ones. `isDryRun` is the mode of the running agent. */
 export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos['facts'] {
   const { setup, values, protected: amounts, keepFree } = summary;
+  // Do not call the covered memory "Protected" while an obstacle keeps the values from taking effect.
+  const coveredTerm = summary.protection?.state === 'not-in-force' ? 'Values cover' : 'Protected';
   const texts = {
     'Memory QoS': setupText(setup),
     Values: values && valuesText(values, isDryRun),
-    Protected:
+    [coveredTerm]:
       amounts &&
       `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
     Protection: outcomeText(summary),
@@ -53,7 +56,7 @@ function outcomeText({ protection, protected: amounts }: MemoryQosSummary): stri
     : undefined;
 }
 
-/** The goal, and beside it what is free. undefined unless the agent keeps memory free. */
+/** Describes the keep-free goal and the current free memory; undefined unless the agent keeps memory free. */
 export function keptFreeText({
   keptBytes,
   freeBytes,
@@ -63,7 +66,7 @@ export function keptFreeText({
   if (keptBytes === undefined) return undefined;
   const goal = keptBytes === 0n ? 'nothing' : `up to ${humanBytes(keptBytes)} above the kernel's watermarks`;
   return [
-    limitedBy === undefined ? goal : `${goal}, because ${KEEP_FREE_LIMITS[limitedBy]}`,
+    limitedBy === undefined ? goal : `${goal}, because ${labelOf(KEEP_FREE_LIMITS, limitedBy, 'of ')}`,
     ...(freeBytes === undefined ? [] : [`${humanBytes(freeBytes)} is free now`]),
     ...(boundPods === undefined
       ? []

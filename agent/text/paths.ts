@@ -4,7 +4,7 @@ export function withParents(path: string): readonly string[] {
   return parts.map((_, index) => parts.slice(0, index + 1).join('/'));
 }
 
-/** Empty for a path of one part, as a top-level cgroup's parent is the root. */
+/** The parent of a path. Empty for a top-level cgroup, whose parent is the root. */
 export function parentPath(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }

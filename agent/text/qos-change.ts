@@ -1,4 +1,4 @@
-// What advice on memory sizes has to add, so that following it never changes a pod's QoS class unannounced.
+// Notes that are added to advice on memory sizes, so that following it never changes a pod's QoS class without warning.
 
 export const BECOMES_BURSTABLE = 'A request makes a BestEffort pod Burstable.';
 

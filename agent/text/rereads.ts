@@ -1,36 +1,65 @@
-// What every view says of rereads. The page's bundle has this file too.
+// The text that every view shows for rereads. This file is also part of the web page's bundle.
 
-import type { ProtectionLoss, ProtectionOutcome, RereadCause } from '../model/rereads.ts';
+import type { ProtectionFailure, ProtectionLoss, ProtectionOutcome, RereadCause } from '../model/rereads.ts';
 import { humanBytes } from './human.ts';
 import { truncatedList } from './sentences.ts';
+import { labelOf, unrecognisedText } from './unrecognised.ts';
 
-/** Each completes "its page cache was reclaimed". */
-export const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
+const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
   limit: 'at its limit',
   throttled: 'by throttling',
   'within-request': 'within its request',
   'beyond-request': 'beyond its request',
 };
 
-/** Follows "Protection". */
+/** Completes "its page cache was reclaimed". */
+export function causeLabel(cause: string): string {
+  return labelOf(CAUSE_LABELS, cause, 'for the reason ');
+}
+
+/** The verdict on protection, worded to follow "Protection". */
 export function protectionText(outcome: ProtectionOutcome): string {
-  const { state, containers, reason } = outcome;
+  const { state, lastFailure } = outcome;
+  if (lastFailure === undefined || state === 'fails') return stateText(outcome);
+  const { pod, container } = lastFailure;
+  return `${stateText(outcome)}; it last failed for ${pod} (${container}) ${failureText(lastFailure)}`;
+}
+
+/** When protection failed, why, and what helps. It follows "failed". */
+export function failureText(failure: ProtectionFailure): string {
+  return `at ${timeText(failure.at)}${circumstancesText(failure)}`;
+}
+
+function circumstancesText({ lostAt, cause }: Pick<ProtectionLoss, 'lostAt' | 'cause'>): string {
+  if (cause === undefined) return '';
+  const loss = lostAt === undefined ? '' : ` of the loss at ${timeText(lostAt)}`;
+  return `; likely cause${loss}: ${cause.message}; remedy: ${cause.remedy}`;
+}
+
+function stateText(outcome: ProtectionOutcome): string {
+  const { state, containers, reason, watchingSince } = outcome;
   const losses = truncatedList(containers.map(lossText));
   switch (state) {
     case 'holds':
       return `holds; ${historyText(outcome)}`;
     case 'fails':
-      return `does not hold; page cache was reclaimed within a request: ${losses}${reason === undefined ? '' : `; likely cause: ${reason.message}`}`;
+      return `does not hold; page cache was reclaimed within a request: ${losses}${explanationText(outcome)}`;
     case 'not-in-force':
       return `not in force; ${reason?.message ?? 'run nodeqos doctor to see why'}`;
     case 'dry-run':
       return containers.length === 0
-        ? 'not enforced in dry-run; no container would have needed it in the last 10 minutes'
+        ? `not enforced in dry-run; no container would have needed it ${dryRunPeriodText(watchingSince)}`
         : `not enforced in dry-run; these containers would benefit: ${losses}`;
     case 'none':
       return 'none; the settings do not protect any running container';
     case 'unknown':
       return 'unknown; the agent cannot observe its node';
+    default:
+      return [
+        `reported as ${unrecognisedText(state)}`,
+        ...(reason === undefined ? [] : [reason.message]),
+        ...(containers.length === 0 ? [] : [losses]),
+      ].join('; ');
   }
 }
 
@@ -39,16 +68,28 @@ function lossText({ pod, container, lostBytes, rereadBytes }: ProtectionLoss): s
   return `${pod} (${container}) ${lost}reread ${humanBytes(BigInt(rereadBytes))}`;
 }
 
-/** An older agent does not say since when it has been watching. */
+/** The cause of the worst container's loss, and any obstacle that it does not name. */
+function explanationText({ containers: [worst], reason }: ProtectionOutcome): string {
+  const circumstances = worst === undefined ? '' : circumstancesText(worst);
+  return reason === undefined || circumstances.includes(reason.message)
+    ? circumstances
+    : `${circumstances}; protection is not in force now: ${reason.message}`;
+}
+
+/** Says for how long protection has held. An older agent does not report when it began to watch. */
 function historyText({ watchingSince, lastFailure }: ProtectionOutcome): string {
   if (watchingSince === undefined) return 'no failures in the last 10 minutes';
   const since = `the agent started watching at ${timeText(watchingSince)}`;
-  return lastFailure === undefined
-    ? `no failures since ${since}`
-    : `it last failed for ${lastFailure.pod} (${lastFailure.container}) at ${timeText(lastFailure.at)}; ${since}`;
+  return lastFailure === undefined ? `no failures since ${since}` : since;
 }
 
-/** Takes RFC 3339 in UTC. */
+function dryRunPeriodText(watchingSince: string | undefined): string {
+  return watchingSince === undefined
+    ? 'in the last 10 minutes'
+    : `recently (the agent started watching at ${timeText(watchingSince)}, and looks back 10 minutes at most)`;
+}
+
+/** Formats an RFC 3339 time that is in UTC. */
 function timeText(time: string): string {
   return `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
 }

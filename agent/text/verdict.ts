@@ -1,5 +1,7 @@
-import type { Assumption, StorageLimitEntry, VerdictEntry } from '../model/verdict.ts';
+import type { Open } from '#config/text/open-enum.ts';
+import type { Assumption, ReportedVerdict, StorageLimitEntry } from '../model/verdict.ts';
 import { withoutFullStop } from './sentences.ts';
+import { labelOf, unrecognisedText } from './unrecognised.ts';
 
 const ASSUMED: Readonly<Record<Assumption, string>> = {
   'no-eviction-under-way': 'no eviction under way',
@@ -9,23 +11,26 @@ const ASSUMED: Readonly<Record<Assumption, string>> = {
   'no-stop-file': 'no stop file',
 };
 
-export function assumptionsText(assumes: readonly Assumption[]): string {
-  return assumes.map((one) => ASSUMED[one]).join(', ');
+export function assumptionsText(assumes: readonly Open<Assumption>[]): string {
+  return assumes.map((one) => labelOf(ASSUMED, one)).join(', ');
 }
 
-/** One line; none where nothing is assumed. */
-export function assumptionLines(assumes: readonly Assumption[]): readonly string[] {
+/** One line that lists the assumptions; empty if there are none. */
+export function assumptionLines(assumes: readonly Open<Assumption>[]): readonly string[] {
   return assumes.length === 0 ? [] : [`Assumed: ${assumptionsText(assumes)}.`];
 }
 
 export const IMAGES_FIRST = 'A kubelet deletes unused images first, and evicts only if that is not enough';
 
 /** One line if any of the verdicts evicts a pod for a filesystem with images; otherwise none. */
-export function imageLines(verdicts: readonly Pick<VerdictEntry, 'imagesFirst'>[]): readonly string[] {
+export function imageLines(verdicts: readonly Pick<ReportedVerdict, 'imagesFirst'>[]): readonly string[] {
   return verdicts.some(({ imagesFirst }) => imagesFirst === true) ? [`${IMAGES_FIRST}.`] : [];
 }
 
-/** Whether nobody is known to act on a verdict. Without a running agent, a kubelet does if the thresholds are its own. */
+/**
+ * Whether neither nodeqos nor a kubelet is known to act on a verdict. Without a running agent, a kubelet acts if the thresholds
+ * are its own.
+ */
 export function nobodyEvicts(
   agent: { readonly evictions?: string } | null | undefined,
   isKubeletsPolicy = false,
@@ -46,7 +51,7 @@ export function storageLimitLines(
   });
 }
 
-type Occasion = Omit<VerdictEntry, 'pod' | 'reason' | 'why'>;
+type Occasion = Omit<ReportedVerdict, 'pod' | 'reason' | 'why'>;
 
 /** The first half of a verdict's sentence. */
 export function occasionText({ signal, threshold, state, deferred, noThreshold }: Occasion): string {
@@ -57,16 +62,18 @@ export function occasionText({ signal, threshold, state, deferred, noThreshold }
       signal === 'memory.available' ? 'the OOM killer acts when it runs out' : 'no pod is evicted for it';
     return `No threshold is set for ${signal}, so ${result}. With a threshold`;
   }
+  if (noThreshold !== undefined)
+    return `The threshold for ${signal} is reported as ${unrecognisedText(noThreshold)}. With a threshold`;
   if (deferred === true)
     return `${signal} is below its threshold, but eviction is deferred. Once the node stalls or memory runs out`;
   if (state === 'ahead' || threshold === null) return `When ${signal} runs short`;
-  return state === 'due'
-    ? `Now that ${signal} meets its ${threshold} threshold`
-    : `If ${signal} stays below its soft threshold`;
+  if (state === 'due') return `Now that ${signal} meets its ${threshold} threshold`;
+  if (state === 'grace') return `If ${signal} stays below its soft threshold`;
+  return `The ${threshold} threshold of ${signal} is in the state ${unrecognisedText(state)}. Once it is due`;
 }
 
-/** `isHypothetical`: nobody is known to make the eviction. */
-export function verdictSentence(entry: VerdictEntry, isHypothetical = false): string {
+/** The verdict as a sentence. `isHypothetical` means that neither nodeqos nor a kubelet is known to carry out the eviction. */
+export function verdictSentence(entry: ReportedVerdict, isHypothetical = false): string {
   // `entry.why` already says that no pod is evicted.
   if (entry.reason === 'all-spared') return `${occasionText(entry)}, ${entry.why}.`;
   const evicted = isHypothetical || entry.noThreshold !== undefined ? 'would be evicted' : 'is evicted';

@@ -4,7 +4,7 @@ import { errorCode } from './system-error.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Reads a file as `readToEnd` does. With the default flags a FIFO in its place is not waited for. */
+/** Reads a file as `readToEnd` does. With the default flags, it does not block if the file is a FIFO. */
 export function readTextFile(
   path: string,
   flags: number = constants.O_RDONLY | constants.O_NONBLOCK,
@@ -18,12 +18,12 @@ export function readTextFile(
 }
 
 /**
- * The text of an open file, of which `head` has been read already. Throws what the system throws, and EFBIG above the size
- * limit of its format: for a regular file before it is read, for a pipe or a device once that much has arrived.
+ * Returns the text of an open file, of which `head` has been read already. Throws system errors, and EFBIG if the file exceeds the
+ * size limit of its format (JSON or YAML). A regular file is rejected by its size, and a pipe or device once that much has arrived.
  */
 export function readToEnd(descriptor: number, head: Buffer = Buffer.alloc(0), read: Read = readSome): string {
   let chunk = readChunk(descriptor, read);
-  // Joined as bytes, since a character may span two chunks.
+  // Join the chunks before decoding, since a character may span two of them.
   const start = Buffer.concat([head, chunk]);
   const text = decode(start);
   if (chunk.length < CHUNK_BYTES) return text;
@@ -39,12 +39,12 @@ export function readToEnd(descriptor: number, head: Buffer = Buffer.alloc(0), re
   return decode(Buffer.concat(chunks));
 }
 
-/** Reads standard input as `readToEnd` does. /dev/stdin would not do: it cannot be opened if it is a socket. */
+/** Reads standard input as `readToEnd` does. It uses descriptor 0, because /dev/stdin cannot be opened if it is a socket. */
 export function readStandardInput(): string {
   return readToEnd(0, undefined, readWaiting);
 }
 
-/** UTF-8, or UTF-16 after a byte order mark, which is what `>` of Windows PowerShell writes. */
+/** Decodes UTF-8, or UTF-16 if there is a byte order mark, as in a file that Windows PowerShell's `>` has written. */
 function decode(bytes: Buffer): string {
   const mark = bytes.length < 2 ? undefined : bytes.readUInt16LE(0);
   if (mark !== 0xfeff && mark !== 0xfffe) return bytes.toString('utf8');
@@ -52,10 +52,13 @@ function decode(bytes: Buffer): string {
   return (mark === 0xfeff ? units : Buffer.from(units).swap16()).toString('utf16le');
 }
 
-/** Most files that get here are kernel files of a few KiB, read at every tick: only what was read is allocated. */
+/**
+ * A shared read buffer. Most files are kernel files of a few KiB that are read at every tick, so only the bytes read are copied
+ * out.
+ */
 const scratch = Buffer.allocUnsafe(CHUNK_BYTES);
 
-/** Short only at the end of the file, however little a pipe hands out at once. */
+/** Reads one full chunk, even from a pipe that returns little at a time. The result is shorter only at the end of the file. */
 function readChunk(descriptor: number, read: Read): Buffer {
   let filled = 0;
   while (filled < CHUNK_BYTES) {
@@ -75,7 +78,7 @@ function readSome(descriptor: number, offset: number): number {
 
 const RETRY_MS = 10;
 
-/** An inherited descriptor may be non-blocking. */
+/** Retries on EAGAIN, since an inherited descriptor may be non-blocking. */
 function readWaiting(descriptor: number, offset: number): number {
   for (;;) {
     try {

@@ -12,7 +12,7 @@ import type {
   WritableControlFile,
 } from '../tree/control-port.ts';
 import { isCgroupPath, type LimitFailure, type LimitVanished } from '../tree/limit-port.ts';
-import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
+import { accessFailure, type CgroupMount, limitFailure, openCgroup, openFileIn } from './mount.ts';
 
 /** cgroup.procs of a pod with very many processes is longer than this, and is read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
@@ -24,17 +24,17 @@ const MAX_FILE_BYTES = 32 * 1024 * 1024;
  * against the expected inode. All later access uses the descriptor, so a cgroup recreated under the same name is never
  * touched.
  */
-export function controlFiles(mount: Mount): ControlFiles {
+export function controlFiles(mount: CgroupMount): ControlFiles {
   return {
     isCgroup2: mount.isCgroup2,
     hold: (cgroup, inode) => hold(mount, cgroup, inode),
   };
 }
 
-function hold(mount: Mount, cgroup: string, inode: bigint): CgroupOpenResult {
+function hold(mount: CgroupMount, cgroup: string, inode: bigint): CgroupOpenResult {
   const name = `${mount.path}/${cgroup}`;
   if (!isCgroupPath(cgroup)) {
-    return failed('EXDEV', `${name} is not a cgroup below the mount: it is left alone`);
+    return limitFailure('EXDEV', `${name} is not a cgroup below the mount: it is left alone`);
   }
   try {
     const opened = openCgroup(mount, cgroup);
@@ -52,10 +52,10 @@ function hold(mount: Mount, cgroup: string, inode: bigint): CgroupOpenResult {
 class OpenCgroup implements CgroupHandle {
   readonly cgroup: string;
   readonly inode: bigint;
-  readonly #mount: Mount;
+  readonly #mount: CgroupMount;
   readonly #fd: number;
 
-  constructor(mount: Mount, cgroup: string, opened: { readonly fd: number; readonly inode: bigint }) {
+  constructor(mount: CgroupMount, cgroup: string, opened: { readonly fd: number; readonly inode: bigint }) {
     this.cgroup = cgroup;
     this.inode = opened.inode;
     this.#mount = mount;
@@ -68,7 +68,10 @@ class OpenCgroup implements CgroupHandle {
       try {
         const text = readWhole(this.#mount, fd);
         return text === undefined
-          ? failed('EFBIG', `${this.#nameOf(file)}: this is too long for a control file; it is left alone`)
+          ? limitFailure(
+              'EFBIG',
+              `${this.#nameOf(file)}: this is too long for a control file; it is left alone`,
+            )
           : { kind: 'read', text };
       } finally {
         this.#mount.calls.close(fd);
@@ -113,7 +116,7 @@ class OpenCgroup implements CgroupHandle {
   child(name: string): CgroupOpenResult {
     const cgroup = `${this.cgroup}/${name}`;
     if (name.includes('/') || !isCgroupPath(name)) {
-      return failed('EXDEV', `${this.#nameOf(name)} is not a cgroup in this one: it is left alone`);
+      return limitFailure('EXDEV', `${this.#nameOf(name)} is not a cgroup in this one: it is left alone`);
     }
     try {
       return { kind: 'opened', handle: new OpenCgroup(this.#mount, cgroup, this.#openChild(name)) };
@@ -144,7 +147,7 @@ class OpenCgroup implements CgroupHandle {
     const { calls, isCgroup2 } = this.#mount;
     if (!isCgroup2) return calls.stat(this.#fd).links === 0n;
     try {
-      // Every cgroup has this file. The link count is no use: kernfs keeps it for a removed directory.
+      // Probe cgroup.events, which every cgroup has. The link count does not help, because kernfs keeps it for a removed directory.
       calls.close(openFileIn(this.#mount, this.#fd, 'cgroup.events', constants.O_RDONLY));
       return false;
     } catch {
@@ -154,7 +157,7 @@ class OpenCgroup implements CgroupHandle {
 }
 
 /** Reads to EOF, since the kernel returns one page of PIDs at a time; undefined if it is too long. */
-function readWhole(mount: Mount, fd: number): string | undefined {
+function readWhole(mount: CgroupMount, fd: number): string | undefined {
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   const pieces: string[] = [];
   let total = 0;

@@ -42,12 +42,15 @@ export function isWritableByOthers({ mode }: Stats): boolean {
   return (mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0;
 }
 
-/** Whether a user other than this one and root could plant a symbolic link in it to redirect a write. */
+/** Whether a user other than the current one and root could plant a symbolic link in this directory to redirect a write. */
 export function isSharedDirectory(directory: Stats): boolean {
   return isWritableByOthers(directory) || (directory.uid !== 0 && directory.uid !== process.geteuid?.());
 }
 
-/** The flag for opening a file in this directory for writing: an administrator's own links are followed, no others. */
+/**
+ * The flag for opening a file in this directory for writing. Symbolic links are followed only if no other user could have made
+ * them.
+ */
 export function linkFlag(directory: Stats): number {
   return isSharedDirectory(directory) ? constants.O_NOFOLLOW : 0;
 }

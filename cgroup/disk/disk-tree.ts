@@ -6,8 +6,8 @@ import { codeOf } from './system-error.ts';
 /** Kernel files of interest are far smaller than this; larger ones are read in several rounds. */
 const BUFFER_BYTES = 64 * 1024;
 /**
- * Kernel and disk files return at least this much per read if they have it. A shorter read is the whole file, which saves
- * a second call to detect EOF.
+ * A read of a kernel or disk file returns at least this much, if the file is that long. So a shorter read is the whole file, which
+ * saves a second call to detect EOF.
  */
 const WHOLE_IF_SHORTER_BYTES = 1024;
 /** Without O_NONBLOCK, a FIFO in an untrusted directory would block forever. */
@@ -38,27 +38,27 @@ export function diskTree(directory: string, kind: 'any' | 'cgroups' = 'any'): Fi
   const buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   const nameOf = (path: string): string => (path === '' ? base || '/' : `${base}/${path}`);
   // Build and scan each path only once: this runs for thousands of long paths a second.
-  const leaves = (name: string): boolean => hasParentStep(name, base.length);
+  const escapes = (name: string): boolean => hasParentStep(name, base.length);
   return {
     readFile: (path) => {
       const name = nameOf(path);
-      return leaves(name) ? OUTSIDE : readWhole(name, buffer, flags);
+      return escapes(name) ? OUTSIDE : readWhole(name, buffer, flags);
     },
     readDirectory: (path) => {
       const name = nameOf(path);
-      return leaves(name) ? OUTSIDE : listDirectory(name);
+      return escapes(name) ? OUTSIDE : listDirectory(name);
     },
     inodeOf: (path) => {
       const name = nameOf(path);
-      return leaves(name) ? undefined : inode(name);
+      return escapes(name) ? undefined : inode(name);
     },
     isLeaf: (path) => {
       const name = nameOf(path);
-      return !leaves(name) && hasLeafLinks(name);
+      return !escapes(name) && hasLeafLinks(name);
     },
     sizeOf: (path) => {
       const name = nameOf(path);
-      return leaves(name) ? undefined : size(name);
+      return escapes(name) ? undefined : size(name);
     },
     nameOf,
   };
@@ -77,9 +77,9 @@ function readWhole(name: string, buffer: Buffer, flags: number): FileRead {
     return failure(error);
   }
   try {
-    // The same system call as readSync, with fewer arguments for Node.js to check.
+    // readvSync makes the same system call as readSync, with fewer arguments for Node.js to check.
     const length = readvSync(descriptor, [buffer]);
-    // No UTF-8 starts with these two bytes; a byte order mark of UTF-16 does.
+    // A first byte of 0xfe or 0xff is invalid in UTF-8, but starts a UTF-16 byte order mark.
     const mayBeUtf16 = (buffer[0] ?? 0) >= 0xfe;
     const more =
       length < WHOLE_IF_SHORTER_BYTES ? 0 : readSync(descriptor, buffer, length, BUFFER_BYTES - length, null);

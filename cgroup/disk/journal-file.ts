@@ -32,7 +32,7 @@ export type JournalFileRead =
   | { readonly kind: 'damaged'; readonly message: string }
   | ({ readonly kind: 'failed' } & StateFailure);
 
-/** Appending is cheap. The file is compacted only when it has doubled since the last time, and grown by this many lines more. */
+/** Appending is cheap, so the file is compacted only once it has twice the lines of the last compaction, plus this many. */
 const SPARE_LINES = 1000;
 
 /** The journal's file in a state directory. */
@@ -62,15 +62,15 @@ export function readJournalFile(stateDirectory: string, live: LiveCgroups): Jour
 
 /** An open journal; only the lock owner has one. Changes are serialised in call order. */
 export interface JournalFile extends JournalPort {
-  /** What can be restored: records of this boot and of cgroups that are still the same. */
+  /** The records that can be restored: those from this boot whose cgroups have not been removed or recreated. */
   readonly journal: Journal;
   /** The number of records from another boot, or of removed or recreated cgroups. */
   readonly stale: number;
-  /** Removes records, durably, and the stale ones with them. */
+  /** Durably removes these records, and all stale ones. */
   forget(keys: ReadonlySet<string>): Promise<StateFailure | undefined>;
-  /** Records that a temporary value is over, unless a later write has ended it already. */
+  /** Records that a temporary value has ended, unless a later write has ended it already. */
   endTemporary(key: string): Promise<StateFailure | undefined>;
-  /** Stores the records again after the file or the lock was lost, together with any that the file has by now. */
+  /** Stores the records again after the file or the lock was lost, merged with any records that the file has gained meanwhile. */
   writeBack(): Promise<StateFailure | undefined>;
 }
 
@@ -151,7 +151,7 @@ export function journalFile(
     const open = journal.records.get(key);
     if (open?.restoreTo === undefined) return undefined;
     const { restoreTo: written, ...rest } = open;
-    // A file that is back at its first value leaves the journal, so that `reset` does not undo its owner's later changes.
+    // Drop the record if the file is back at its original value, so that `reset` does not undo its owner's later changes.
     const isUntouched = rest.writer === undefined && recordedOriginal(rest).text.trimEnd() === written;
     return await (isUntouched ? forget(new Set([key])) : record([{ ...rest, written }]));
   }

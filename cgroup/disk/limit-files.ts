@@ -12,7 +12,7 @@ import {
   type PinnedLimitTarget,
 } from '../tree/limit-port.ts';
 import { greatestLimitBytes, limitText, parseLimit } from '../tree/memory-files.ts';
-import { accessFailure, failed, type Mount, openCgroup, openFileIn } from './mount.ts';
+import { accessFailure, type CgroupMount, limitFailure, openCgroup, openFileIn } from './mount.ts';
 
 /** A limit file contains one short number; anything longer is not one. */
 const MAX_LIMIT_BYTES = 1024;
@@ -25,7 +25,7 @@ const LARGEST_PAGE_BYTES = 65_536;
 const KERNEL_LIMIT = /^(?:max|0|[1-9][0-9]{0,18})\n?$/;
 
 /** The limit files of an open mount. */
-export function limitFiles(mount: Mount): LimitFiles {
+export function limitFiles(mount: CgroupMount): LimitFiles {
   return {
     read: (target) => readLimit(mount, target),
     readMemoryMax: (cgroup) => readMemoryMax(mount, cgroup),
@@ -33,7 +33,7 @@ export function limitFiles(mount: Mount): LimitFiles {
   };
 }
 
-function readMemoryMax(mount: Mount, cgroup: string): string | undefined {
+function readMemoryMax(mount: CgroupMount, cgroup: string): string | undefined {
   if (!isCgroupPath(cgroup)) return undefined;
   const opened: number[] = [];
   try {
@@ -43,7 +43,7 @@ function readMemoryMax(mount: Mount, cgroup: string): string | undefined {
     opened.push(file);
     return limitText(readWhole(mount, file) ?? '') ?? undefined;
   } catch {
-    // The access to the limit file itself reports what is wrong with the cgroup.
+    // Ignore the error. The caller goes on to read the limit file itself, which reports any problem with the cgroup.
     return undefined;
   } finally {
     for (const fd of opened) mount.calls.close(fd);
@@ -51,13 +51,16 @@ function readMemoryMax(mount: Mount, cgroup: string): string | undefined {
 }
 
 /** Reads one limit file byte for byte, and the inode of its cgroup. */
-export async function readLimit(mount: Mount, target: LimitTarget): Promise<LimitRead> {
+export async function readLimit(mount: CgroupMount, target: LimitTarget): Promise<LimitRead> {
   return await withLimitFile<LimitRead>(mount, target, constants.O_RDONLY, (fd, inode) => {
     const text = readWhole(mount, fd);
     throwIfRemoved(mount, fd);
     return Promise.resolve(
       text === undefined
-        ? failed('EFBIG', `${nameOf(mount, target)}: this is too long for a limit file; it is left alone`)
+        ? limitFailure(
+            'EFBIG',
+            `${nameOf(mount, target)}: this is too long for a limit file; it is left alone`,
+          )
         : { kind: 'read', text, inode },
     );
   });
@@ -70,12 +73,15 @@ export async function readLimit(mount: Mount, target: LimitTarget): Promise<Limi
  * the kernel parses each one as a value.
  */
 export async function writeLimit(
-  mount: Mount,
+  mount: CgroupMount,
   target: PinnedLimitTarget,
   text: string,
 ): Promise<LimitWriteResult> {
   if (mount.isCgroup2 && !KERNEL_LIMIT.test(text)) {
-    return failed('EINVAL', `${nameOf(mount, target)}: ${quoted(text)} is not a limit; nothing was written`);
+    return limitFailure(
+      'EINVAL',
+      `${nameOf(mount, target)}: ${quoted(text)} is not a limit; nothing was written`,
+    );
   }
   return await withLimitFile<LimitWriteResult>(mount, target, constants.O_RDWR, async (fd) => {
     const bytes = Buffer.from(text, 'latin1');
@@ -96,7 +102,7 @@ export async function writeLimit(
  * An open file of a removed cgroup returns ENODEV, whereas an unlinked regular file still accepts writes. This makes a
  * fake tree fail like the kernel.
  */
-function throwIfRemoved(mount: Mount, fd: number): void {
+function throwIfRemoved(mount: CgroupMount, fd: number): void {
   if (!mount.isCgroup2 && mount.calls.stat(fd).links === 0n) {
     throw Object.assign(new Error('the file was removed while it was open'), { code: 'ENODEV' });
   }
@@ -104,7 +110,7 @@ function throwIfRemoved(mount: Mount, fd: number): void {
 
 function readBackFailure(name: string, found: string | undefined, text: string): LimitFailure {
   const now = found === undefined ? 'something else' : quoted(found);
-  return failed(
+  return limitFailure(
     'EREADBACK',
     `${name}: found ${now} after writing ${quoted(text)}: another writer, or another page size than planned`,
   );
@@ -119,8 +125,8 @@ function isSameLimit(found: string, wanted: string): boolean {
 }
 
 /**
- * The kernel only rounds a value to a page, so a larger difference means that the write succeeded and another writer followed. That
- * is drift; as a failure, its repair would be delayed.
+ * Whether another writer has replaced the value just after a successful write. The kernel only rounds a value to a page, so a
+ * larger difference must come from another writer. That counts as drift and not as a failed write, whose retry would be delayed.
  */
 function isOverwritten(found: string, wanted: string): boolean {
   const [foundBytes, wantedBytes] = [found, wanted]
@@ -132,14 +138,14 @@ function isOverwritten(found: string, wanted: string): boolean {
 
 /** Opens a limit file, passes it to `use`, closes it, and converts system errors into results. */
 async function withLimitFile<T>(
-  mount: Mount,
+  mount: CgroupMount,
   target: LimitTarget,
   flags: number,
   use: (fd: number, inode: bigint) => Promise<T>,
 ): Promise<T | LimitVanished | LimitFailure> {
   const name = nameOf(mount, target);
   if (!isCgroupPath(target.cgroup) || !isMemoryFile(target.file)) {
-    return failed('EXDEV', `${name} is not a cgroup file that nodeqos writes: it is left alone`);
+    return limitFailure('EXDEV', `${name} is not a cgroup file that nodeqos writes: it is left alone`);
   }
   try {
     const { fd: directory, inode } = openCgroup(mount, target.cgroup);
@@ -165,12 +171,12 @@ async function withLimitFile<T>(
 }
 
 /** The full content as latin1, so that it can be restored byte for byte; undefined if it is too long. */
-function readWhole(mount: Mount, fd: number): string | undefined {
+function readWhole(mount: CgroupMount, fd: number): string | undefined {
   const buffer = Buffer.allocUnsafe(MAX_LIMIT_BYTES + 1);
   const length = mount.calls.read(fd, buffer);
   return length > MAX_LIMIT_BYTES ? undefined : buffer.toString('latin1', 0, length);
 }
 
-function nameOf(mount: Mount, target: LimitTarget): string {
+function nameOf(mount: CgroupMount, target: LimitTarget): string {
   return `${mount.path}/${target.cgroup}/${target.file}`;
 }

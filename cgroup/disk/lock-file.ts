@@ -78,7 +78,7 @@ function acquireOnDisk(path: string, command: string, nowMs: number, options?: A
   return lock ?? { kind: 'failed', code: failed?.code ?? 'EIO', message: failed?.message ?? path };
 }
 
-/** Adds to what the lock of this process says. A failure only leaves it as it was. */
+/** Adds options to this process's lock file. On a failure, the file stays as it was. */
 export function amendLock(stateDirectory: string, options: AgentOptions): void {
   const path = lockPath(stateDirectory);
   stateFailure(path, () => {
@@ -162,12 +162,14 @@ function takenBy(contender: Contender): Lock {
 /** The temporary owner files of contenders; `.over` marks a takeover in progress. */
 const OWN_FILE = /^lock\.[0-9a-f-]{36}(?:\.over)?$/;
 
-/** Matches OWN_FILE. It has to be unique but is no secret, so it is not worth the memory that node:crypto takes. */
+/**
+ * A random token in the format of OWN_FILE. It must be unique but not secret, so it is not worth the memory that node:crypto takes.
+ */
 function newToken(): string {
   return Array.from({ length: 36 }, () => Math.floor(Math.random() * 16).toString(16)).join('');
 }
 
-/** Removes the files of contenders killed while acquiring the lock, but none of a process that may be alive. */
+/** Removes the files of contenders that were killed while acquiring the lock. Keeps those whose process may be alive. */
 function removeLeftovers(path: string): void {
   stateFailure(path, () => {
     const directory = dirname(path);
@@ -189,7 +191,10 @@ function linkOnce(contender: Contender): boolean {
   }
 }
 
-/** A lock that cannot be removed (the filesystem became read-only) is taken over after this process exits. */
+/**
+ * Removes the lock. If that fails, as on a filesystem that became read-only, the next process takes it over once this one has
+ * exited.
+ */
 function release(contender: Contender): void {
   stateFailure(contender.path, () => {
     if (isOwner(contender)) {
@@ -209,12 +214,12 @@ function damagedMessage(path: string): string {
 
 function busyMessage(path: string, owner: LockOwner, state: 'running' | 'gone' | 'unknown'): string {
   const who = `nodeqos ${owner.command} (PID ${owner.pid}) has held the lock since ${owner.since}`;
-  const doubt =
+  const namespaceNote =
     state === 'unknown'
       ? `, in a PID namespace that is not visible from here; remove ${path} if it is gone`
       : '';
   const remedy = owner.command === 'run' ? 'stop that agent first' : 'try again when it has ended';
-  return `${path}: ${who}${doubt}; only one may write, so ${remedy}`;
+  return `${path}: ${who}${namespaceNote}; only one may write, so ${remedy}`;
 }
 
 function writeDurably(path: string, text: string): void {

@@ -27,11 +27,11 @@ const OWNER = IDENTITY.extend({
   listen: lenient(z.string()),
   /** The agent's `--profile`, if it was given. */
   profile: lenient(z.enum(PROFILES)),
-  /** The absolute paths that its options name in place of the node's own configuration. */
+  /** The absolute paths of the configuration files that the agent's options name in place of the node's own. */
   files: lenient(
     z.object({ nodeqos: z.string(), kubelet: z.string(), kubeletDropIns: z.string() }).partial(),
   ),
-  /** Its options that change the plan. */
+  /** The agent's command-line options that change the plan. */
   policy: lenient(
     z
       .object({
@@ -41,11 +41,11 @@ const OWNER = IDENTITY.extend({
       })
       .partial(),
   ),
-  /** A kubelet has run since the agent started, which a command that starts later cannot see. */
+  /** The agent has seen a running kubelet. A command that starts later could not tell that by itself. */
   hasSeenKubelet: lenient(z.boolean()),
 });
 
-/** What other commands need to know about the agent. */
+/** The facts about the running agent that other commands need. */
 export type AgentOptions = Partial<
   Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy' | 'hasSeenKubelet'>
 >;

@@ -12,7 +12,7 @@ const DIRECTORY_PATH_FLAGS = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLL
 const FILE_PATH_FLAGS = O_PATH | constants.O_NOFOLLOW;
 
 /** An open cgroup mount. Everything is opened relative to this descriptor, even if the path changes later. */
-export interface Mount {
+export interface CgroupMount {
   readonly path: string;
   readonly fd: number;
   readonly device: bigint;
@@ -25,7 +25,11 @@ export interface Mount {
  * Opens the cgroup mount at `path`, which comes from the operator and may therefore contain symbolic links. `isFake`
  * skips the cgroup2 check. Release it with closeMount.
  */
-export function openMount(path: string, isFake: boolean, calls: SystemCalls = SYSTEM_CALLS): Parsed<Mount> {
+export function openMount(
+  path: string,
+  isFake: boolean,
+  calls: SystemCalls = SYSTEM_CALLS,
+): Parsed<CgroupMount> {
   try {
     const fd = calls.open(path, O_PATH | constants.O_DIRECTORY);
     const isCgroup2 = statfsSync(`/proc/self/fd/${fd}`).type === CGROUP2_MAGIC;
@@ -41,8 +45,7 @@ export function openMount(path: string, isFake: boolean, calls: SystemCalls = SY
   }
 }
 
-/** Closes the mount's descriptor. */
-export function closeMount(mount: Mount): void {
+export function closeMount(mount: CgroupMount): void {
   mount.calls.close(mount.fd);
 }
 
@@ -53,7 +56,10 @@ class UnsafePathError extends Error {}
  * Opens a cgroup directory component by component, each relative to its parent's descriptor and without following
  * symbolic links, so that no concurrent rename or link can escape the mount. Throws UnsafePathError or a system error.
  */
-export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number; readonly inode: bigint } {
+export function openCgroup(
+  mount: CgroupMount,
+  cgroup: string,
+): { readonly fd: number; readonly inode: bigint } {
   const { calls } = mount;
   let fd = mount.fd;
   let inode = 0n;
@@ -75,7 +81,7 @@ export function openCgroup(mount: Mount, cgroup: string): { readonly fd: number;
   return { fd, inode };
 }
 
-function closeBelow(mount: Mount, fd: number): void {
+function closeBelow(mount: CgroupMount, fd: number): void {
   if (fd !== mount.fd) {
     mount.calls.close(fd);
   }
@@ -85,7 +91,7 @@ function closeBelow(mount: Mount, fd: number): void {
  * Opens `file` in an open directory: first with O_PATH, to check that it is a regular file with one link on the mount's
  * device, then the same inode with `flags`. Never creates a file.
  */
-export function openFileIn(mount: Mount, directory: number, file: string, flags: number): number {
+export function openFileIn(mount: CgroupMount, directory: number, file: string, flags: number): number {
   const { calls } = mount;
   const named = calls.open(`/proc/self/fd/${directory}/${file}`, FILE_PATH_FLAGS);
   try {
@@ -101,15 +107,14 @@ export function openFileIn(mount: Mount, directory: number, file: string, flags:
 
 /** Converts an error from accessing a cgroup file into a result. */
 export function accessFailure(name: string, error: unknown): LimitVanished | LimitFailure {
-  if (error instanceof UnsafePathError) return failed('EXDEV', `${name}: ${error.message}`);
+  if (error instanceof UnsafePathError) return limitFailure('EXDEV', `${name}: ${error.message}`);
   const code = errorCode(error);
   // An open file of a removed cgroup returns ENODEV.
   return code === 'ENOENT' || code === 'ENODEV'
     ? { kind: 'vanished', error: `${name} is gone` }
-    : failed(code, systemErrorMessage(name, code));
+    : limitFailure(code, systemErrorMessage(name, code));
 }
 
-/** A failure with a code and a message. */
-export function failed(code: string, error: string): LimitFailure {
+export function limitFailure(code: string, error: string): LimitFailure {
   return { kind: 'failed', code, error };
 }

@@ -1,11 +1,14 @@
 import { closeSync, constants, openSync, readSync, statfsSync } from 'node:fs';
 import type { FileRead, FileTree } from '../tree/file-tree.ts';
 
-/** Each costs a descriptor and a page of kernel memory. */
+/** The limit on files that are kept open. Each one costs a descriptor and a page of kernel memory. */
 export const MAX_OPEN_FILES = 32;
 /** A descriptor does not notice a mount over its path, so the path is resolved again after this many reads. */
 export const READS_PER_OPEN = 20;
-/** f_type of cgroup2 and procfs (linux/magic.h). On other filesystems a file that was replaced stays readable. */
+/**
+ * f_type of cgroup2 and procfs (linux/magic.h). Only their files are kept open: elsewhere, a descriptor still reads a replaced
+ * file.
+ */
 const KERNEL_FILESYSTEMS: readonly number[] = [0x63677270, 0x9fa0];
 
 const buffer = Buffer.allocUnsafe(16 * 1024);
@@ -17,9 +20,9 @@ interface OpenFile {
 }
 
 /**
- * Reads the files of a `diskTree`, and keeps the kernel's open: the next read is one system call, for which the kernel
- * allocates no file and no buffer. Only for files that it returns in one piece, so not for lists such as cgroup.procs.
- * Every failure falls back to the tree, which also finds the successor of a removed cgroup.
+ * Reads the files of a `diskTree`, and keeps kernel files open, so that the next read is one system call for which the kernel
+ * allocates no file and no buffer. Use it only for files that the kernel returns in one piece, and not for lists such as
+ * cgroup.procs. After any failure it falls back to the tree, which also finds a cgroup that was recreated under the same name.
  */
 export class OpenFiles {
   readonly #tree: FileTree;
@@ -69,7 +72,10 @@ function openKernelFile(name: string): number | undefined {
   }
 }
 
-/** The kernel generates the content anew for a read at offset 0. Undefined if that fails, as with ENODEV, or does not fit. */
+/**
+ * Reads at offset 0, for which the kernel regenerates the content. Undefined if the read fails, as with ENODEV, or does not fit the
+ * buffer.
+ */
 function readFromStart(descriptor: number): FileRead | undefined {
   try {
     const length = readSync(descriptor, buffer, 0, buffer.length, 0);

@@ -5,8 +5,8 @@ const CHUNK_BYTES = 64 * 1024;
 const MAX_LINE_LENGTH = 1024 * 1024;
 
 /**
- * Yields the lines of a file with their line breaks, and holds only a chunk of it in memory. An overlong line is yielded in
- * pieces. Throws what the system throws. A FIFO in the file's place is not waited for.
+ * Yields the lines of a file with their line breaks, and holds only one chunk of the file in memory. An overlong line is yielded in
+ * pieces. Throws system errors. Does not block if the file is a FIFO.
  */
 export function* readLines(path: string): Generator<string, void> {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);

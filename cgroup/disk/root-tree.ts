@@ -8,7 +8,7 @@ const MAX_LINKS = 40;
 const LOOP = { kind: 'failed', code: 'ELOOP' } as const;
 
 /**
- * A directory that stands for a node's `/`. Its symbolic links lead where they would on that node, and so never out of the
+ * Treats a directory as a node's `/`. Symbolic links are resolved as they would be on that node, so they never lead out of the
  * directory. `nameOf` gives a path that this machine resolves to the same file. Each read costs an lstat per path component.
  */
 export function rootTree(directory: string): FileTree {
@@ -17,7 +17,7 @@ export function rootTree(directory: string): FileTree {
     const resolved = resolveIn(directory, path);
     return resolved === undefined ? inLoop : read(resolved);
   };
-  // No file has the name of a loop, so nobody who opens it gets one of this machine.
+  // Give a loop of links a name that no file has, so that a caller who opens that name cannot reach a file of this machine.
   const nameOf = (path: string): string =>
     at(path, (resolved) => disk.nameOf(resolved), `${disk.nameOf(path)} (a loop of symbolic links)`);
   return {
@@ -36,7 +36,7 @@ export function rootTree(directory: string): FileTree {
  */
 function resolveIn(root: string, path: string): string | undefined {
   const pending = path.split('/');
-  // `diskTree` refuses such a path.
+  // Leave a path with `..` unchanged, for `diskTree` to refuse.
   if (pending.includes('..')) return path;
   const resolved: string[] = [];
   let [links, wouldLeave] = [0, false];
@@ -53,7 +53,7 @@ function resolveIn(root: string, path: string): string | undefined {
     }
     links += 1;
     if (links > MAX_LINKS) return undefined;
-    // A link that was made from outside spells out the root's own directory.
+    // A link that was created from outside the root has the root's own directory as a prefix, so strip that.
     const spellsOutRoot = `${target}/`.startsWith(`${root}/`);
     if (target.startsWith('/')) {
       resolved.length = 0;
@@ -64,7 +64,7 @@ function resolveIn(root: string, path: string): string | undefined {
   return wouldLeave ? resolved.join('/') : path;
 }
 
-/** Undefined unless there is a symbolic link. If its place cannot be examined, the read that follows reports why. */
+/** The target of a symbolic link; undefined for anything else. If the path cannot be examined, the read that follows reports why. */
 function targetOf(name: string): string | undefined {
   try {
     return lstatSync(name, { throwIfNoEntry: false })?.isSymbolicLink() === true

@@ -12,7 +12,7 @@ export interface StateFailure {
 
 /** Durably creates the state directory if it is missing, with mode 0700, since its content is later written to cgroups. */
 export function makeStateDirectory(directory: string): StateFailure | undefined {
-  // On a stalled filesystem even a no-op mkdir blocks, and the whole agent with it.
+  // Check first, because on a stalled filesystem even a no-op mkdir blocks, and the whole agent with it.
   if (existsSync(`${directory}/.`)) return undefined;
   return stateFailure(directory, () => {
     const first = makeDirectories(directory, 0o700);

@@ -30,7 +30,7 @@ export interface SystemCalls {
   readNext(fd: number, buffer: Uint8Array): number;
   /** Writes all bytes at offset 0 in one call. */
   write(fd: number, bytes: Uint8Array): Promise<void>;
-  /** The same on the main thread, for a kill: every worker thread may be stuck on a slow disk or in reclaim. */
+  /** Like `write`, but on the main thread. A kill needs that, since every worker thread may be stuck on a slow disk or in reclaim. */
   writeNow(fd: number, bytes: Uint8Array): void;
   truncate(fd: number, bytes: number): void;
   /** The subdirectories of an open directory, excluding symbolic links. */

@@ -28,8 +28,8 @@ export function absoluteAllocatableBytes(capacityBytes: bigint, reservations: Re
 }
 
 /**
- * What the Node's status would say is allocatable, in bytes: absolute allocatable less the hard memory.available threshold
- * and the memory of huge pages, never below 0 (kubelet: GetNodeAllocatableReservation).
+ * The allocatable memory as the Node's status would show it: absolute allocatable minus the hard memory.available threshold and
+ * huge pages, and never below 0 (kubelet: GetNodeAllocatableReservation).
  */
 export function statusAllocatableBytes(
   capacityBytes: bigint,

@@ -6,14 +6,14 @@ import type { DesiredValue } from './model.ts';
 const FILES = ['memory.min', 'memory.low'] as const;
 
 /** A memory.min or memory.low of kubepods or a reserved cgroup, which the cgroup's ancestors have to cover. */
-export interface ProtectionClaim {
+export interface RequiredProtection {
   readonly cgroup: string;
   readonly file: (typeof FILES)[number];
   readonly bytes: bigint;
 }
 
-/** An ancestor with less protection than its descendants claim. The kernel caps their protection at the ancestor's. */
-export interface Shortfall extends ProtectionClaim {
+/** An ancestor with less protection than its descendants need. The kernel caps their protection at the ancestor's. */
+export interface AncestorShortfall extends RequiredProtection {
   readonly neededBytes: bigint;
   readonly claimants: readonly string[];
   /** Whether the ancestor is itself a reserved cgroup, whose value nodeqos writes. */
@@ -21,11 +21,11 @@ export interface Shortfall extends ProtectionClaim {
 }
 
 /** The memory.min and memory.low that kubepods and the reserved cgroups need their ancestors to cover. */
-export function protectionClaims(
+export function requiredProtections(
   values: readonly DesiredValue[],
   kubepods: string,
-): readonly ProtectionClaim[] {
-  const ofPods = (name: ProtectionClaim['file']): bigint =>
+): readonly RequiredProtection[] {
+  const ofPods = (name: RequiredProtection['file']): bigint =>
     sum(
       values.flatMap(({ level, file, desired }) =>
         level === 'pod' && file === name && desired !== 'max' ? desired : [],
@@ -35,7 +35,7 @@ export function protectionClaims(
     .filter(({ level, isService }) => level === 'node' && isService !== true)
     .flatMap(({ cgroup, file, desired }) => {
       if (cgroup === null || desired === 'max' || (file !== 'memory.min' && file !== 'memory.low')) return [];
-      // As usage grows, the agent may raise the value of kubepods up to the sum of its pods' values, so claim that much. A
+      // As usage grows, the agent may raise the value of kubepods up to the sum of its pods' values, so require that much. A
       // memory.low of 0 is assumed to stay 0.
       const canGrow = cgroup === kubepods && cgroup.includes('/') && (file === 'memory.min' || desired > 0n);
       const mostBytes = canGrow ? ofPods(file) : 0n;
@@ -44,10 +44,10 @@ export function protectionClaims(
 }
 
 /** The ancestors with too little protection, outermost first. Unreadable files are ignored. */
-export function shortfalls(
-  claims: readonly ProtectionClaim[],
+export function ancestorShortfalls(
+  claims: readonly RequiredProtection[],
   tree: Pick<FileTree, 'readFile'>,
-): readonly Shortfall[] {
+): readonly AncestorShortfall[] {
   const ancestors = new Set(claims.flatMap(({ cgroup }) => ancestorsOf(cgroup)));
   return [...ancestors].sort(compareBytewise).flatMap((cgroup) =>
     FILES.flatMap((file) => {
@@ -65,7 +65,10 @@ export function shortfalls(
 }
 
 /** A cgroup's current memory.min and memory.low. An unreadable value or `max` counts as 0. */
-export function currentClaims(cgroup: string, tree: Pick<FileTree, 'readFile'>): readonly ProtectionClaim[] {
+export function currentProtections(
+  cgroup: string,
+  tree: Pick<FileTree, 'readFile'>,
+): readonly RequiredProtection[] {
   return FILES.map((file) => ({ cgroup, file, bytes: finiteLimit(tree, `${cgroup}/${file}`) ?? 0n }));
 }
 

@@ -9,44 +9,46 @@ export interface EffectiveProtection {
 }
 
 /** A cgroup's usage, with either its memory.min or its memory.low. */
-export interface Claim {
+export interface UsageAndValue {
   readonly usage: bigint;
   /** The value of memory.min or memory.low. */
   readonly value: bigint;
 }
 
 /** The parent's usage and effective protection. */
-export interface Protector {
+export interface ParentProtection {
   readonly usage: bigint;
   readonly effective: bigint;
 }
 
 /**
- * The effective protection of each child of a cgroup, in bytes (kernel: effective_protection in mm/memcontrol.c). A child claims
- * min(usage, value). If the claims exceed the parent's protection, all are cut in proportion. With `recursive`
- * (memory_recursiveprot), any surplus is shared out in proportion to each child's usage above its claim.
+ * The effective protection of each child of a cgroup, in bytes (kernel: effective_protection in mm/memcontrol.c). A child's
+ * protected usage is min(usage, value). If the sum of those exceeds the parent's protection, all are cut in proportion. With
+ * `recursive` (memory_recursiveprot), any surplus is shared out in proportion to each child's unprotected usage.
  */
 export function effectiveOfChildren(
-  parent: Protector,
-  children: readonly Claim[],
+  parent: ParentProtection,
+  children: readonly UsageAndValue[],
   recursive: boolean,
 ): readonly bigint[] {
-  const claims = children.map(({ usage, value }) => (usage < value ? usage : value));
-  let claimed = 0n;
-  for (const claim of claims) {
-    claimed += claim;
+  const protectedUsages = children.map(({ usage, value }) => (usage < value ? usage : value));
+  let totalProtected = 0n;
+  for (const protectedUsage of protectedUsages) {
+    totalProtected += protectedUsage;
   }
-  if (claimed > parent.effective) {
-    return claims.map((claim) => (claim * parent.effective) / claimed);
+  if (totalProtected > parent.effective) {
+    return protectedUsages.map((protectedUsage) => (protectedUsage * parent.effective) / totalProtected);
   }
-  if (!recursive || parent.effective <= claimed || parent.usage <= claimed) {
-    return claims;
+  if (!recursive || parent.effective <= totalProtected || parent.usage <= totalProtected) {
+    return protectedUsages;
   }
-  const unclaimed = parent.effective - claimed;
-  const unclaimedUsage = parent.usage - claimed;
-  return claims.map((claim, index) => {
+  const surplus = parent.effective - totalProtected;
+  const unprotectedUsage = parent.usage - totalProtected;
+  return protectedUsages.map((protectedUsage, index) => {
     const usage = children[index]?.usage ?? 0n;
-    return usage > claim ? claim + (unclaimed * (usage - claim)) / unclaimedUsage : claim;
+    return usage > protectedUsage
+      ? protectedUsage + (surplus * (usage - protectedUsage)) / unprotectedUsage
+      : protectedUsage;
   });
 }
 
@@ -54,7 +56,7 @@ export interface EffectiveRequest {
   /** The mount option memory_recursiveprot; unknown counts as off. */
   readonly recursive: boolean | undefined;
   readonly pageSizeBytes: number;
-  /** What a file will have after the plan; undefined if the plan does not touch it. */
+  /** The value that a file will have after the plan; undefined if the plan does not touch it. */
   readonly planned: (cgroup: string, file: 'memory.min' | 'memory.low') => Limit | undefined;
 }
 

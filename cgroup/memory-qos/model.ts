@@ -9,7 +9,9 @@ export interface QosContainer {
   readonly requestBytes: bigint;
   /** The container's own limit; null if it has none, or if it is 0. */
   readonly limitBytes: bigint | null;
-  /** The container's spec states a request equal to its limit, although DRA claims may add more to the limit than to the request. */
+  /**
+   * The container's spec declares a request equal to its limit, although DRA claims may add more to the limit than to the request.
+   */
   readonly isEqualWithoutClaims?: true;
   /** The cgroup that holds the container's processes, relative to the mount; null if unknown, or under gVisor or Kata. */
   readonly cgroup: string | null;
@@ -19,7 +21,10 @@ export interface QosContainer {
   readonly hugetlbBytes?: bigint;
 }
 
-/** What can fill a pod's limit besides a container's own memory. `leftovers` is memory that ended containers have left in the pod. */
+/**
+ * The things that can fill a pod's limit besides a container's own memory. `leftovers` is memory left in the pod by ended
+ * containers.
+ */
 export type LimitSharer =
   | 'pod-level-limit'
   | 'memory-volume'
@@ -37,7 +42,7 @@ export interface QosPod {
   readonly qosClass: QosClass;
   /** Aggregate or pod-level request, overhead included. */
   readonly requestBytes: bigint;
-  /** The pod's source cannot tell its requests, nor those of its containers, so they are given as 0. */
+  /** The pod source does not report the requests of this pod or its containers, so they are given as 0. */
   readonly hasUnknownRequests?: true;
   /** `requestBytes` and `limitBytes` of this Guaranteed pod are only a lower bound. */
   readonly hasPartialRequest?: true;
@@ -118,8 +123,8 @@ export interface DesiredValue {
   readonly isOuter?: true;
   /** The agent adjusts this value as usage changes. */
   readonly followsUsage?: true;
-  /** Marks a memory.min that is capped because it would pin more page cache than the node can spare (see loans.ts). */
-  readonly loan?: 'bounded';
+  /** Marks a memory.min that is capped because it would pin more page cache than the node can spare (see usage-based-min/). */
+  readonly pinning?: 'bounded';
   /**
    * Marks the memory.low of system services. It is written to cgroupfs instead of through systemd, and never below a value that
    * someone else has set.

@@ -3,7 +3,7 @@ import { compareLimits, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosContainer, QosInputs, QosPod } from './model.ts';
 import { releaseRules } from './releases.ts';
 import type { ExplainedLimit } from './throttling.ts';
-import { statedLimit } from './throttling-overrides.ts';
+import { explicitLimit } from './throttling-overrides.ts';
 
 /** memory.oom.group of a pod's containers; undefined leaves it to the runtime. */
 export function oomGroup({ overrides }: QosPod): ExplainedLimit | undefined {
@@ -16,11 +16,11 @@ export function oomGroup({ overrides }: QosPod): ExplainedLimit | undefined {
 
 /** memory.swap.max of a container; undefined leaves it to the runtime. */
 export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit | undefined {
-  const stated = pod.overrides?.['swap-max'];
-  if (stated !== undefined) {
-    const ceiling = stated.bounds?.maxSwapBytes ?? 'max';
-    const capped = { value: ceiling, source: `${stated.source}, capped by overrides.annotations.maxSwap` };
-    return statedLimit(compareLimits(stated.value, ceiling) > 0 ? capped : stated, inputs);
+  const override = pod.overrides?.['swap-max'];
+  if (override !== undefined) {
+    const ceiling = override.bounds?.maxSwapBytes ?? 'max';
+    const capped = { value: ceiling, source: `${override.source}, capped by overrides.annotations.maxSwap` };
+    return explicitLimit(compareLimits(override.value, ceiling) > 0 ? capped : override, inputs);
   }
   const { swap } = inputs.policy;
   if (swap === undefined) return undefined;
@@ -35,11 +35,11 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
 /** memory.swap.max of a pod's own cgroup; undefined leaves it to the kubelet. */
 export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
   if (!hasPodSwap(pod, inputs)) return undefined;
-  const stated = pod.overrides?.['swap-max'];
+  const override = pod.overrides?.['swap-max'];
   // A swap-max override applies to each container, so lift the pod's swap limit, which would cap it. A gVisor or Kata pod has no
   // container cgroups, so it keeps its limit.
-  if (stated !== undefined && pod.sandbox === undefined)
-    return { limit: 'max', reason: `${stated.source} limits each container` };
+  if (override !== undefined && pod.sandbox === undefined)
+    return { limit: 'max', reason: `${override.source} limits each container` };
   const { swap } = inputs.policy;
   if (swap === undefined) return undefined;
   return swap === 'NoSwap' ? NO_SWAP : limitedSwap(pod, podLevelOf(pod), inputs);

@@ -1,6 +1,6 @@
-// The memory.low of kubepods and of the Burstable tier with `protection: safe`. A pod claims
-// min(usage, request) from its parent. If the parent has less, the kernel cuts every claim; if it has more, memory_recursiveprot
-// hands the surplus to pods beyond their requests.
+// Plans the memory.low of kubepods and of the Burstable tier with `protection: safe`. A pod's protected usage, min(usage, request),
+// has to be covered by its parent. If the parent has less than the sum, the kernel cuts every pod's protection. If it has more,
+// memory_recursiveprot gives the surplus to pods that are over their requests.
 import { greatest, humanLimit, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import { floorToPage, type Limit, toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
@@ -9,22 +9,22 @@ import { withSlack } from './slack.ts';
 import type { ExplainedLimit } from './throttling.ts';
 
 /**
- * Each pod adds up to this much of its unused request to its parent's memory.low, as room to grow. These additions are capped at
- * MAX_SLACK_BYTES per QoS class, since memory_recursiveprot gives unused protection to pods that exceed their requests.
+ * Each pod adds up to this much of its unused request to its parent's memory.low, as a margin for growth. These additions are
+ * capped at MAX_SLACK_BYTES per QoS class, since memory_recursiveprot gives unused protection to pods that exceed their requests.
  */
 const SLACK_PER_POD_BYTES = 16n * MIB;
 const MAX_SLACK_BYTES = 64n * MIB;
 /**
- * A pod that loads its page cache outgrows that room between two readings. So each QoS class also gets up to a third of what pods
- * use beyond their requests: they cannot hide behind a surplus that is smaller than their excess.
+ * A pod that loads its page cache outgrows that margin between two readings. So a QoS class's margin can grow to a third of what
+ * pods use beyond their requests. A surplus that is smaller than their excess cannot shield those pods from reclaim.
  */
 const EXCESS_DIVISOR = 3n;
 
 export type Parents<T> = Readonly<Record<'rootLow' | 'burstableLow', T>>;
 
 /**
- * The memory.low of kubepods and of the Burstable tier: what their pods use of their requests, plus room to grow. `usageOf` gives
- * a pod's memory.current; if that is unknown, the pod's whole request counts.
+ * The memory.low of kubepods and of the Burstable tier: the part of their requests that their pods use, plus a margin for growth.
+ * `usageOf` gives a pod's memory.current; if that is unknown, the pod's whole request counts.
  */
 export function parentLows(
   pods: readonly QosPod[],
@@ -57,7 +57,7 @@ export function parentLows(
   });
   const tierBytes = finite(current.burstableLow);
   const burstable = share('Burstable', tierBytes);
-  // The Burstable tier can claim its whole memory.low from kubepods, so only the rest of kubepods' value covers Guaranteed pods.
+  // The Burstable tier can take its whole memory.low from kubepods, so only the rest of kubepods' value covers Guaranteed pods.
   const guaranteed = share('Guaranteed', greatest(finite(current.rootLow) - tierBytes, 0n));
   return {
     rootLow: explained(

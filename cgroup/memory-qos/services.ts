@@ -5,21 +5,22 @@
 import { greatest, humanLimit, least, MIB } from '#config/numbers/bytes.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { floorToPage, type Limit } from '../tree/memory-files.ts';
-import { flatKeyedValue, parseCounter } from '../tree/parse.ts';
+import { readMemoryStat } from '../tree/memory-stat.ts';
+import { parseCounter } from '../tree/parse.ts';
 import { servicesIn } from '../tree/service-cgroups.ts';
 import { type Warning, warning } from '../warning.ts';
+import { parseCacheUse, unreclaimableBytes } from './cache-use.ts';
 import { NO_POD } from './desired.ts';
 import type { DesiredValue, QosInputs } from './model.ts';
-import { parseCacheUse, unreclaimableBytes } from './need.ts';
 import { type Demand, withSlack } from './slack.ts';
 
 const GROUP_SLACK_BYTES = 32n * MIB;
 const SERVICE_SLACK_BYTES = 8n * MIB;
 /**
  * A growing service's memory.low includes three times its growth since the last reading, because its code is reclaimed as soon as
- * it outgrows its memory.low. Until the service grows into that room, idle page cache fills it, so the room has a cap.
+ * it outgrows its memory.low. This margin is capped, because idle page cache fills it until the service grows into it.
  */
-const GROWTH_ROOM = { readings: 3n, maxBytes: 256n * MIB } as const;
+const GROWTH_MARGIN = { readings: 3n, maxBytes: 256n * MIB } as const;
 /** A service with less than this in mapped files gets no memory.low of its own, unless it already has one. */
 const MIN_MAPPED_BYTES = MIB;
 /**
@@ -33,11 +34,11 @@ export interface ServiceInputs {
   readonly node: QosInputs['node'];
   /** The agent's last plan. Without one, the values in the files are used. */
   readonly previous?: ServicePlan['byCgroup'];
-  readonly floorClaimOf: FloorClaim;
+  readonly floorUsageOf: FloorUsage;
 }
 
 /** The bytes that another writer's memory.low protects in this cgroup (write/service-floors.ts), given the agent's last value. */
-export type FloorClaim = (usage: ServiceUsage, planned: Limit | undefined) => bigint;
+export type FloorUsage = (usage: ServiceUsage, planned: Limit | undefined) => bigint;
 
 export interface ServicePlan {
   readonly values: readonly DesiredValue[];
@@ -92,8 +93,8 @@ export function servicesCacheBytes(
   capacityBytes?: bigint,
 ): bigint {
   return groups.reduce((sum, cgroup) => {
-    const stat = textOf(tree, `${cgroup}/memory.stat`);
-    const amounts = ['active_file', 'file_mapped'].map((key) => flatKeyedValue(stat, key) ?? 0n);
+    const stat = readMemoryStat(tree, cgroup);
+    const amounts = (['active_file', 'file_mapped'] as const).map((key) => stat.bytes(key) ?? 0n);
     return sum + least(cacheCapBytes(capacityBytes), ...amounts);
   }, 0n);
 }
@@ -130,7 +131,7 @@ interface CgroupPlan {
   readonly usage: ServiceUsage;
   /** How much of its parent's memory.low this cgroup uses. */
   readonly claimedBytes: bigint;
-  /** The part of that claim which is due to another writer's higher value, here or further down. */
+  /** The part of `claimedBytes` that is due to another writer's higher value, in this cgroup or a descendant. */
   readonly foreignBytes: bigint;
   readonly value: DesiredValue;
   readonly children: readonly CgroupPlan[];
@@ -141,10 +142,10 @@ function withDescendants(plan: CgroupPlan): readonly CgroupPlan[] {
 }
 
 function planCgroup(usage: ServiceUsage, inputs: ServiceInputs): CgroupPlan | readonly [] {
-  const { node, previous, floorClaimOf } = inputs;
+  const { node, previous, floorUsageOf } = inputs;
   const { cgroup, low, currentBytes, unreclaimableBytes, mappedBytes } = usage;
   const known = previous?.get(cgroup)?.value;
-  const floorBytes = floorClaimOf(usage, known?.desired);
+  const floorBytes = floorUsageOf(usage, known?.desired);
   const current = known?.desired ?? parseCounter(low);
   const lowBytes = typeof current === 'bigint' ? current : 0n;
   if (lowBytes + floorBytes === 0n && isMinorService(usage)) return [];
@@ -184,19 +185,20 @@ function demandOf(
     ),
     slackBytes: greatest(
       cgroup.includes('/') ? SERVICE_SLACK_BYTES : GROUP_SLACK_BYTES,
-      least(grownBytes * GROWTH_ROOM.readings, GROWTH_ROOM.maxBytes),
+      least(grownBytes * GROWTH_MARGIN.readings, GROWTH_MARGIN.maxBytes),
     ),
   };
 }
 
 function readUsage(tree: FileTree, cgroup: string, pageSizeBytes: number): ServiceUsage | readonly [] {
-  const stat = textOf(tree, `${cgroup}/memory.stat`);
+  const stat = readMemoryStat(tree, cgroup);
   const use = parseCacheUse(textOf(tree, `${cgroup}/memory.current`), stat, pageSizeBytes);
   if (use === undefined) return [];
   const services = servicesIn(tree, cgroup).flatMap((child) => readUsage(tree, child, pageSizeBytes));
-  // file_mapped includes mapped tmpfs, which already counts as unreclaimable. Subtracting shmem would let unmapped tmpfs cancel
-  // code. So cap it at the reclaimable page cache, service by service, or one's cache would pass for another's mapped files.
-  const allMappedBytes = flatKeyedValue(stat, 'file_mapped') ?? 0n;
+  // file_mapped includes mapped tmpfs, which already counts as unreclaimable. Subtracting shmem would be wrong, because unmapped
+  // tmpfs would then cancel out code. So cap file_mapped at the reclaimable page cache instead. Do that for each service, or one
+  // service's cache would be mistaken for another's mapped files.
+  const allMappedBytes = stat.bytes('file_mapped') ?? 0n;
   const mappedBytes = least(
     greatest(allMappedBytes - sumOf(services, 'pinnedMappedBytes'), 0n),
     use.cacheBytes,

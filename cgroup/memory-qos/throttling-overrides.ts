@@ -1,4 +1,4 @@
-// Every memory.high is computed from here: by the formula of throttling.ts, with the pod's overrides if it has any.
+// The entry point for every memory.high: applies the formula of throttling.ts, with the pod's overrides if it has any.
 
 import type { Override } from '#config/nodeqos/overrides.ts';
 import { humanLimit } from '#config/numbers/bytes.ts';
@@ -25,13 +25,13 @@ export function containerHigh(pod: QosPod, container: QosContainer, inputs: QosI
   const formula: Formula = (changed) => containerThrottling(pod, container, changed);
   const high = pod.overrides['memory-high'];
   if (high === undefined) return byFactor(pod, formula, inputs);
-  const stated = statedLimit(high, inputs);
-  const why = whyUnusableHigh(stated.limit, container);
+  const explicit = explicitLimit(high, inputs);
+  const why = whyUnusableHigh(explicit.limit, container);
   return why === undefined
-    ? withinBounds(stated, high, formula, inputs)
+    ? withinBounds(explicit, high, formula, inputs)
     : withNote(
         byFactor(pod, formula, inputs),
-        `${humanLimit(stated.limit)} from ${high.source} is ignored: it is ${why}`,
+        `${humanLimit(explicit.limit)} from ${high.source} is ignored: it is ${why}`,
       );
 }
 
@@ -46,7 +46,7 @@ export function podHigh(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   const formula: Formula = (changed) => podThrottling(pod, changed);
   const high = pod.overrides['memory-high'];
   return high?.value === 'max'
-    ? withinBounds(statedLimit(high, inputs), high, formula, inputs)
+    ? withinBounds(explicitLimit(high, inputs), high, formula, inputs)
     : byFactor(pod, formula, inputs);
 }
 
@@ -60,8 +60,8 @@ export function whyUnusableHigh(
   return limitBytes !== null && high > limitBytes ? 'above the limit' : undefined;
 }
 
-/** The size that an override states, in bytes rounded down to a multiple of the page size, or `max`. */
-export function statedLimit({ value, source }: Override<Limit>, { node }: QosInputs): ExplainedLimit {
+/** The explicit size in an override, in bytes rounded down to a multiple of the page size, or `max`. */
+export function explicitLimit({ value, source }: Override<Limit>, { node }: QosInputs): ExplainedLimit {
   const limit = value === 'max' ? value : toKernelLimit(value, node.pageSizeBytes);
   return { limit, reason: source };
 }
@@ -84,7 +84,7 @@ function withinBounds(
   inputs: QosInputs,
 ): ExplainedLimit {
   if (bounds === undefined) return value;
-  const floor = statedLimit(
+  const floor = explicitLimit(
     { value: bounds.minMemoryHighBytes, source: `${source}, raised to overrides.annotations.minMemoryHigh` },
     inputs,
   );

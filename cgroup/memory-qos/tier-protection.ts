@@ -2,9 +2,9 @@ import { humanLimit } from '#config/numbers/bytes.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import { toKernelLimit } from '../tree/memory-files.ts';
 import type { QosInputs, QosPod } from './model.ts';
-import { claimedBytes, floored, NO_POLICY, noLow, ONLY_LOW, podClaimant } from './protection.ts';
-import { keptBurstableSum, safeRootMin } from './safe-plan.ts';
+import { bytesToProtect, floored, NO_POLICY, noLow, ONLY_LOW, podRequestAndLimit } from './protection.ts';
 import type { ExplainedLimit } from './throttling.ts';
+import { keptBurstableSum, safeRootMin } from './usage-based-min/single-reading-plan.ts';
 
 const BOTH_CLASSES = ['Guaranteed', 'Burstable'] as const;
 
@@ -28,7 +28,10 @@ export function tierProtection(all: readonly QosPod[], inputs: QosInputs): TierP
   return { ...minSums(pods, inputs), ...lowSums(pods, inputs) };
 }
 
-/** `protection: safe` counts only what pods use of their requests, since memory_recursiveprot gives any surplus to other pods. */
+/**
+ * The memory.min sums. `protection: safe` counts only the part of their requests that pods use, since memory_recursiveprot gives
+ * any surplus to other pods.
+ */
 function minSums(
   pods: readonly QosPod[],
   inputs: QosInputs,
@@ -41,7 +44,7 @@ function minSums(
   return { rootMin, burstableMin: burstableSum(pods, inputs.layout.burstable, 'min', inputs) };
 }
 
-/** If the scheme `followsLow`, the planner replaces both sums (parent-lows.ts). */
+/** The memory.low sums. If the scheme has a usage-based memory.low, the planner replaces both (parent-lows.ts). */
 function lowSums(
   pods: readonly QosPod[],
   inputs: QosInputs,
@@ -87,7 +90,7 @@ function allRequests(pods: readonly QosPod[], inputs: QosInputs): ExplainedLimit
 
 function requestsBytes(pods: readonly QosPod[], qosClass: QosPod['qosClass'], inputs: QosInputs): bigint {
   return pods.reduce(
-    (sum, pod) => (pod.qosClass === qosClass ? sum + claimedBytes(podClaimant(pod), inputs) : sum),
+    (sum, pod) => (pod.qosClass === qosClass ? sum + bytesToProtect(podRequestAndLimit(pod), inputs) : sum),
     0n,
   );
 }

@@ -3,7 +3,7 @@
 
 import { MIB } from '#config/numbers/bytes.ts';
 import type { DesiredValue, QosInputs, QosPod } from './model.ts';
-import { containerMin, lowProtection, minProtection, podClaimant } from './protection.ts';
+import { containerMin, lowProtection, minProtection, podRequestAndLimit } from './protection.ts';
 
 /** Marks a value of this pod or its containers if it depends on their requests. */
 export function markedIfUnknown(value: DesiredValue, pod: QosPod, inputs: QosInputs): DesiredValue {
@@ -15,7 +15,7 @@ export function markedIfUnknown(value: DesiredValue, pod: QosPod, inputs: QosInp
 function dependsOnRequest({ file, level, isOuter }: DesiredValue, pod: QosPod, inputs: QosInputs): boolean {
   const { policy } = inputs;
   const { overrides = {} } = pod;
-  const withRequest = { ...podClaimant(pod), requestBytes: MIB };
+  const withRequest = { ...podRequestAndLimit(pod), requestBytes: MIB };
   switch (file) {
     case 'memory.min': {
       const minOf = level === 'container' && pod.sandbox === undefined ? containerMin : minProtection;

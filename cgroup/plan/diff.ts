@@ -5,7 +5,7 @@ import { targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit, type MemoryFile, parseLimit } from '../tree/memory-files.ts';
 import type { CgroupReading, CgroupSnapshot } from '../tree/snapshot.ts';
 import type { Warning } from '../warning.ts';
-import { type Change, inWriteOrder } from './write-order.ts';
+import { inWriteOrder, type LimitChange } from './write-order.ts';
 
 type PlanAction = 'write' | 'keep' | 'missing';
 
@@ -13,10 +13,10 @@ type PlanAction = 'write' | 'keep' | 'missing';
 export interface PlanEntry extends Omit<DesiredValue, 'desired'> {
   /** In the kernel's format; null when offline, missing or unreadable. */
   readonly current: string | null;
-  /** As it is to be written. */
+  /** The text to write. */
   readonly desired: string;
   readonly action: PlanAction;
-  /** The file has this memory.high already, and the write only puts it on record as nodeqos' own. */
+  /** The file already has this memory.high. The write only records it in the journal as nodeqos' own. */
   readonly isAdoption?: true;
 }
 
@@ -49,7 +49,7 @@ export function planEntries(
 /** A plan entry, and the change that it makes. */
 interface PlannedItem {
   readonly entry: PlanEntry;
-  readonly change: Change;
+  readonly change: LimitChange;
 }
 
 /** The entries in write order. */
@@ -86,7 +86,7 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
       needsRequest: value.needsRequest,
       isOuter: value.isOuter,
       followsUsage: value.followsUsage,
-      loan: value.loan,
+      pinning: value.pinning,
       isService: value.isService,
     },
     change: { cgroup, file, from: current ?? kernelDefault(file), to: desired },
@@ -116,7 +116,7 @@ function limitOf(reading: CgroupReading, file: MemoryFile): Limit | undefined {
   }
 }
 
-/** The container's name, marked in an entry for the cgroup around its own; null for any other level. */
+/** The container's name, with "(outer)" for the parent of crun's sub-cgroup; null if the entry is not for a container. */
 export function containerLabel({ container, isOuter }: PlanEntry): string | null {
   return container !== null && isOuter === true ? `${container} (outer)` : container;
 }
@@ -132,10 +132,10 @@ export function summarize(entries: readonly PlanEntry[]): PlanSummary {
 
 /** The difference between a tree and the desired state. */
 export interface Differences {
-  /** What is to be written, in write order. */
+  /** The entries to write, in write order. */
   readonly differing: readonly PlanEntry[];
   readonly summary: PlanSummary;
-  /** Each file that could not be read, once. */
+  /** One warning for each file that could not be read. */
   readonly warnings: readonly Warning[];
 }
 
@@ -168,7 +168,10 @@ export function readDifferences(
   };
 }
 
-/** As planEntries, for optional files and services, which no snapshot has. They follow all other entries. `tree` is undefined offline. */
+/**
+ * Like planEntries, but for optional files and services, which are not in a snapshot. These entries come after all others. `tree`
+ * is undefined offline.
+ */
 export function planOptionalEntries(
   desired: readonly DesiredValue[],
   tree: FileTree | undefined,

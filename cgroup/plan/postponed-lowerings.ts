@@ -23,15 +23,15 @@ export interface PostponedLowerings {
 }
 
 /**
- * Drops writes that would lower one of these targets and counts them as kept. Raises proceed, and other writers are not
- * affected. A bounded memory.min is always lowered. Any write might lower an unreadable value, so that is postponed too.
+ * Drops writes that would lower one of these targets and counts them as kept. Raises proceed, and other writers are not affected. A
+ * memory.min that pins too much page cache is always lowered. Any write might lower an unreadable value, so that is postponed too.
  */
 export function postponeLowerings(
   differences: Differences,
   notLowered: ReadonlySet<string> = new Set(),
 ): PostponedLowerings {
   const lowerings = differences.differing.filter(
-    (entry) => entry.loan === undefined && notLowered.has(entryKey(entry)) && mayLower(entry),
+    (entry) => entry.pinning === undefined && notLowered.has(entryKey(entry)) && mayLower(entry),
   );
   const postponed = new Set(lowerings.map(entryKey));
   return { differences: withoutWrites(differences, postponed), postponed };

@@ -8,11 +8,11 @@ import {
 } from '../tree/memory-files.ts';
 
 /** One change of one file. */
-export interface Change {
+export interface LimitChange {
   /** Null if it is unknown; such changes come last within their phase. */
   readonly cgroup: string | null;
   readonly file: MemoryFile;
-  /** What it is now, or the kernel's default where that is unknown. */
+  /** The current value, or the kernel's default if that is unknown. */
   readonly from: Limit;
   readonly to: Limit;
 }
@@ -22,12 +22,12 @@ const PHASES = { protect: 0, throttle: 1, release: 2, optional: 3 } as const;
 const MAX_DEPTH = 4096;
 
 /**
- * The order in which changes are safe to write: first raises of min and low, parents before children; then memory.high;
- * then lowerings of min and low, children before parents. Within that by cgroup path bytewise, then min, low, high. A
- * parent then never stops covering children that it covered before. What does not change sorts as if it were raised.
- * Optional files come last. Items that are equal in all of that keep their order.
+ * Sorts changes into a safe write order: first raises of min and low, parents before children; then memory.high; then lowerings of
+ * min and low, children before parents. A parent then never stops covering children that it covered before. Ties are sorted
+ * bytewise by cgroup path, and then as min, low, high. An unchanged value sorts as a raise, and optional files come last. The sort
+ * is stable.
  */
-export function inWriteOrder<T>(items: readonly T[], changeOf: (item: T) => Change): readonly T[] {
+export function inWriteOrder<T>(items: readonly T[], changeOf: (item: T) => LimitChange): readonly T[] {
   const changes = items.map(changeOf);
   const places = pathPlaces(changes);
   const keyed = items.map((item, index) => ({ item, key: sortKey(changes[index], places) }));
@@ -42,7 +42,7 @@ interface PathPlace {
 }
 
 /** Examines each path once per cgroup rather than once per file. */
-function pathPlaces(changes: readonly Change[]): ReadonlyMap<string | null, PathPlace> {
+function pathPlaces(changes: readonly LimitChange[]): ReadonlyMap<string | null, PathPlace> {
   const paths = new Set<string>();
   for (const { cgroup } of changes) {
     if (cgroup !== null) {
@@ -65,7 +65,7 @@ function depthOf(cgroup: string): number {
 }
 
 /** Phase, depth, path and file as one number: below 2^53 for as many cgroups as a kernel can hold. */
-function sortKey(change: Change | undefined, places: ReadonlyMap<string | null, PathPlace>): number {
+function sortKey(change: LimitChange | undefined, places: ReadonlyMap<string | null, PathPlace>): number {
   if (change === undefined) return 0;
   const phase = phaseOf(change);
   const path = places.get(change.cgroup);
@@ -73,7 +73,7 @@ function sortKey(change: Change | undefined, places: ReadonlyMap<string | null, 
   return place * WRITABLE_FILES.length + WRITABLE_FILES.indexOf(change.file);
 }
 
-function phaseOf(change: Change): number {
+function phaseOf(change: LimitChange): number {
   if (isOptionalFile(change.file)) return PHASES.optional;
   if (change.file === 'memory.high') return PHASES.throttle;
   return compareLimits(change.to, change.from) < 0 ? PHASES.release : PHASES.protect;

@@ -1,4 +1,4 @@
-// Which driver has laid out the tree, and where.
+// Detects which cgroup driver has laid out the tree, and under which cgroupRoot.
 
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import { type Warning, warning } from '../warning.ts';
@@ -9,8 +9,8 @@ import { isPopulated } from './placement.ts';
 const DRIVERS: readonly CgroupDriver[] = ['systemd', 'cgroupfs'];
 
 /**
- * The driver whose kubepods exists. That of a former driver stays until the next boot, so of two it is the one with processes.
- * Undefined if that does not decide it.
+ * The driver whose kubepods exists. A former driver's kubepods stays until the next boot, so if both exist, the one with processes
+ * wins. Undefined if the tree does not settle the question.
  */
 export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver | undefined {
   const existing = existingDrivers(tree, cgroupRoot);
@@ -18,7 +18,7 @@ export function detectDriver(tree: FileTree, cgroupRoot: string): CgroupDriver |
   return other === undefined ? driver : undefined;
 }
 
-/** The drivers whose kubepods has processes, or does not tell. */
+/** The drivers whose kubepods has processes, or whose cgroup.events cannot be read. */
 export function liveDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDriver[] {
   return existingDrivers(tree, cgroupRoot).filter((driver) =>
     isPopulated(tree, cgroupLayout(driver, cgroupRoot).kubepods),
@@ -31,7 +31,10 @@ function existingDrivers(tree: FileTree, cgroupRoot: string): readonly CgroupDri
   );
 }
 
-/** A cgroupRoot of at most one part under which pods run. Deeper ones may be those of a cluster in a container. */
+/**
+ * Finds a cgroupRoot with at most one component under which pods run. Deeper ones are ignored, since they may belong to a cluster
+ * that runs in a container.
+ */
 export function findCgroupRoot(tree: FileTree): string | undefined {
   return ['', ...directoriesIn(tree, '')]
     .map((name) => `/${name.replace(/\.slice$/, '')}`)
@@ -51,15 +54,15 @@ export function chooseDriver(sources: {
   readonly asked: CgroupDriver | undefined;
   readonly found: CgroupDriver | undefined;
   readonly configured: CgroupDriver;
-  readonly configuredIsStated: boolean;
+  readonly isConfiguredExplicitly: boolean;
 }): DriverChoice {
-  const { asked, found, configured, configuredIsStated } = sources;
+  const { asked, found, configured, isConfiguredExplicitly } = sources;
   const driver = asked ?? found ?? configured;
   const others: string[] = [];
   if (found !== undefined && found !== driver) {
     others.push(`the cgroup tree is laid out by ${found}`);
   }
-  if (configuredIsStated && configured !== driver) {
+  if (isConfiguredExplicitly && configured !== driver) {
     others.push(`KubeletConfiguration says ${configured}`);
   }
   if (others.length === 0) return { driver, warnings: [] };

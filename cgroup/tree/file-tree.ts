@@ -41,7 +41,7 @@ export function rootRelative(path: string): string {
   return parts.join('/');
 }
 
-/** Empty if the file cannot be read, which every parser takes as unknown. Not for a reader that has to say why. */
+/** A file's text; empty if it cannot be read, which every parser treats as unknown. Do not use it if the error has to be reported. */
 export function textOf(tree: Pick<FileTree, 'readFile'>, path: string): string {
   const read = tree.readFile(path);
   return read.kind === 'read' ? read.text : '';

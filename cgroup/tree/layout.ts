@@ -85,7 +85,10 @@ function leafNames(driver: CgroupDriver, runtime: ContainerRuntime, id: string):
   return mayPrefixDirectories ? [`${prefix}-${id}`, id] : [id];
 }
 
-/** Base name under systemd, expanded to the slice's directory; the whole path under cgroupfs (kubelet: CgroupName). */
+/**
+ * The directory of a reserved cgroup. Under systemd, the name's last component is expanded as a slice; under cgroupfs, the whole
+ * path is used (kubelet: CgroupName).
+ */
 function reservedCgroup(driver: CgroupDriver, name: string): string | undefined {
   const parts = name.split('/').filter((part) => part !== '');
   const last = parts.at(-1);

@@ -1,4 +1,4 @@
-/** The files that Memory QoS owns, and that every plan states. */
+/** The files that Memory QoS owns, and that every plan includes. */
 export const MEMORY_FILES = ['memory.min', 'memory.low', 'memory.high'] as const;
 
 /** Files of a container that the runtime sets. nodeqos reads and writes them only where that is configured. */
@@ -72,8 +72,8 @@ export function greatestLimitBytes(pageSizeBytes: number): bigint {
 }
 
 /**
- * What the kernel reads back after `bytes` were written: rounded down to a page, or `max` from PAGE_COUNTER_MAX on.
- * Desired values go through this, or a plan would find the same difference forever.
+ * The value that the kernel reads back after `bytes` is written: rounded down to a page, or `max` from PAGE_COUNTER_MAX on. Desired
+ * values go through this, or a plan would find the same difference forever.
  */
 export function toKernelLimit(bytes: bigint, pageSizeBytes: number): Limit {
   const floored = floorToPage(bytes, pageSizeBytes);

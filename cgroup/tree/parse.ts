@@ -7,7 +7,7 @@ import { defined } from '#config/text/defined.ts';
 
 const DIGITS = /^[0-9]+$/;
 
-/** `key value` lines, as in memory.stat, memory.events and cgroup.events. Values that are not counters are left out. */
+/** `key value` lines, as in memory.events and cgroup.events. Values that are not counters are left out. */
 export function parseFlatKeyed(text: string): ReadonlyMap<string, bigint> {
   const values = new Map<string, bigint>();
   for (const line of text.split('\n')) {
@@ -22,9 +22,9 @@ export function parseFlatKeyed(text: string): ReadonlyMap<string, bigint> {
 
 /** The value of one key of a flat keyed file without reading the rest, for the tick path. */
 export function flatKeyedValue(text: string, key: string): bigint | undefined {
-  const inLine = `\n${key} `;
-  let start = text.startsWith(`${key} `) ? key.length + 1 : -1;
+  let start = text[key.length] === ' ' && text.startsWith(key) ? key.length + 1 : -1;
   if (start < 0) {
+    const inLine = `\n${key} `;
     const found = text.indexOf(inLine);
     if (found < 0) return undefined;
     start = found + inLine.length;
@@ -45,7 +45,6 @@ export interface CgroupEvents {
   readonly populated?: boolean;
 }
 
-/** Reads cgroup.events. */
 export function parseCgroupEvents(text: string): CgroupEvents {
   const values = parseFlatKeyed(text);
   return defined({ populated: flag(values.get('populated')) });
@@ -55,7 +54,10 @@ function flag(value: bigint | undefined): boolean | undefined {
   return value === undefined ? undefined : value !== 0n;
 }
 
-/** cgroup.procs: PIDs in ascending order, each once, since the kernel promises neither. 0 is a process of another namespace. */
+/**
+ * Parses cgroup.procs into sorted, unique PIDs, since the kernel promises neither. Skips 0, which is a process in another
+ * namespace.
+ */
 export function parseProcs(text: string): readonly number[] {
   const pids = new Set<number>();
   for (const line of text.split('\n')) {
@@ -73,16 +75,6 @@ export function parseProcs(text: string): readonly number[] {
  */
 export function workingSetBytes(usageBytes: bigint, inactiveFileBytes: bigint): bigint {
   return inactiveFileBytes >= usageBytes ? 0n : usageBytes - inactiveFileBytes;
-}
-
-/** The working set from memory.current and the content of memory.stat; undefined if either is unknown. */
-export function workingSetInText(
-  current: bigint | undefined,
-  memoryStat: string | undefined,
-): bigint | undefined {
-  const inactive = memoryStat === undefined ? undefined : flatKeyedValue(memoryStat, 'inactive_file');
-  if (current === undefined || inactive === undefined) return undefined;
-  return workingSetBytes(current, inactive);
 }
 
 /** Averages in percent of time stalled, and the total in microseconds, as the kernel prints them. */
@@ -124,10 +116,4 @@ function averages(
     avg300: Number(avg300),
     totalUs: BigInt(total),
   };
-}
-
-/** From memory.stat: what reclaim can take only to swap. */
-export function anonAndSharedBytes(stat: string): bigint | undefined {
-  const anon = flatKeyedValue(stat, 'anon');
-  return anon === undefined ? undefined : anon + (flatKeyedValue(stat, 'shmem') ?? 0n);
 }

@@ -1,4 +1,4 @@
-// Where a runtime has put the processes of a container, as far as the tree shows it.
+// Finds where a runtime has put the processes of a container, as far as the tree shows it.
 import { MIB } from '#config/numbers/bytes.ts';
 import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseCgroupEvents, parseCounter } from './parse.ts';
@@ -6,12 +6,15 @@ import { CRUN_SUBGROUP, isMonitor } from './runtimes.ts';
 
 export type PlacementTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'isLeaf'>;
 
-/** A pause container uses less than 1Mi; an idle sandbox of gVisor, the smallest kind, well over this. */
+/**
+ * The usage that tells a sandbox from a pause container. The latter uses less than 1Mi; even an idle gVisor sandbox, the smallest
+ * kind, uses well over this.
+ */
 const LEAST_SANDBOX_BYTES = 8n * MIB;
 
 /**
- * The cgroup that has a container's processes and the runtime's limits: crun's sub-cgroup, else the container's own. Any
- * other cgroup below a container is the workload's business.
+ * The cgroup that has a container's processes and the runtime's limits: crun's sub-cgroup if there is one, and otherwise the
+ * container's own. Any other cgroup below a container belongs to the workload, and is ignored.
  */
 export function processCgroup(tree: PlacementTree, container: string): string {
   const [first, ...others] = childCgroups(tree, container);
@@ -19,8 +22,8 @@ export function processCgroup(tree: PlacementTree, container: string): string {
 }
 
 /**
- * The one cgroup with all processes of a pod, if they are more than a pause container: a child, or under cgroupfs the pod's
- * own, which gVisor joins. Unless that is the cgroup of a container, it is a sandbox.
+ * The one cgroup that has all processes of a pod, provided that they are more than a pause container. It is a child of the pod's
+ * cgroup, or under cgroupfs the pod's own, which gVisor joins. Unless it is the cgroup of a container, it is a sandbox.
  */
 export function soleOccupiedCgroup(tree: PlacementTree, pod: string): string | undefined {
   if (textOf(tree, `${pod}/cgroup.procs`).trim() !== '') return pod;
@@ -32,7 +35,7 @@ export function soleOccupiedCgroup(tree: PlacementTree, pod: string): string | u
   return bytes >= LEAST_SANDBOX_BYTES ? first : undefined;
 }
 
-/** None if the cgroup cannot be listed. */
+/** The paths of a cgroup's children; empty if it cannot be listed. */
 export function childCgroups(tree: PlacementTree, cgroup: string): readonly string[] {
   if (tree.isLeaf?.(cgroup) === true) return [];
   return directoriesIn(tree, cgroup).map((name) => (cgroup === '' ? name : `${cgroup}/${name}`));

@@ -2,23 +2,17 @@ import { greatest, sumOf } from '#config/numbers/bytes.ts';
 import { effectiveOfChildren } from '../memory-qos/effective.ts';
 import { directoriesIn, type FileTree, textOf } from './file-tree.ts';
 import { parseLimit } from './memory-files.ts';
-import { flatKeyedValue, parseCounter } from './parse.ts';
+import { MemoryStat, type PageCache } from './memory-stat.ts';
+import { parseCounter } from './parse.ts';
 
 /** Page cache and reclaimable slab that reclaim spares. */
 export interface ProtectedCache {
-  /** Under memory.min: it is never reclaimed. */
+  /** The cache under memory.min, which is never reclaimed. */
   readonly minBytes: bigint;
-  /** Under memory.low only: it is reclaimed last. */
+  /** The cache under memory.low only, which is reclaimed last. */
   readonly lowBytes: bigint;
   /** All the page cache of each cgroup that has a memory.min. */
   readonly cacheUnderMin: ReadonlyMap<string, bigint>;
-}
-
-export interface PageCache {
-  /** Reclaim can drop it without waiting for the disk. */
-  readonly cleanBytes: bigint;
-  /** Dirty or under writeback. */
-  readonly dirtyBytes: bigint;
 }
 
 /** The part of a cgroup's page cache that is being counted. */
@@ -52,13 +46,17 @@ export class ReclaimableScan {
     this.#lowOnlyIn = lowOnlyIn;
   }
 
-  /** The cache that is spared when `target` runs out of memory; '' is the node. Nothing in `except` counts, or is read. */
+  /**
+   * The cache that reclaim spares when `target` runs out of memory; '' is the node. The subtree `except` is neither counted nor
+   * read.
+   */
   protectedCache(target: string, except?: string): ProtectedCache {
     let [minBytes, lowBytes] = [0n, 0n];
     const cacheUnderMin = new Map<string, bigint>();
     for (const { cgroup, min, low } of target === except ? [] : this.#protectedLeaves(target, except)) {
-      // MemAvailable includes nearly all reclaimable slab, and what is freeable under a limit half of it.
-      const slab = flatKeyedValue(this.#text(cgroup, 'memory.stat'), 'slab_reclaimable') ?? 0n;
+      // MemAvailable includes nearly all reclaimable slab, whereas the estimate of freeable memory under a limit includes half of
+      // it.
+      const slab = this.#stat(cgroup).bytes('slab_reclaimable') ?? 0n;
       const cache = this.#onLists(cgroup, 'file') + (target === '' ? slab : slab / 2n);
       const protectedCache = (protection: bigint): bigint =>
         cache - within(this.#usage(cgroup) - protection, cache);
@@ -70,8 +68,8 @@ export class ReclaimableScan {
   }
 
   /**
-   * The page cache in a top-level cgroup that its effective protection covers. Without `countsSurplus`, the part of its own value
-   * that no child claims protects nothing, as in a write to its memory.reclaim.
+   * The page cache in a top-level cgroup that its effective protection covers. Without `countsSurplus`, any part of the cgroup's
+   * own value beyond its children's protected usage protects nothing, as is the case in a write to its memory.reclaim.
    */
   protectedPageCache(top: string, countsSurplus: boolean): PageCache {
     const covered = (cacheIn: CacheIn): bigint =>
@@ -81,11 +79,12 @@ export class ReclaimableScan {
   }
 
   /**
-   * A cgroup that counts a `low` event of its own whenever a write to the memory.reclaim of `top` takes protected memory. The kernel
-   * does that in a last pass, which visits every cgroup that is within its memory.low. A pod or a service at its own limit causes
-   * such events only further down, so this is one of the shallowest, and of those the furthest from outgrowing its value.
+   * Picks a sentinel: a cgroup whose own `low` event count rises whenever a write to the memory.reclaim of `top` takes protected
+   * memory. The kernel takes such memory in a last pass, which visits every cgroup that is within its memory.low. A pod or service
+   * at its own limit causes such events only deeper in the tree. So the sentinel is one of the shallowest cgroups within their
+   * memory.low, and of those the one with the most headroom below it.
    */
-  lowWitness(top: string): string | undefined {
+  lowSentinel(top: string): string | undefined {
     const spareBytes = ({ cgroup }: Protection): bigint => this.#configured(cgroup).low - this.#usage(cgroup);
     let level = this.#children(top).map((child) => this.#configured(child));
     while (level.length > 0) {
@@ -122,7 +121,7 @@ export class ReclaimableScan {
     return below(top);
   }
 
-  /** The children of a reclaim's target count with their own values. */
+  /** The protected leaves below `target`. In reclaim from `target`, the kernel takes its direct children's values as configured. */
   #protectedLeaves(target: string, except?: string): readonly Protection[] {
     return this.#children(target).flatMap((child) => this.#leavesOf(this.#configured(child), except));
   }
@@ -139,14 +138,14 @@ export class ReclaimableScan {
     const ofChildren = sumOf(children, (child) => this.#cacheUnder(child, cacheIn));
     const restBytes = children.length === 0 ? greatest(parent.min, parent.low) : greatest(rest.min, rest.low);
     if (restBytes === 0n) return ofChildren;
-    const held = ({ cgroup }: Protection): bigint => cacheIn(pageCacheIn(this.#text(cgroup, 'memory.stat')));
-    const cache = greatest(held(parent) - sumOf(children, held), 0n);
+    const cacheOf = ({ cgroup }: Protection): bigint => cacheIn(this.#stat(cgroup).pageCache);
+    const cache = greatest(cacheOf(parent) - sumOf(children, cacheOf), 0n);
     return ofChildren + cache - within(rest.usage - restBytes, cache);
   }
 
   /**
-   * The effective protection of a cgroup's children, and of the `rest` of its usage. That is charged to removed children, such as a
-   * container's earlier run, and they share a surplus like any other.
+   * The effective protection of a cgroup's children, and of the `rest` of its usage. The rest is charged to removed children, such
+   * as a container's earlier run, which share a surplus like any other child.
    */
   #sharedOut(
     parent: Protection,
@@ -179,7 +178,7 @@ export class ReclaimableScan {
     return { cgroup, min: this.#limit(cgroup, 'memory.min'), low };
   }
 
-  /** Children without the memory controller are charged to their parent, which is then a leaf. */
+  /** The children that have the memory controller. The others are charged to their parent, which is then a leaf. */
   #children(cgroup: string): readonly string[] {
     const known = this.#listings.get(cgroup);
     if (known !== undefined) return known;
@@ -191,10 +190,13 @@ export class ReclaimableScan {
     return children;
   }
 
-  /** By the LRU lists, which have tmpfs as anonymous memory and leave out locked pages. */
+  /** The memory on the LRU lists, which count tmpfs as anonymous memory and leave out locked pages. */
   #onLists(cgroup: string, kind: 'anon' | 'file'): bigint {
-    const stat = this.#text(cgroup, 'memory.stat');
-    return (flatKeyedValue(stat, `active_${kind}`) ?? 0n) + (flatKeyedValue(stat, `inactive_${kind}`) ?? 0n);
+    return this.#stat(cgroup).sumBytes(`active_${kind}`, `inactive_${kind}`);
+  }
+
+  #stat(cgroup: string): MemoryStat {
+    return new MemoryStat(this.#text(cgroup, 'memory.stat'));
   }
 
   #usage(cgroup: string): bigint {
@@ -218,13 +220,6 @@ export class ReclaimableScan {
     this.#texts.set(path, text);
     return text;
   }
-}
-
-/** The page cache in a memory.stat. */
-export function pageCacheIn(stat: string): PageCache {
-  const total = (...keys: readonly string[]): bigint => sumOf(keys, (key) => flatKeyedValue(stat, key));
-  const dirtyBytes = total('file_dirty', 'file_writeback');
-  return { cleanBytes: greatest(total('active_file', 'inactive_file') - dirtyBytes, 0n), dirtyBytes };
 }
 
 /** `bytes`, but no less than 0 and no more than `most`. */

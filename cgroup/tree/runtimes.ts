@@ -3,7 +3,7 @@ interface Runtime {
   readonly title: string;
   /** Under the systemd driver a container's cgroup is `PREFIX-ID.scope`. */
   readonly prefix: string;
-  /** Under cgroupfs it is the ID. Some runtimes have also put their prefix before it. */
+  /** Under cgroupfs a container's cgroup is named after its ID. Whether this runtime may also put its prefix before the ID. */
   readonly mayPrefixDirectories: boolean;
   /** Whether each pod has a pause container, in a cgroup beside the others. */
   readonly hasPauseContainer: boolean;
@@ -11,7 +11,10 @@ interface Runtime {
   readonly service: string;
 }
 
-/** By the scheme of their container IDs, most common first. A test holds the units and the polkit rule to this table. */
+/**
+ * The runtimes by the scheme of their container IDs, most common first. A test checks the units and the polkit rule against this
+ * table.
+ */
 export const RUNTIMES = {
   containerd: {
     title: 'containerd',
@@ -46,7 +49,7 @@ export function runtimeOfScheme(scheme: string): ContainerRuntime {
   return Object.hasOwn(RUNTIMES, scheme) ? (scheme as ContainerRuntime) : 'other';
 }
 
-/** The sockets of distributions that bring their own containerd. RKE2 has that of k3s. */
+/** The sockets of distributions that bring their own containerd. RKE2 uses the same one as k3s. */
 const BUNDLED_SOCKETS = {
   k3s: '/run/k3s/containerd/containerd.sock',
   microk8s: '/var/snap/microk8s/common/run/containerd.sock',
@@ -59,7 +62,7 @@ export const DEFAULT_SOCKETS: readonly { readonly path: string; readonly runtime
   ...Object.entries(BUNDLED_SOCKETS).map(([name, path]) => ({ path, runtime: `containerd of ${name}` })),
 ];
 
-/** Whose those sockets are. */
+/** The names of the runtimes and distributions in DEFAULT_SOCKETS. */
 export const SOCKET_OWNERS: readonly string[] = [
   ...Object.values(RUNTIMES).map(({ title }) => title),
   ...Object.keys(BUNDLED_SOCKETS),
@@ -71,7 +74,7 @@ export function isContainerScope(unit: string): boolean {
   return Object.values(RUNTIMES).some((runtime) => runtime.prefix === prefix);
 }
 
-/** CRI-O's monitor of a container has a cgroup with the container's ID too. */
+/** Whether this is the cgroup of conmon, CRI-O's container monitor. Its name contains the container's ID too. */
 export function isMonitor(cgroupName: string): boolean {
   return cgroupName.includes('conmon');
 }
@@ -79,5 +82,5 @@ export function isMonitor(cgroupName: string): boolean {
 /** Under systemd, crun leaves a container's scope to systemd and runs the container in this child of it. */
 export const CRUN_SUBGROUP = 'container';
 
-/** Below the root; it contains the virtual machines of Kata Containers unless `sandbox_cgroup_only` is set. */
+/** A top-level cgroup that contains the virtual machines of Kata Containers, unless `sandbox_cgroup_only` is set. */
 export const KATA_OVERHEAD = 'kata_overhead';

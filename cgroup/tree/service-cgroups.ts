@@ -4,12 +4,15 @@ import type { CgroupLayout } from './layout.ts';
 
 /** The groups of services that systemd, EKS, Bottlerocket and Talos use. */
 const SERVICE_GROUP = /^(?:system|runtime|podruntime)(?:\.slice)?$/;
-/** systemd itself, without which no container starts or stops under its cgroup driver. */
+/** The cgroup of systemd itself. Under the systemd driver, no container starts or stops without it. */
 const INIT_SCOPE = 'init.scope';
 /** A kubelet or a container runtime, under systemd or OpenRC. */
 const NODE_SERVICE =
   /^(?:openrc\.)?(?:kubelet|containerd|crio|k3s|k3s-agent|rke2-server|rke2-agent)(?:\.service|\.slice)?$/;
-/** Their services belong to logged-in users, to virtual machines and containers, or to nodeqos, whose unit protects it. */
+/**
+ * Slices that do not count: their services belong to logged-in users, to virtual machines and containers, or to nodeqos, which its
+ * own unit protects.
+ */
 const OTHER_SLICES = ['user.slice', 'machine.slice', 'nodeqos.slice'];
 
 /**
@@ -39,7 +42,10 @@ export function serviceCgroups(
   );
 }
 
-/** systemd puts the instances of a template, and any slice with a dash in its name, one level further down. */
+/**
+ * Searches nested slices too, since systemd puts the instances of a template, and any slice with a dash in its name, one level
+ * further down.
+ */
 function isSliceWithService(tree: FileTree, cgroup: string): boolean {
   return (
     cgroup.endsWith('.slice') &&
@@ -49,7 +55,7 @@ function isSliceWithService(tree: FileTree, cgroup: string): boolean {
   );
 }
 
-/** The services and slices in a group of services. What a service nests below itself is its own business. */
+/** The services and slices in a group of services. Cgroups that a service creates below itself are not listed. */
 export function servicesIn(tree: FileTree, cgroup: string): readonly string[] {
   const isGroup = !cgroup.includes('/') || cgroup.endsWith('.slice');
   return isGroup ? directoriesIn(tree, cgroup).map((name) => `${cgroup}/${name}`) : [];

@@ -2,7 +2,7 @@ import type { Warning } from '../warning.ts';
 import { directoriesIn, type FileTree, invalidLimit, unreadableFile } from './file-tree.ts';
 import { type CgroupLayout, parsePodCgroup } from './layout.ts';
 import { type Limit, MEMORY_FILES, type MemoryFile, parseLimit } from './memory-files.ts';
-import { workingSetInText } from './parse.ts';
+import { MemoryStat } from './memory-stat.ts';
 
 /** The values of one cgroup. Undefined means unknown; `missing` lists the absent files. */
 export interface CgroupReading {
@@ -29,7 +29,7 @@ export interface CgroupSnapshot {
    * with these siblings.
    */
   readonly ancestors: readonly CgroupReading[];
-  /** Each unreadable file once. */
+  /** One warning for each unreadable file. */
   readonly warnings: readonly Warning[];
 }
 
@@ -129,7 +129,7 @@ function limitOf(walk: Walk, cgroup: string, file: string, text: string): Limit 
 function readWorkingSet(walk: Walk, cgroup: string, currentBytes: bigint | undefined): bigint | undefined {
   if (parsePodCgroup(cgroup) === undefined) return undefined;
   const stat = readText(walk, cgroup, 'memory.stat');
-  return workingSetInText(currentBytes, stat ?? undefined);
+  return new MemoryStat(stat ?? '').workingSetBytes(currentBytes);
 }
 
 function readChildren(
@@ -141,7 +141,8 @@ function readChildren(
   if (names.length === 0) return NO_CHILDREN;
   const children: CgroupReading[] = [];
   for (const name of names) {
-    // A template would make a rope, which every path below would have to walk again.
+    // Use join, because a template literal would make V8 build a rope string, which every descendant's path would have to walk
+    // again.
     const child = [cgroup, name].join('/');
     children.push(
       readCgroup(walk, child, readChildren(walk, child, listBelow(walk, child, name, depth), depth + 1)),

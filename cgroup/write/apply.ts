@@ -18,7 +18,10 @@ export interface LimitWrite extends LimitTarget, ListedOriginal {
   readonly isAdoption?: true;
 }
 
-/** Setting a service's MemoryLow through systemd would replace the administrator's, and needs more privilege. */
+/**
+ * The route for a service's memory.low. Setting MemoryLow through systemd would replace the administrator's, and needs more
+ * privilege.
+ */
 const DIRECT: WriteRoute = { writer: 'cgroupfs' };
 
 export type Outcome = 'written' | 'failed' | 'vanished';
@@ -34,7 +37,7 @@ export interface WriteResult<W> extends Partial<WriteRoute> {
   readonly code?: string;
 }
 
-/** Where old values are kept. */
+/** The journal, which stores the old values. */
 export interface JournalPort {
   /** Resolves once the records are durable, or with a failure, after which nothing may be written. */
   record(records: readonly JournalRecord[]): Promise<JournalFailure | undefined>;
@@ -100,7 +103,7 @@ export async function prepareWrites<W extends LimitWrite>(
   const prepared: Prepared<W>[] = [];
   const records: JournalRecord[] = [];
   for (const write of writes) {
-    // Read first, so that a resize in between is noticed later.
+    // Read memory.max before the limit file, so that a resize between the two reads is noticed later.
     const memoryMax = write.isService ? undefined : ports.files.readMemoryMax?.(write.cgroup);
     const read = await ports.files.read(write);
     if (read.kind === 'read') {

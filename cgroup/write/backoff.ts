@@ -52,7 +52,10 @@ export interface BackoffUpdate<W> {
   readonly toReport: readonly WriteResult<W>[];
 }
 
-/** Whether a failure is of the kind that ends a batch, since the next write would likely fail the same way. Services say nothing about the pods. */
+/**
+ * Whether a failure should end the batch, because the next write would likely fail in the same way. A refused write to a service
+ * does not count, since it says nothing about the pods' files.
+ */
 export function isRefusal({ write, outcome, code }: WriteResult<LimitWrite>): boolean {
   return outcome === 'failed' && REFUSALS.has(code) && write.isService !== true;
 }

@@ -2,9 +2,14 @@ import { entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
 import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
+import {
+  activeTally,
+  type ExternalResetTally,
+  isExternallyReset,
+  tallyExternalReset,
+} from './external-resets.ts';
 import { type Journal } from './journal.ts';
 import { type JournalRecord } from './journal-record.ts';
-import { activeTally, isZeroed, tallyZeroing, type ZeroingTally } from './zeroings.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -29,7 +34,7 @@ interface DriftHistory {
   readonly repairsAtMs: readonly number[];
   /** The latest pause of repairs, if there was one. */
   readonly pause: { readonly untilMs: number; readonly forMs: number } | undefined;
-  readonly zeroings: ZeroingTally | undefined;
+  readonly externalResets: ExternalResetTally | undefined;
 }
 
 /** Another writer changed a value that nodeqos wrote. */
@@ -54,7 +59,7 @@ export interface DriftObservation {
   /** The desired value by `targetKey`; undefined if the plan has none. */
   desiredAt(key: string): string | undefined;
   inodeOf(cgroup: string): bigint | undefined;
-  /** Whether another writer was due to leave this value, so that it is no drift. */
+  /** Whether another writer was expected to write this value, so that it is not drift. */
   isExpected?(record: JournalRecord, found: string): boolean;
   /** Describes the likely other writer, for messages; `isDefault` if it left the kernel's default or the unit's own value. */
   likelyWriter(cgroup: string, isDefault: boolean): string;
@@ -66,7 +71,7 @@ export interface DriftResult {
   readonly drifts: readonly Drift[];
   /** Targets whose repairs are paused. */
   readonly paused: ReadonlySet<string>;
-  /** Targets whose next write only undoes a reset for which no report is due. */
+  /** Targets whose next write only undoes an external reset for which no report is due. */
   readonly routine: ReadonlySet<string>;
 }
 
@@ -76,10 +81,10 @@ export function driftAtStart(journal: Journal): DriftState {
 }
 
 /**
- * Detects drift: a file in the same cgroup differs from what nodeqos wrote and still wants, with no write in flight. An
- * unconfirmed write is not drift while the file has its previous value. A value changed again after three repairs in five
- * minutes is left alone for ten minutes, doubling up to an hour, since the other writer would never stop. A reset of
- * protection is no part of that: it is always repaired, even during such a pause.
+ * Detects drift: a file in the same cgroup differs from what nodeqos wrote and still wants, with no write in flight. An unconfirmed
+ * write is not drift while the file has its previous value. A value changed again after three repairs in five minutes is left alone
+ * for ten minutes, doubling up to an hour, since the other writer would never stop. An external reset of protection does not count
+ * towards that limit, and is always repaired, even during such a pause.
  */
 export function observeDrift(state: DriftState, observation: DriftObservation, nowMs: number): DriftResult {
   const differing = new Map(observation.differing.map((entry) => [entryKey(entry), entry]));
@@ -90,19 +95,19 @@ export function observeDrift(state: DriftState, observation: DriftObservation, n
   for (const [key, entry] of differing) {
     const before = histories.get(key);
     const isUnconfirmed = state.unconfirmed.has(key);
-    const isZeroing = isZeroed(entry, observation.records.get(key));
+    const isExternalReset = isExternallyReset(entry, observation.records.get(key));
     const change =
-      !isZeroing && isPaused(before, nowMs)
+      !isExternalReset && isPaused(before, nowMs)
         ? undefined
-        : changedByOther(entry, { isUnconfirmed, isZeroing }, observation);
+        : changedByOther(entry, { isUnconfirmed, isExternalReset: isExternalReset }, observation);
     const recorded = change && recordChange(before, change, nowMs);
     if (recorded !== undefined) {
       histories.set(key, recorded.next);
       drifts.push(recorded.drift);
     }
     const history = histories.get(key);
-    if (!isZeroing && isPaused(history, nowMs)) paused.add(key);
-    if (isZeroing && !isUnconfirmed && change?.wrote === entry.desired && isUnreported(history))
+    if (!isExternalReset && isPaused(history, nowMs)) paused.add(key);
+    if (isExternalReset && !isUnconfirmed && change?.wrote === entry.desired && isUnreported(history))
       routine.add(key);
   }
   return {
@@ -118,21 +123,27 @@ function isPaused(history: DriftHistory | undefined, nowMs: number): boolean {
 }
 
 function isUnreported(history: DriftHistory | undefined): boolean {
-  return (history?.zeroings?.unreported ?? 0) > 0;
+  return (history?.externalResets?.unreported ?? 0) > 0;
 }
 
-/** What another writer left in a file. */
+/** A change that another writer has made to a file. */
 interface Change extends Pick<Drift, 'cgroup' | 'file' | 'wrote' | 'found'> {
   readonly inode: bigint;
   readonly isOfPod: boolean;
-  readonly isZeroing: boolean;
+  readonly isExternalReset: boolean;
   readonly likelyWriter: () => string;
 }
 
-/** Undefined if there is no evidence of another writer. A reset is one also when another value is desired by now. */
+/**
+ * The change by another writer; undefined if there is no evidence of one. An external reset counts even if the desired value has
+ * changed since nodeqos' last write.
+ */
 function changedByOther(
   entry: PlanEntry,
-  { isUnconfirmed, isZeroing }: Readonly<Record<'isUnconfirmed' | 'isZeroing', boolean>>,
+  {
+    isUnconfirmed,
+    isExternalReset: isExternalReset,
+  }: Readonly<Record<'isUnconfirmed' | 'isExternalReset', boolean>>,
   observation: DriftObservation,
 ): Change | undefined {
   const { current: found, desired } = entry;
@@ -140,13 +151,13 @@ function changedByOther(
   const record = observation.records.get(key);
   if (record === undefined || found === null || observation.inFlight.has(key)) return undefined;
   const { cgroup, file, inode, written: wrote } = record;
-  const isChanged = isZeroing ? wrote !== found : wrote === desired;
+  const isChanged = isExternalReset ? wrote !== found : wrote === desired;
   const isUnwritten = isUnconfirmed && found === limitText(record.previous ?? record.before);
   if (!isChanged || isUnwritten || observation.inodeOf(cgroup) !== inode) return undefined;
   if (observation.isExpected?.(record, found) === true) return undefined;
   const likelyWriter = (): string =>
-    observation.likelyWriter(cgroup, isZeroing || found === formatLimit(kernelDefault(file)));
-  return { cgroup, file, wrote, found, inode, isOfPod: entry.pod !== null, isZeroing, likelyWriter };
+    observation.likelyWriter(cgroup, isExternalReset || found === formatLimit(kernelDefault(file)));
+  return { cgroup, file, wrote, found, inode, isOfPod: entry.pod !== null, isExternalReset, likelyWriter };
 }
 
 /** Carries histories forward: marks files with the desired value as repaired and drops expired entries. */
@@ -163,9 +174,9 @@ function activeHistories(
     const entry = differing.get(key);
     const isSame = entry === undefined || observation.inodeOf(entry.cgroup ?? '') === history.inode;
     const found = entry === undefined && !observation.inFlight.has(key) ? undefined : history.found;
-    const zeroings = activeTally(history.zeroings, nowMs);
-    if (isSame && ((found ?? pause ?? zeroings) !== undefined || repairsAtMs.length > 0)) {
-      open.set(key, { inode: history.inode, found, repairsAtMs, pause, zeroings });
+    const externalResets = activeTally(history.externalResets, nowMs);
+    if (isSame && ((found ?? pause ?? externalResets) !== undefined || repairsAtMs.length > 0)) {
+      open.set(key, { inode: history.inode, found, repairsAtMs, pause, externalResets });
     }
   }
   return open;
@@ -181,16 +192,16 @@ interface RecordedDrift {
   readonly drift: Drift;
 }
 
-/** Undefined if this change is known already. */
+/** Adds a change to the file's history; undefined if this change is known already. */
 function recordChange(
   history: DriftHistory | undefined,
   change: Change,
   nowMs: number,
 ): RecordedDrift | undefined {
-  const { inode, found, isZeroing } = change;
+  const { inode, found, isExternalReset } = change;
   if (history?.found === found) return undefined;
-  const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, zeroings: undefined };
-  return (isZeroing ? recordZeroing : recordDrift)(before, change, nowMs);
+  const before = history ?? { inode, found, repairsAtMs: [], pause: undefined, externalResets: undefined };
+  return (isExternalReset ? recordExternalReset : recordDrift)(before, change, nowMs);
 }
 
 function recordDrift(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
@@ -207,11 +218,11 @@ function recordDrift(before: DriftHistory, change: Change, nowMs: number): Recor
   };
 }
 
-function recordZeroing(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
+function recordExternalReset(before: DriftHistory, change: Change, nowMs: number): RecordedDrift {
   const { cgroup, file, wrote, found, likelyWriter } = change;
-  const { tally, count } = tallyZeroing(before.zeroings, nowMs, change.isOfPod);
+  const { tally, count } = tallyExternalReset(before.externalResets, nowMs, change.isOfPod);
   const reset = { likelyWriter: likelyWriter(), count };
-  return { next: { ...before, found, zeroings: tally }, drift: { cgroup, file, wrote, found, reset } };
+  return { next: { ...before, found, externalResets: tally }, drift: { cgroup, file, wrote, found, reset } };
 }
 
 /** A write is confirmed once the file has its value. Targets no longer in the journal are dropped. */

@@ -21,7 +21,7 @@ export const OWNER = z.object({
 
 const LIMIT = z.string().regex(/^(?:max|[0-9]+)$/);
 
-/** A line of the file. The owner is only shown, so a damaged one is no error. */
+/** One line of the journal file. `owner` is only for display, so a damaged owner is not an error. */
 export const RECORD = z.object({
   cgroup: z.string().refine(isCgroupPath),
   file: z.enum(WRITABLE_FILES),
@@ -33,13 +33,13 @@ export const RECORD = z.object({
   writer: z.literal('systemd').optional(),
   /** Lets `reset`, which reads no pods, name them. */
   owner: lenient(OWNER),
-  /** Set while `written` is temporary: the limit to put back. Any later record without it ends that. */
+  /** Set while `written` is temporary: the limit to put back. A later record without this field ends the temporary value. */
   restoreTo: lenient(z.string()),
   /** The memory.low of system services. Its `before` is the last value that someone else left there. */
   isService: lenient(z.literal(true)),
-  /** The cgroup's memory.max at the last write, by which a resize shows. */
+  /** The cgroup's memory.max at the last write, for detecting a resize. */
   memoryMax: lenient(LIMIT),
-  /** What a running kubelet with Memory QoS sets for the pod's size at the last write. */
+  /** The value that a running kubelet with Memory QoS would set for the pod's size at the last write. */
   ofKubelet: lenient(LIMIT),
   /** The value to restore in place of `before` since the pod was resized; null if that is not known. */
   afterResize: lenient(LIMIT.nullable()),

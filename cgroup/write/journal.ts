@@ -10,7 +10,7 @@ import { trackOriginal } from './originals.ts';
 const JOURNAL_VERSION = 1;
 
 /**
- * What nodeqos wrote since this boot, by `targetKey`, in the order of the first writes. `bootId` is null if it is
+ * The files that nodeqos has written since this boot, by `targetKey`, in the order of their first writes. `bootId` is null if it is
  * unknown.
  */
 export interface Journal {
@@ -37,7 +37,7 @@ export interface JournalReading {
   readonly isCurrent: boolean;
 }
 
-/** How many stale records are told apart while reading. Beyond that, one with several lines can be counted twice. */
+/** How many keys of stale records are remembered while reading. Beyond that, a record with several lines can be counted twice. */
 const MAX_STALE_KEYS = 10_000;
 
 const HEADER_KIND = 'NodeQosJournal';
@@ -48,8 +48,8 @@ export function emptyJournal(bootId: string | null): Journal {
 }
 
 /**
- * Adds what is about to be written. Where the same cgroup (by inode) has a record already, the value before the first write
- * stays: a later one would make `reset` restore what nodeqos itself had written.
+ * Adds the records of writes that are about to happen. If the same cgroup (by inode) has a record already, its value from before
+ * the first write is kept, or `reset` would restore a value that nodeqos itself had written.
  */
 export function recordWrites(journal: Journal, writes: readonly JournalRecord[]): Journal {
   const records = new Map(journal.records);
@@ -64,7 +64,10 @@ function addWrite(records: Map<string, JournalRecord>, write: JournalRecord): vo
   if (write.writer === 'systemd') markStoredAlong(records, write);
 }
 
-/** Setting one property makes systemd store the cgroup's other values too (`unitChange`), even those that were written directly. */
+/**
+ * Marks the cgroup's other records as written through systemd. Setting one property makes systemd store the other values too
+ * (`unitChange`), even those that were written directly.
+ */
 function markStoredAlong(records: Map<string, JournalRecord>, { cgroup, inode }: JournalRecord): void {
   for (const file of MEMORY_FILES) {
     const key = targetKey({ cgroup, file });
@@ -75,8 +78,8 @@ function markStoredAlong(records: Map<string, JournalRecord>, { cgroup, inode }:
 }
 
 /**
- * Combines the journal in memory with a file that another run may have written meanwhile. If that run found no record, it
- * has taken a value of ours for the original, so its record counts as a later write.
+ * Merges the journal in memory with a file that another run may have written meanwhile. If that run found no record, it has
+ * mistaken a value of ours for the original, so its record is treated as a later write.
  */
 export function mergeJournals(remembered: Journal, stored: Journal): Journal {
   const records = new Map(remembered.records);
@@ -154,7 +157,7 @@ export function parseJournal(
   let lineCount = 0;
   let isTorn = false;
   for (const line of lines) {
-    // What follows a line without a break is the rest of that line.
+    // A piece without a line break is continued by the next piece, so count the two as one line.
     if (!isTorn) lineCount += 1;
     const record = isTorn ? undefined : parseAs(RECORD, line);
     isTorn = !line.endsWith('\n');

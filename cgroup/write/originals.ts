@@ -1,35 +1,42 @@
-// What a journalled file would hold without nodeqos: every rule for what `reset` restores.
+// Determines a journalled file's original: the value that it would have without nodeqos, which `reset` restores.
 //
-// That is the file's first value, until the kubelet sets another for a new size. This shows in two ways, of which either can come
-// first: as its value in the file, and as a new size in the pod list. The later sign counts. But of the two values of a
-// memory.high the higher counts, since only a value for a smaller size can lie below the request.
+// The original is the file's value before nodeqos' first write, until the pod is resized and the kubelet sets another. There are
+// two kinds of evidence for that, which can come in either order: the kubelet's value in the file, and a new size in the pod list.
+// The later evidence wins. For memory.high the higher of the two values wins instead, since only a value for a smaller size can lie
+// below the request.
 import { compareLimits, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
 import { isOwnValue, type JournalRecord } from './journal-record.ts';
 
-/** The content to restore, and how it is known. `unknown` is a memory.high of `max`, since one for another size could stall. */
+/**
+ * The content to restore, and how it is known. `unknown` restores a memory.high to `max`, since a value for another size could
+ * stall the container.
+ */
 export interface Original {
   readonly text: string;
   readonly source: 'first' | 'present-size' | 'other-writer' | 'unknown';
 }
 
-/** What the pod list says of a file's original, at the time of a write. */
+/** The evidence that the pod list gives about a file's original, at the time of a write. */
 export type ListedOriginal = Pick<JournalRecord, 'ofKubelet' | 'afterResize'>;
 
-/** Where a record has its original from. */
+/** The source of a record's original. */
 type Origin =
-  /** The file before the first write: no resize has shown since. */
+  /** The file's content before the first write. No resize has been seen since. */
   | { readonly from: 'first-write' }
   /** The file or the pod list after a resize. */
   | { readonly from: 'resize'; readonly value: string }
-  /** There was a resize, and the value for the new size has not shown. */
+  /** There was a resize, but the value for the new size has not been seen. */
   | { readonly from: 'nowhere' };
 
-/** What a file and its memory.max show to have happened since the record's last write. */
+/** The change since the record's last write, as detected from the file and its cgroup's memory.max. */
 type Change = 'none' | 'new-value' | 'new-size';
 
 const UNKNOWN: Original = { text: 'max\n', source: 'unknown' };
 
-/** During a resize the pod list is ahead of the cgroup, so the protection that a write replaces may be that of the old request. */
+/**
+ * The original according to the pod list. During a resize the list is ahead of the cgroup, so the protection in the file may be for
+ * the old request, and the kubelet's new value is recorded instead.
+ */
 export function listedOriginal(
   file: JournalRecord['file'],
   ofKubelet: string | undefined,
@@ -38,7 +45,7 @@ export function listedOriginal(
   return { ofKubelet, afterResize: isResizing && file !== 'memory.high' ? ofKubelet : undefined };
 }
 
-/** As of the record's last write. */
+/** The original as of the record's last write. */
 export function recordedOriginal(record: JournalRecord): Original {
   const { file, before, ofKubelet } = record;
   const origin = originOf(record);
@@ -56,12 +63,15 @@ export function recordedOriginal(record: JournalRecord): Original {
   }
 }
 
-/** A higher value than the listed one is for a larger request, or for other settings that the container started under. */
+/**
+ * The higher of two values. A known value above the listed one is for a larger request, or for other settings that the container
+ * started under.
+ */
 function higherOf(known: string | null, listed: string | undefined): string | null {
   return isAbove(known, listed) ? known : (listed ?? known);
 }
 
-/** As of now, when the file holds `text` and its cgroup has this memory.max. */
+/** The original as of now, given that the file contains `text` and its cgroup has this memory.max. */
 export function presentOriginal(
   record: JournalRecord,
   text: string,
@@ -85,16 +95,20 @@ function changeIn(record: JournalRecord, text: string, memoryMax: string | undef
   return isForeign && replacesOriginal(record, text) ? 'new-value' : 'none';
 }
 
-/** A new request or a new sum does not show in memory.max, but whoever set the original value then sets another. */
+/**
+ * Whether another writer's value is the new original. A new request or sum does not show in memory.max, but the program that set
+ * the original value then sets another.
+ */
 function replacesOriginal(record: JournalRecord, text: string): boolean {
   const recorded = recordedOriginal(record);
   const hasSetter = recorded.source === 'unknown' || isSet(record, recorded.text);
   if (!hasSetter || !isSet(record, text)) return false;
-  // systemd may write the first value again, so that counts only as the higher of two values of a memory.high.
+  // systemd may write the first value again, so accept that value only for a memory.high, and only if it is higher than the
+  // recorded one.
   return text !== record.before || (record.file === 'memory.high' && isAbove(text, recorded.text));
 }
 
-/** What a record knows of the original after a further write, whose `before` is the content that it replaces. */
+/** Updates a record's knowledge of the original for a further write, whose `before` is the content that it replaces. */
 export function trackOriginal(
   earlier: JournalRecord,
   write: JournalRecord,
@@ -111,11 +125,14 @@ function originByFile(earlier: JournalRecord, write: JournalRecord, memoryMax: s
   if (source === 'unknown') return { from: 'nowhere' };
   if (source !== 'other-writer') return originOf(earlier);
   if (isSet(write, text) || write.ofKubelet === undefined) return { from: 'resize', value: text.trimEnd() };
-  // systemd resets a file to its default at any time, so that says nothing of the kubelet's value.
+  // systemd can reset a file to its default at any time, so a default value says nothing about the kubelet's value.
   return write.file === 'memory.high' ? { from: 'nowhere' } : originOf(earlier);
 }
 
-/** A new size in the pod list is the later sign. A memory.high keeps a value that it has, since the higher of the two counts. */
+/**
+ * Applies a new size in the pod list, which counts as the later evidence. A memory.high keeps any value known from the file, since
+ * `recordedOriginal` takes the higher of the two.
+ */
 function originByList(earlier: JournalRecord, listed: string | undefined, byFile: Origin): Origin {
   if (listed === undefined || earlier.ofKubelet === undefined || listed === earlier.ofKubelet) return byFile;
   return earlier.file === 'memory.high' && byFile.from !== 'nowhere'
@@ -137,7 +154,10 @@ function isSet({ file }: JournalRecord, text: string): boolean {
   return (parseLimit(text) ?? kernelDefault(file)) !== kernelDefault(file);
 }
 
-/** Releases up to 0.4.0 recorded no memory.max. There, any change of a memory.high since the first write may have been a resize. */
+/**
+ * Whether memory.max has changed since the last write. Releases up to 0.4.0 did not record it, so for their records any change of a
+ * memory.high since the first write counts as a possible resize.
+ */
 function isResized(record: JournalRecord, text: string, memoryMax: string | undefined): boolean {
   if (memoryMax === undefined) return false;
   if (record.memoryMax !== undefined) return record.memoryMax !== memoryMax;

@@ -2,7 +2,7 @@ import type { PlanEntry } from '../plan/diff.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { isProtectionFile } from '../tree/memory-files.ts';
 
-/** What prevents plan entries from being written now; targets by `targetKey`. */
+/** The constraints on which plan entries may be written now. Files are identified by `targetKey`. */
 export interface ReconcileLimits {
   /** Repairs are paused: another writer keeps changing these. */
   readonly paused: ReadonlySet<string>;
@@ -12,7 +12,7 @@ export interface ReconcileLimits {
   readonly inFlight: ReadonlySet<string>;
   /** How many may be written at once. */
   readonly budget: number;
-  /** Asked only about entries that would be written now. One that is taken over uses up no budget. */
+  /** Whether relief takes over this write, which then uses no budget. It is called only for entries that would be written now. */
   isTakenOver?(entry: LocatedEntry): boolean;
 }
 

@@ -1,4 +1,4 @@
-import { type Change, inWriteOrder } from '../plan/write-order.ts';
+import { inWriteOrder, type LimitChange } from '../plan/write-order.ts';
 import type { LimitFiles, LimitRead } from '../tree/limit-port.ts';
 import { isOptionalFile, kernelDefault, limitText, parseLimit } from '../tree/memory-files.ts';
 import type { LimitWrite, Prepared } from './apply.ts';
@@ -21,7 +21,7 @@ export interface Restorations {
   readonly done: readonly JournalRecord[];
   /** How many of `done` already have their original value. */
   readonly unchanged: number;
-  /** Files that another writer changed since; they are restored anyway, except those of services. */
+  /** Files that another writer has changed since. They are restored anyway, except those of services. */
   readonly changedByOthers: readonly JournalRecord[];
   /** Each memory.high that gets `max`, because its value for the pod's present size is not known. */
   readonly lifted: readonly JournalRecord[];
@@ -37,13 +37,15 @@ const REASONS: Readonly<Record<Original['source'], string>> = {
 };
 
 /**
- * Decides what `reset` does with each record: restore the original value if the cgroup is the same and the file differs.
- * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos; only a
- * service keeps such a value, and a file whose original it replaces (originals.ts). Any value but the first is listed as a write,
- * even if the file has it already.
- * `reads` is keyed by `targetKey`. A value that systemd may have stored is restored through systemd even if the file
- * matches, or the next daemon-reload would bring it back. All others are written directly, regardless of the current
- * setting.
+ * Decides what `reset` does with each record: it restores the original value if the cgroup is the same and the file differs.
+ * `reads` is keyed by `targetKey`.
+ *
+ * Later changes by other writers are overwritten and reported, so that the node returns to its state before nodeqos. Such a change
+ * is kept only for a service, or if it has become the file's original (originals.ts). An original that differs from the file's
+ * first value is listed as a write even if the file has it already.
+ *
+ * A value that systemd may have stored is restored through systemd even if the file matches, or the next daemon-reload would bring
+ * it back. All others are written directly, regardless of the current setting.
  */
 export function restorations(
   journal: Journal,
@@ -51,7 +53,8 @@ export function restorations(
   files: Pick<LimitFiles, 'readMemoryMax'>,
 ): Restorations {
   const writes: Prepared<ResetWrite>[] = [];
-  // These go first: restoring the memory.min of a reserved slice makes systemd store the memory.low that it has then.
+  // Restore the services first, because restoring the memory.min of a reserved slice makes systemd store its current memory.low
+  // too.
   const ofServices: Prepared<ResetWrite>[] = [];
   const done: JournalRecord[] = [];
   const changedByOthers: JournalRecord[] = [];
@@ -125,12 +128,12 @@ function restoration(record: JournalRecord, current: string | null, { text, sour
   };
 }
 
-function changeOfPrepared(prepared: Prepared<ResetWrite>): Change {
+function changeOfPrepared(prepared: Prepared<ResetWrite>): LimitChange {
   return changeOf(prepared.kind === 'ready' ? prepared.write : prepared.result.write);
 }
 
 /** An unknown or invalid value counts as the kernel's default. */
-export function changeOf({ cgroup, file, current, desired }: ResetWrite): Change {
+export function changeOf({ cgroup, file, current, desired }: ResetWrite): LimitChange {
   const fallback = kernelDefault(file);
   return { cgroup, file, from: parseLimit(current ?? '') ?? fallback, to: parseLimit(desired) ?? fallback };
 }

@@ -1,4 +1,5 @@
-// The agent's writes while pods are created and resized. The kubelet changes the cgroups before or after the pod list shows it.
+// Keeps the agent's writes correct while pods are created and resized. The kubelet may change the cgroups before or after the pod
+// list shows the change.
 
 import type { DesiredValue } from '../memory-qos/model.ts';
 import { type Differences, entryKey, type PlanEntry } from '../plan/diff.ts';
@@ -16,11 +17,11 @@ export interface PlannedSize {
   readonly isRaisePending: boolean;
 }
 
-/** What a plan knows of its pods' sizes. */
+/** The sizes of the pods in a plan. */
 export interface PodSizes {
   /** Undefined for a cgroup without a limit. */
   readonly sizeOf?: (cgroup: string) => PlannedSize | undefined;
-  /** What a running kubelet sets for these sizes, by `targetKey`. */
+  /** The values that a running kubelet sets for these sizes, by `targetKey`. */
   readonly ofKubelet?: ReadonlyMap<string, string>;
   /** The cgroups of pods whose resize that kubelet has granted, but may not have carried out. */
   readonly resizing?: ReadonlySet<string | null>;
@@ -40,10 +41,10 @@ export function outdatedThrottles(
     const key = entryKey(entry);
     const record = journal?.records.get(key);
     const isRaised = current !== 'max' && isAbove(current, desired) && current !== record?.written;
-    // A larger request shows only in the kubelet's new value.
+    // Wait if the file was raised above the kubelet's value for the listed size. That is the only evidence of a larger request.
     if (isRaised && sizes.ofKubelet?.get(key) === desired) return true;
     const max = memoryMaxOf(cgroup, tree);
-    // Without a sign of a resize, a memory.max that is slightly above the limit may be there to stay.
+    // Consider memory.max only if there is evidence of a resize, since otherwise a value slightly above the limit may be permanent.
     return isGrowing(sizes.sizeOf?.(cgroup), isRaised || isOutgrown(record ?? {}, max) ? max : undefined);
   };
   return new Set(differing.filter((entry) => isThrottle(entry) && isOutdated(entry)).map(entryKey));
@@ -60,12 +61,12 @@ function isThrottle(entry: PlanEntry): entry is LocatedEntry {
   return cgroup !== null && file === 'memory.high' && desired !== 'max' && desired !== current;
 }
 
-/** Without the newline; undefined if it cannot be read. */
+/** A cgroup's memory.max without the newline; undefined if it cannot be read. */
 export function memoryMaxOf(cgroup: string, tree: Files): string | undefined {
   return limitText(textOf(tree, `${cgroup}/memory.max`)) ?? undefined;
 }
 
-/** Whether a changed file is no drift, but the work of a kubelet that has created or resized the pod. */
+/** Whether a changed file is the work of a kubelet that has created or resized the pod, and so is not drift. */
 export function isKubeletsWrite(
   record: JournalRecord,
   found: string,
@@ -79,7 +80,10 @@ export function isKubeletsWrite(
   return record.memoryMax !== undefined && record.memoryMax !== memoryMaxOf(record.cgroup, tree);
 }
 
-/** Adds a write of the same value where the journal has the kubelet's for another size, since only a write updates a record. */
+/**
+ * Rewrites the current value of each file whose journal record has the kubelet's value for an older size, since only a write
+ * updates a record.
+ */
 export function refreshRecords(
   differences: Differences,
   desired: readonly DesiredValue[],

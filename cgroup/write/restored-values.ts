@@ -9,8 +9,8 @@ import { recordedOriginal } from './originals.ts';
 import { optionalRecords } from './reset.ts';
 
 /**
- * Adds the original value of each optional file or service that nodeqos no longer manages, as after an annotation was removed.
- * A container that `desired` does not name is left alone: the pod list may be incomplete. So are the files of `left`. Returns
+ * Adds the original value of each optional file or service that nodeqos no longer manages, as after an annotation was removed. The
+ * files in `left` are left alone, and so is a container that is not in `desired`, since the pod list may be incomplete. Returns
  * `desired` itself if there is nothing to add.
  */
 export function withRestoredValues(
@@ -37,7 +37,10 @@ export function withRestoredValues(
   return restored.length === 0 ? desired : [...desired, ...restored];
 }
 
-/** Only while the file contains nodeqos' value. Any other is the runtime's or the administrator's. */
+/**
+ * The original value, but only while the file still contains nodeqos' value. Any other value is the runtime's or the
+ * administrator's.
+ */
 function valueToRestore(record: JournalRecord, tree: FileTree): Limit | undefined {
   const read = tree.readFile(targetKey(record));
   if (read.kind !== 'read' || tree.inodeOf(record.cgroup) !== record.inode) return undefined;

@@ -3,7 +3,7 @@
 // before a write, since the administrator may have set it after the plan was made.
 
 import { least } from '#config/numbers/bytes.ts';
-import type { FloorClaim } from '../memory-qos/services.ts';
+import type { FloorUsage } from '../memory-qos/services.ts';
 import { type Differences, type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
@@ -26,10 +26,11 @@ function floorOf(cgroup: string, current: string, own: OwnValues | undefined): L
 }
 
 /**
- * Returns how much of its parent's protection a cgroup's floor takes. The parent has to cover that, because the kernel scales down
- * all claims if their sum exceeds the parent's. A running agent needs no journal here: it knows the value that it planned last.
+ * Returns a function that says how much of its parent's protection a cgroup's floor takes. The parent has to cover that, because
+ * the kernel scales down the protection of all children if their protected usage exceeds the parent's value. A running agent needs
+ * no journal here: it knows the value that it planned last.
  */
-export function floorClaim(own?: OwnValues): FloorClaim {
+export function floorUsage(own?: OwnValues): FloorUsage {
   return ({ cgroup, low, currentBytes }, planned) => {
     const floor = floorOf(cgroup, low, own);
     if (floor === undefined || floor === planned) return 0n;

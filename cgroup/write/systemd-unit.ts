@@ -27,7 +27,7 @@ export interface UnitState {
 /** An error from systemd or the bus. */
 export interface UnitFailure {
   readonly kind: 'failed';
-  /** `away`: unreachable. `denied`: not authorised. `rejected`: systemd rejected the call. `no-unit`: no such unit. */
+  /** `away`: unreachable. `denied`: not authorised. `refused`: systemd rejected the call. `no-unit`: no such unit. */
   readonly why: 'away' | 'denied' | 'refused' | 'no-unit';
   /** The message for the user. */
   readonly error: string;
@@ -119,9 +119,9 @@ export type UnitChange =
     };
 
 /**
- * Computes that call. Setting one memory property makes systemd rewrite all memory files from its stored values (systemd:
- * cgroup_context_apply), which are stale after direct writes. Any of min, low and high that would change is set to its
- * current value in the same call; the other files must not be set.
+ * Computes the properties to set for one write. Setting one memory property makes systemd rewrite all memory files from its stored
+ * values (systemd: cgroup_context_apply), which are stale after direct writes. Any of min, low and high that would change is set to
+ * its current value in the same call; the other files must not be set.
  */
 export function unitChange(desired: DesiredUnitLimit, files: UnitFiles, kept: StoredProperties): UnitChange {
   for (const file of FOREIGN_FILES.filter((other) => other !== desired.file)) {

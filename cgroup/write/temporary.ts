@@ -7,12 +7,12 @@ import { compareLimits, formatLimit, limitText, parseLimit } from '../tree/memor
 import type { Journal } from './journal.ts';
 import { isOwnValue, type JournalRecord } from './journal-record.ts';
 
-/** The records of values that were written for a while and have not been restored. */
+/** The records of temporary values that have not been restored yet. */
 export function temporaryRecords(journal: Journal): readonly JournalRecord[] {
   return [...journal.records.values()].filter(({ restoreTo }) => restoreTo !== undefined);
 }
 
-/** The records of memory.high that throttle, or stand in for a value that does. */
+/** The records of each memory.high that throttles, or that temporarily replaces a value that does. */
 export function throttleRecords(journal: Journal): readonly JournalRecord[] {
   return [...journal.records.values()].filter(
     ({ file, written, restoreTo }) =>
@@ -20,7 +20,7 @@ export function throttleRecords(journal: Journal): readonly JournalRecord[] {
   );
 }
 
-/** The original value, if the record is of a temporary one above it. */
+/** The value to restore, if the record is of a temporary value above it; otherwise undefined. */
 export function raisedFromBytes({ written, restoreTo }: JournalRecord): bigint | undefined {
   if (restoreTo === undefined) return undefined;
   const [raised, original] = [parseLimit(written), parseLimit(restoreTo)];
@@ -38,7 +38,7 @@ function temporaryRecord(
   return record?.restoreTo === desired && tree.inodeOf(record.cgroup) === record.inode ? record : undefined;
 }
 
-/** The entry of a plan beside the running agent, which keeps a memory.high that it has raised for relief. */
+/** Adjusts a command's plan entry to keep a memory.high that the running agent has raised for relief. */
 export function withRelief(entry: PlanEntry, journal: Journal, tree: Pick<FileTree, 'inodeOf'>): PlanEntry {
   const record = entry.action === 'write' ? temporaryRecord(entry, journal, tree) : undefined;
   const plannedBytes = record && raisedFromBytes(record);
@@ -48,8 +48,8 @@ export function withRelief(entry: PlanEntry, journal: Journal, tree: Pick<FileTr
 }
 
 /**
- * Counts a temporary value as kept while it stands in for the desired one, so that it is neither drift nor repaired. Once
- * the plan wants something else, as after a resize, it differs, and the record of the next write replaces this one.
+ * Counts a temporary value as kept while it replaces the desired one, so that it is neither reported as drift nor repaired. Once
+ * the plan wants another value, as after a resize, the file is written, and the record of that write replaces the temporary one.
  */
 export function keepTemporaryValues(
   differences: Differences,
@@ -64,8 +64,8 @@ export function keepTemporaryValues(
 }
 
 /**
- * Adds a write of `max` where that stands in for a memory.high which is no longer planned. The file is right already, but only
- * a write ends the record, by which the throttle would come back.
+ * Adds a write of `max` where a temporary `max` replaces a memory.high that is no longer planned. The file is already correct, but
+ * only a write clears the temporary record, which would otherwise bring the throttle back.
  */
 export function endFormerThrottles(
   differences: Differences,
@@ -85,8 +85,8 @@ export function endFormerThrottles(
 }
 
 /**
- * Adds a write of the same value for each memory.high that is as planned but not on record, as after the loss of the journal. Only a
- * value on record is relieved and lifted.
+ * Rewrites each memory.high that is as planned but not in the journal, as after the journal was lost. That records the value, and
+ * only a recorded value is relieved and lifted.
  */
 export function adoptThrottles(
   differences: Differences,
@@ -109,7 +109,10 @@ export function adoptThrottles(
   return { ...differences, differing: [...others, ...adopted] };
 }
 
-/** Whether a file with this content still has a memory.high of nodeqos. A record of `max` counts too, if a kill came before its write. */
+/**
+ * Whether a file with this content still has a memory.high that nodeqos wrote. That includes a record of `max` whose write never
+ * happened because the agent was killed.
+ */
 export function isOwnThrottle(record: JournalRecord, text: string | null): boolean {
   return record.file === 'memory.high' && text !== null && text !== 'max' && isOwnValue(record, text);
 }

@@ -1,4 +1,5 @@
-// The configured amounts, compared with what the node has. No eviction can clear a threshold above that, so it would empty the node.
+// Checks the configured amounts against the node's capacity. No eviction can clear a threshold above the capacity, so such a
+// threshold would empty the node.
 
 import type { ConfigProblem } from '../diagnostic.ts';
 import { KUBELET_THRESHOLD_PATHS } from '../kubelet/eviction.ts';
@@ -13,9 +14,9 @@ import { type Amount, isCount, type Signal, type Threshold } from '../signal.ts'
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { allocatableCopies, type ThresholdPaths } from './thresholds.ts';
 
-/** What a node has. An amount whose capacity is unknown is taken as it is. */
+/** The node's capacities. An amount whose capacity is unknown is accepted unchecked. */
 export interface Capacities {
-  /** That of allocatableMemory.available is not looked up: it follows from the reservations. */
+  /** The entry for allocatableMemory.available is ignored: that capacity is computed from the reservations. */
   readonly bySignal: ReadonlyMap<Signal, bigint>;
   /** The memory limit of a node that is a container. */
   readonly limitBytes?: bigint;
@@ -56,11 +57,11 @@ const PATHS: Readonly<Record<keyof BothSettings, ThresholdPaths>> = {
 
 /** The settings without the amounts that exceed the node's capacity, and a problem for each. */
 export function withinCapacity(
-  stated: BothSettings,
+  configured: BothSettings,
   capacities: Capacities,
 ): BothSettings & { readonly impossible: readonly ImpossibleAmount[] } {
-  const reserved = withPossibleReservations(stated.kubelet, capacities.bySignal.get('memory.available'));
-  const { nodeqos } = stated;
+  const reserved = withPossibleReservations(configured.kubelet, capacities.bySignal.get('memory.available'));
+  const { nodeqos } = configured;
   const scopes = scopesOf({ kubelet: reserved.kubelet, nodeqos }, capacities);
   const [ofKubelet, own] = [possibleThresholds(scopes.kubelet), possibleThresholds(scopes.nodeqos)];
   return {
@@ -75,13 +76,16 @@ export function withinCapacity(
   };
 }
 
-/** The reservations and the hard memory threshold stand or fall together (kubelet: validateNodeAllocatable). */
+/**
+ * Drops the memory reservations and the hard memory threshold if their sum exceeds the capacity (kubelet:
+ * validateNodeAllocatable).
+ */
 export function withPossibleReservations(
   kubelet: KubeletSettings,
   capacityBytes: bigint | undefined,
 ): { readonly kubelet: KubeletSettings; readonly impossible: readonly ImpossibleAmount[] } {
   const signal = 'memory.available';
-  // A threshold that is too large by itself casts no doubt on the reservations.
+  // Leave out a threshold that exceeds the capacity by itself, so that the reservations are not dropped because of it.
   const hard = kubelet.evictionThresholds
     .filter((one) => isHardMemory(one) && !excess(signal, [valueTerm(one, 'kubelet')], capacityBytes))
     .slice(0, 1);
@@ -109,7 +113,7 @@ function scopesOf(
     reservations: reservationTerms(kubelet),
     enforcesAllocatable: kubelet.enforceNodeAllocatable.includes('pods'),
   };
-  // Only honest availability ends at a container's limit, and derived thresholds allow for it.
+  // The limit of a node that is a container caps only `availability: honest`, and derived thresholds already allow for it.
   const inForce = availability === 'honest' && !derivesThresholds(nodeqos) ? { limitBytes } : {};
   return {
     kubelet: {
@@ -182,7 +186,10 @@ function excess(
   };
 }
 
-/** Thresholds of over half the capacity. A threshold is what has to stay available, and such a one is usually meant as a level of usage. */
+/**
+ * Warns of thresholds above 50%. A threshold says how much must stay available, and such a value was usually meant as a usage
+ * level.
+ */
 export function invertedThresholds(
   settings: BothSettings,
   capacities: Capacities,
@@ -197,7 +204,10 @@ export function invertedThresholds(
   );
 }
 
-/** Soft thresholds that a hard one always precedes on this node. Two amounts of one kind are compared when they are read. */
+/**
+ * Finds soft thresholds that never trigger on this node, because the hard one is met first. This compares a percentage with a
+ * quantity; two amounts of the same kind are compared when the file is read.
+ */
 export function unreachableSoftThresholds(
   settings: BothSettings,
   capacities: Capacities,
@@ -222,13 +232,13 @@ function valueTerm(threshold: Threshold, configuration: keyof BothSettings): Ter
   return { ...thresholdPlace(threshold, configuration), amount: threshold.value };
 }
 
-/** The setting that states a threshold. */
+/** The path of the setting that configures a threshold. */
 export function thresholdPlace(
   { type, signal }: Threshold,
   configuration: keyof BothSettings,
 ): Omit<SettingProblem, 'message'> {
   const at = (map: Threshold['type']): KeyPath => [...PATHS[configuration][map], signal];
-  // A soft threshold with a grace period of 0s has become a hard one.
+  // Fall back to the soft map, since a soft threshold with a grace period of 0s is read as a hard one.
   return { configuration, path: at(type), cause: at('soft') };
 }
 
@@ -242,7 +252,7 @@ function reservationTerms(kubelet: KubeletSettings): readonly Term[] {
   });
 }
 
-/** A threshold takes its copy on allocatableMemory.available with it. */
+/** Removes the `dropped` thresholds, and their copies on allocatableMemory.available. */
 function without(thresholds: readonly Threshold[], dropped: readonly Threshold[]): readonly Threshold[] {
   const copyIds = allocatableCopies(dropped).map(({ id }) => id);
   return thresholds.filter((one) => (one.derived ? !copyIds.includes(one.id) : !dropped.includes(one)));

@@ -1,11 +1,12 @@
-// The hard memory thresholds of the profile protect: ahead of the kubelet's by a margin that fits the node.
+// Derives the hard memory thresholds of the profile `protect`. They lie above the kubelet's by a margin that depends on the
+// node's size.
 import { GIB, greatest, least, MIB, roundedUpTo } from '../numbers/bytes.ts';
 import { amountIn } from '../numbers/percent.ts';
 import type { Amount, Signal, Threshold, ThresholdBasis } from '../signal.ts';
 import { defined } from '../text/defined.ts';
 import { sortThresholds } from './thresholds.ts';
 
-/** What derived thresholds depend on besides the configuration. An absent amount is not known. */
+/** The facts about the node that derived thresholds depend on. An absent amount is unknown. */
 export interface NodeFacts {
   readonly hasKubelet: boolean;
   readonly capacityBytes?: bigint;
@@ -18,16 +19,16 @@ export interface NodeFacts {
 }
 
 export const MARGIN = { percent: 2n, leastBytes: 200n * MIB, mostBytes: 2n * GIB } as const;
-/** 200Mi would be most of a small node. */
+/** The margin is at most an eighth of the capacity, since 200Mi would be most of a small node. */
 const MARGIN_PARTS = 8n;
-/** The kernel's memory moves all the time, and the threshold should not. */
+/** Kernel memory is rounded up to a multiple of this, so that the threshold does not change whenever kernel memory does. */
 const KERNEL_STEP_BYTES = 32n * MIB;
 /** The kubelet's default for memory.available. */
-const LOW_BYTES = 100n * MIB;
+const KUBELET_DEFAULT_BYTES = 100n * MIB;
 
 /**
- * Takes the place of the kubelet's hard memory thresholds. Its other ones hold only where no kubelet acts on them, since two
- * agents on one threshold evict two pods.
+ * The thresholds of `protect`, which replace the kubelet's hard memory thresholds. The kubelet's other thresholds are included
+ * only on a node without a kubelet, since two agents acting on one threshold would evict two pods.
  */
 export function derivedThresholds(
   ofKubelet: readonly Threshold[],
@@ -38,7 +39,7 @@ export function derivedThresholds(
     ofKubelet.filter((one) => one.signal === signal && one.type === 'hard');
   const [ofNode, ofPods] = [hardOf('memory.available'), hardOf('allocatableMemory.available')];
   const kernelBytes = node.kernelBytes && roundedUpTo(node.kernelBytes, KERNEL_STEP_BYTES);
-  // What the kernel holds for pods is charged to kubepods, and so counted in that signal.
+  // No kernel memory is added for this signal: kernel memory used for pods is charged to kubepods, so it is counted already.
   const forPods = basisOf(ofPods, { capacityBytes: node.podsLimitBytes ?? node.capacityBytes }, availability);
   const limitBytes = availability === 'honest' ? node.limitBytes : undefined;
   const forNode = basisOf(
@@ -60,15 +61,17 @@ function basisOf(
   availability: 'kubelet' | 'honest',
 ): ThresholdBasis {
   const amounts = replaced.map(({ value }) => amountIn(value, capacityBytes ?? 0n));
-  // The kubelet counts what lies beyond the limit as available, so it acts that much later, if at all.
+  // The kubelet counts the host's memory beyond the node's limit as available, so it evicts that much later, if at all.
   const beyondBytes =
     capacityBytes === undefined || limitBytes === undefined ? 0n : capacityBytes - limitBytes;
   const kubeletBytes = greatest(0n, ...amounts.map((bytes) => bytes - beyondBytes));
-  // The honest number has the kernel's memory taken off already: a large kernel is no reason to evict from a node at rest.
-  const hiddenBytes = availability === 'honest' ? least(kernelBytes ?? 0n, LOW_BYTES) : (kernelBytes ?? 0n);
+  // The kernel's view of available memory already excludes kernel memory. Cap the allowance for it there, so that a large kernel
+  // does not cause evictions on an idle node.
+  const hiddenBytes =
+    availability === 'honest' ? least(kernelBytes ?? 0n, KUBELET_DEFAULT_BYTES) : (kernelBytes ?? 0n);
   const marginBytes = marginOf(limitBytes ?? capacityBytes);
-  // Where the kubelet has no threshold, as on k3s, its default is the floor. That of a small node stays within the margin.
-  const floorBytes = replaced.length > 0 ? kubeletBytes : least(LOW_BYTES, marginBytes / 2n);
+  // If the kubelet has no threshold, as on k3s, use its default as the floor, but at most half the margin on a small node.
+  const floorBytes = replaced.length > 0 ? kubeletBytes : least(KUBELET_DEFAULT_BYTES, marginBytes / 2n);
   return {
     capacityBytes,
     ...defined({ limitBytes }),
@@ -88,7 +91,7 @@ function marginOf(capacityBytes: bigint | undefined): bigint {
 function threshold(signal: Signal, replaced: readonly Threshold[], basis: ThresholdBasis): Threshold {
   const { kubeletBytes, kernelBytes = 0n, marginBytes } = basis;
   return {
-    // Without the value, so that its state outlasts a change of the node.
+    // The id omits the value, so that the threshold keeps its state when a change of the node changes the value.
     id: `${signal} hard derived`,
     signal,
     type: 'hard',
@@ -101,10 +104,10 @@ function threshold(signal: Signal, replaced: readonly Threshold[], basis: Thresh
 }
 
 /**
- * Stated thresholds as they hold for honest availability under a container's limit: a percentage is of that limit. One of the
- * host's memory could exceed it, and be met for ever.
+ * Converts configured percentages of memory.available to shares of the limit, for `availability: honest` on a node that is a
+ * container. A share of the host's memory could exceed that limit, and so be met forever.
  */
-export function underLimit(
+export function thresholdsUnderLimit(
   thresholds: readonly Threshold[],
   limitBytes: bigint | undefined,
 ): readonly Threshold[] {
@@ -117,8 +120,11 @@ export function underLimit(
   );
 }
 
-/** The threshold that counts for a node at rest: a derived one without its margin, any other as it is. */
-export function atRest(threshold: Threshold): Threshold {
+/**
+ * The threshold that applies while the node is idle: a derived one is lowered to its floor, without the margin. Others are
+ * unchanged.
+ */
+export function idleThreshold(threshold: Threshold): Threshold {
   const { basis } = threshold;
   return basis === undefined ? threshold : { ...threshold, value: { quantity: basis.restingBytes } };
 }

@@ -26,7 +26,7 @@ interface Context {
   readonly maps: ThresholdMaps;
   readonly paths: ThresholdPaths;
   readonly gracePeriods: ReadonlyMap<Signal, number>;
-  /** Signals with an invalid grace period, so that it is not also reported as missing. */
+  /** Signals whose grace period is invalid, so that the grace period is not also reported as missing. */
   readonly invalidGracePeriods: ReadonlySet<string>;
   readonly reclaims: ReadonlyMap<Signal, Amount>;
   readonly errors: ConfigProblem[];
@@ -125,11 +125,11 @@ function readKind(kind: 'hard' | 'soft', context: Context): readonly Threshold[]
   const thresholds: Threshold[] = [];
   for (const [key, text] of entriesOf(context.maps[kind])) {
     const path = [...context.paths[kind], key];
-    const stated = isSignal(key) ? readAmount(text) : unsupported(key);
-    if (!stated.ok) {
-      context.errors.push({ path, message: stated.message });
-    } else if (isSignal(key) && stated.value.amount !== null) {
-      const { amount, warning } = stated.value;
+    const parsedValue = isSignal(key) ? readAmount(text) : unsupported(key);
+    if (!parsedValue.ok) {
+      context.errors.push({ path, message: parsedValue.message });
+    } else if (isSignal(key) && parsedValue.value.amount !== null) {
+      const { amount, warning } = parsedValue.value;
       const threshold = makeThreshold({ kind, signal: key, text, amount, path }, context);
       thresholds.push(...(threshold === undefined ? [] : [threshold]));
       context.warnings.push(...(warning === undefined ? [] : [{ path, message: warning }]));
@@ -195,7 +195,7 @@ function warnAboutUnusedEntries(context: Context): void {
 }
 
 /** A parsed threshold value with an optional warning. `amount` is null if the threshold is disabled. */
-export interface StatedAmount {
+export interface ParsedThresholdValue {
   readonly amount: Amount | null;
   readonly warning?: string;
 }
@@ -204,7 +204,7 @@ export interface StatedAmount {
  * Parses a threshold value (eviction: parseThresholdStatement). Exactly "0%" and "100%" turn it off; other spellings of
  * the two numbers do not, and are never or always met. An amount must be above 0.
  */
-export function readAmount(text: string): Parsed<StatedAmount> {
+export function readAmount(text: string): Parsed<ParsedThresholdValue> {
   if (text === '0%' || text === '100%') return parsed({ amount: null });
   if (text.endsWith('%')) return readShare(text);
   const quantity = parseQuantity(text);
@@ -214,7 +214,7 @@ export function readAmount(text: string): Parsed<StatedAmount> {
     : refused(`a threshold must be above 0, and ${text} is not; to turn it off write "0%"`);
 }
 
-function readShare(text: string): Parsed<StatedAmount> {
+function readShare(text: string): Parsed<ParsedThresholdValue> {
   const share = parsePercent(text);
   if (!share.ok) return share;
   if (share.value < 0 || share.value > 1) {
@@ -259,8 +259,8 @@ function withPercentage(share: Parsed<number>): Parsed<Amount> {
 }
 
 /**
- * The copies on allocatableMemory.available of every hard memory.available threshold, which the kubelet adds where it
- * enforces allocatable on pods (eviction: addAllocatableThresholds). A soft one with a grace of 0s is hard by then.
+ * Copies every hard memory.available threshold to allocatableMemory.available, as the kubelet does if it enforces allocatable on
+ * pods (eviction: addAllocatableThresholds). This includes soft thresholds with a grace period of 0s, which were read as hard.
  */
 export function allocatableCopies(thresholds: readonly Threshold[]): readonly Threshold[] {
   return thresholds

@@ -1,6 +1,6 @@
 /**
- * What the changelog and the documentation of 1.38 say of its gates. It is not all that changed, so any other gate's entry is
- * in doubt there. Generating the tables for 1.38 makes this file needless.
+ * The gate changes that the changelog and documentation of 1.38 announce. The list is incomplete, so the entry of any other gate
+ * is uncertain for 1.38. This file can be deleted once the tables have been generated for 1.38.
  */
 export const ANNOUNCED_STAGES: Readonly<Record<string, string>> = {
   AggregatedDiscoveryRemoveBetaType: 'removed',
@@ -55,7 +55,7 @@ export const EXPECTED_GATES: readonly string[] = [
   'WatchFromStorageWithoutPrevKV',
 ];
 
-/** Gates that it has lost. The release may still differ, so they only get a warning. */
+/** Gates that were removed from the source during the 1.38 cycle. The release may still differ, so setting one is only a warning. */
 export const EXPECTED_REMOVALS: readonly string[] = [
   'AllowOverwriteTerminationGracePeriodSeconds',
   'DisableAllocatorDualWrite',

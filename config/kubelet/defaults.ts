@@ -77,7 +77,7 @@ export function withDefaults(configuration: PlainRecord, isOn: (gate: string) =>
   return record;
 }
 
-/** The kubelet adds these only while it loads the main file, so without one there are no default thresholds. */
+/** Adds the default hard thresholds. The kubelet does so only while loading the main file, so without that file there are none. */
 export function withDefaultThresholds(main: PlainRecord): PlainRecord {
   const hard = main['evictionHard'] ?? DEFAULT_EVICTION_HARD;
   const merges = isRecord(hard) && main['mergeDefaultEvictionSettings'] === true;

@@ -14,10 +14,13 @@ export interface Derived extends ConfigProblems {
   readonly settings: KubeletSettings;
 }
 
-/** The settings of a merged configuration, with the problems that no release accepts. `stated` are its layers before defaults. */
+/**
+ * The settings of a merged configuration, with the problems that every release rejects. `explicit` has its layers before
+ * defaulting.
+ */
 export function deriveSettings(
   configuration: PlainRecord,
-  stated: readonly PlainRecord[],
+  explicit: readonly PlainRecord[],
   minor: number,
 ): Derived {
   const eviction = readEviction(configuration);
@@ -38,11 +41,9 @@ export function deriveSettings(
       memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
       ...reservationAndSwap(configuration, minor),
       ...gateSettings(configuration, minor),
-      ...(configuration['localStorageCapacityIsolation'] === false
-        ? { storageIsolationStatedFalse: true }
-        : {}),
+      ...(configuration['localStorageCapacityIsolation'] === false ? { isStorageIsolationOff: true } : {}),
       cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
-      cgroupDriverStated: stated.some((record) => textAt(record, 'cgroupDriver') !== ''),
+      isCgroupDriverExplicit: explicit.some((record) => textAt(record, 'cgroupDriver') !== ''),
       cgroupRoot: text('cgroupRoot') || '/',
       ...(configuration['cgroupsPerQOS'] === false && { hasNoPodCgroups: true }),
       kubeReserved: kubeReserved.amounts,
@@ -69,14 +70,14 @@ function reservationAndSwap(
   configuration: PlainRecord,
   minor: number,
 ): Pick<KubeletSettings, 'memoryReservationPolicy' | 'unmodelled' | 'podsMaySwap'> {
-  const stated = textAt(configuration, 'memoryReservationPolicy');
-  // A kubelet without the field drops it; TieredReservation is then still what nodeqos is asked for.
+  const explicit = textAt(configuration, 'memoryReservationPolicy');
+  // A kubelet too old for this field ignores it. TieredReservation is kept anyway, as a request to nodeqos.
   const isDropped =
-    addedAfter('memoryReservationPolicy', minor) !== undefined && stated !== 'TieredReservation';
-  const policy = isDropped ? 'None' : RESERVATION_POLICIES.find((known) => known === stated);
+    addedAfter('memoryReservationPolicy', minor) !== undefined && explicit !== 'TieredReservation';
+  const policy = isDropped ? 'None' : RESERVATION_POLICIES.find((known) => known === explicit);
   const swap = textAt(configuration, 'memorySwap.swapBehavior');
   const unmodelled: UnmodelledFiles[] = [];
-  if (policy === undefined && stated !== '') unmodelled.push('protection');
+  if (policy === undefined && explicit !== '') unmodelled.push('protection');
   if (!['', 'NoSwap', 'LimitedSwap'].includes(swap)) unmodelled.push('swap');
   return {
     memoryReservationPolicy: policy ?? 'None',
@@ -95,8 +96,8 @@ function reservedMemory(configuration: PlainRecord): Pick<KubeletSettings, 'rese
 
 /** Periods beyond 2^53 seconds lose precision, which is harmless. */
 function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutdownGraceByPriority'> {
-  const stated = asList(configuration['shutdownGracePeriodByPodPriority']) ?? [];
-  const ranges = stated.map(asRecord).map((range) => ({
+  const explicit = asList(configuration['shutdownGracePeriodByPodPriority']) ?? [];
+  const ranges = explicit.map(asRecord).map((range) => ({
     priority: Number(asInteger(valueAt(range, 'priority')) ?? 0n),
     seconds: Number(asInteger(valueAt(range, 'shutdownGracePeriodSeconds')) ?? 0n),
   }));
@@ -108,15 +109,15 @@ function gateSettings(
   minor: number,
 ): Pick<
   KubeletSettings,
-  'memoryQosGate' | 'memoryQosGateStatedFalse' | 'memoryQosGateStatedTrue' | 'hugepageGateStatedFalse'
+  'memoryQosGate' | 'isMemoryQosExplicitlyOff' | 'isMemoryQosExplicitlyOn' | 'isHugepageGateExplicitlyOff'
 > {
   const memoryQos = configuredGate(configuration, 'MemoryQoS', minor);
   return {
     memoryQosGate: memoryQos ?? true,
-    memoryQosGateStatedFalse: memoryQos === false,
-    ...(memoryQos === true ? { memoryQosGateStatedTrue: true } : {}),
+    isMemoryQosExplicitlyOff: memoryQos === false,
+    ...(memoryQos === true ? { isMemoryQosExplicitlyOn: true } : {}),
     ...(configuredGate(configuration, 'HugepageAwareEviction', minor) === false
-      ? { hugepageGateStatedFalse: true }
+      ? { isHugepageGateExplicitlyOff: true }
       : {}),
   };
 }

@@ -7,9 +7,9 @@ export type FieldType =
   | { readonly kind: 'duration'; readonly nullable: boolean; readonly numbers: boolean }
   | { readonly kind: 'list'; readonly item: FieldType }
   | { readonly kind: 'map'; readonly item: FieldType }
-  | { readonly kind: 'struct'; readonly fields: Fields };
+  | { readonly kind: 'struct'; readonly fields: KubeletFieldTypes };
 
-export type Fields = Readonly<Record<string, FieldType>>;
+export type KubeletFieldTypes = Readonly<Record<string, FieldType>>;
 
 const STRING: FieldType = { kind: 'string' };
 const BOOLEAN: FieldType = { kind: 'boolean' };
@@ -29,7 +29,7 @@ const DURATION_OR_NANOSECONDS: FieldType = { kind: 'duration', nullable: true, n
 const STRINGS: FieldType = listOf(STRING);
 const STRING_MAP: FieldType = mapOf(STRING);
 
-/** A list of such items. */
+/** A list whose items have the given type. */
 function listOf(item: FieldType): FieldType {
   return { kind: 'list', item };
 }
@@ -40,13 +40,13 @@ function mapOf(item: FieldType): FieldType {
 }
 
 /** A map of known keys. */
-export function struct(fields: Fields): FieldType {
+export function struct(fields: KubeletFieldTypes): FieldType {
   return { kind: 'struct', fields };
 }
 
 /** The field that a key names if letter case is ignored, as it is in drop-ins. */
 export function fieldInAnyCase(
-  fields: Fields,
+  fields: KubeletFieldTypes,
   key: string,
 ): { readonly name: string; readonly type: FieldType } | undefined {
   const lower = key.toLowerCase();
@@ -76,7 +76,7 @@ const LOGGING = struct({
 });
 
 /** Every field of KubeletConfiguration v1beta1 up to Kubernetes 1.37, in the order of its types file, and those known of 1.38. */
-export const KUBELET_FIELDS: Fields = {
+export const KUBELET_FIELDS: KubeletFieldTypes = {
   kind: STRING,
   apiVersion: STRING,
   enableServer: BOOLEAN,

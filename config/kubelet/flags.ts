@@ -2,7 +2,7 @@ import type { PlainRecord, PlainValue } from '../text/plain-value.ts';
 import { type FieldType, fieldInAnyCase, KUBELET_FIELDS } from './fields.ts';
 import { parseBoolean } from './values.ts';
 
-/** Flags that are not their field's name with dashes. */
+/** Flags whose name is not simply the field's name with dashes. */
 const RENAMED = new Map([
   ['event-qps', 'eventRecordQPS'],
   ['image-gc-high-threshold', 'imageGCHighThresholdPercent'],
@@ -89,7 +89,7 @@ const SPECIAL_SYNTAX = new Map<string, (texts: readonly string[]) => PlainValue>
   ],
 ]);
 
-/** A text that does not fit the type stays a text, which the type check then reports. */
+/** Converts a flag's values to its field's type. A value that does not fit stays a string, which the type check then reports. */
 function flagValue(texts: readonly string[], type: FieldType): PlainValue {
   const last = texts.at(-1) ?? '';
   switch (type.kind) {

@@ -33,7 +33,7 @@ function withAnnounced(table: Table, announced: Readonly<Record<string, string>>
   return { ...table, ...Object.fromEntries(changed) };
 }
 
-/** The first release for which the tables cannot vouch for a gate's default. */
+/** The first release for which the tables cannot confirm a gate's default. */
 export function gateUnverifiedFrom(gate: string): number {
   return Object.hasOwn(ANNOUNCED_STAGES, gate) ? NEWEST_MINOR + 1 : NEWEST_MINOR;
 }
@@ -53,7 +53,7 @@ export function gateSpec(gate: string, minor: number): GateSpec | undefined {
 }
 
 /** A feature gate's explicit value; null counts as false, as Go decodes it. */
-export function statedGate(configuration: PlainRecord, gate: string): boolean | undefined {
+export function explicitGate(configuration: PlainRecord, gate: string): boolean | undefined {
   const value = valueAt(asRecord(configuration['featureGates']), gate);
   return value === null ? false : asBoolean(value);
 }
@@ -61,7 +61,9 @@ export function statedGate(configuration: PlainRecord, gate: string): boolean | 
 /** The value that a configuration gives a gate, by name or through AllAlpha or AllBeta. */
 export function configuredGate(configuration: PlainRecord, gate: string, minor: number): boolean | undefined {
   const all = STAGE_SWITCHES[gateSpec(gate, minor)?.stage ?? ''];
-  return statedGate(configuration, gate) ?? (all === undefined ? undefined : statedGate(configuration, all));
+  return (
+    explicitGate(configuration, gate) ?? (all === undefined ? undefined : explicitGate(configuration, all))
+  );
 }
 
 /** Whether a feature is on. One whose gate has been removed keeps its last default. */
@@ -85,21 +87,23 @@ export function unknownGates(configuration: PlainRecord, minor: number): readonl
     });
 }
 
-/** What 1.38 is expected to refuse in the files and flags that are `stated`. It is not released, so these are warnings. */
-export function expectedRefusals(stated: readonly PlainRecord[], minor: number): readonly ConfigProblem[] {
+/**
+ * Settings in the `explicit` files and flags that 1.38 is expected to reject. These are warnings, since 1.38 is not released yet.
+ */
+export function expectedRefusals(explicit: readonly PlainRecord[], minor: number): readonly ConfigProblem[] {
   if (minor < NEWEST_MINOR) return [];
   const expected = `kubelet 1.${NEWEST_MINOR} is expected not to start with`;
   const removed = EXPECTED_REMOVALS.filter((gate) =>
-    stated.some((one) => statedGate(one, gate) !== undefined),
+    explicit.some((one) => explicitGate(one, gate) !== undefined),
   );
-  const hasFallback = stated.some((one) => statedGate(one, 'LegacyCgroupDriverFallback') === true);
+  const hasFallback = explicit.some((one) => explicitGate(one, 'LegacyCgroupDriverFallback') === true);
   return [
     ...removed.map((gate) => ({
       path: ['featureGates', gate],
       message: `${expected} this feature gate, which is being removed; remove it`,
     })),
     ...problemIf(
-      !hasFallback && stated.some((one) => textAt(one, 'cgroupDriver') !== ''),
+      !hasFallback && explicit.some((one) => textAt(one, 'cgroupDriver') !== ''),
       'cgroupDriver',
       `${expected} this field, and to take the driver from the container runtime; remove it, or turn on the feature gate LegacyCgroupDriverFallback`,
     ),
@@ -120,16 +124,16 @@ function unknownGateRemedy(gate: string, minor: number): string {
   return meant === undefined ? 'remove it' : `names are case sensitive: write ${meant}`;
 }
 
-/** Gates that are set against their lock, or that are on without one that they depend on. */
+/** Finds locked gates that are set to the other value, or else gates that are on while a gate that they depend on is off. */
 export function gateConflicts(configuration: PlainRecord, minor: number): readonly ConfigProblem[] {
-  const stated = entriesAt(configuration, 'featureGates');
-  const locked = stated.flatMap(([gate]) => {
+  const explicit = entriesAt(configuration, 'featureGates');
+  const locked = explicit.flatMap(([gate]) => {
     const spec = gateSpec(gate, minor);
     if (spec?.isLocked !== true) return [];
     const message = `is locked to ${String(spec.isOn)} in kubelet 1.${minor}; remove it`;
-    return problemIf(statedGate(configuration, gate) === !spec.isOn, ['featureGates', gate], message);
+    return problemIf(explicitGate(configuration, gate) === !spec.isOn, ['featureGates', gate], message);
   });
-  return locked.length > 0 || stated.length === 0 ? locked : unmetDependencies(configuration, minor);
+  return locked.length > 0 || explicit.length === 0 ? locked : unmetDependencies(configuration, minor);
 }
 
 function unmetDependencies(configuration: PlainRecord, minor: number): readonly ConfigProblem[] {
@@ -140,7 +144,7 @@ function unmetDependencies(configuration: PlainRecord, minor: number): readonly 
       (entryAt(DEPENDENCIES, gate, minor)?.match(/\w+/g) ?? [])
         .filter((needed) => !isOn(needed))
         .map((needed) => ({
-          path: ['featureGates', statedGate(configuration, needed) === undefined ? gate : needed],
+          path: ['featureGates', explicitGate(configuration, needed) === undefined ? gate : needed],
           message: `${gate} is on and depends on ${needed} in kubelet 1.${minor}; set both to true or both to false`,
           unverifiedFromMinor: Math.min(gateUnverifiedFrom(gate), gateUnverifiedFrom(needed)),
         })),

@@ -1,10 +1,10 @@
-// A kubelet may be newer than the tables, and accept what they refuse. That must not take the agent off a node.
+// A kubelet may be newer than nodeqos' tables, and accept settings that they reject. That must not keep the agent from running.
 import type { ConfigProblem, Diagnostic, TextFile } from '../diagnostic.ts';
 import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
 import { DEFAULT_MINOR, type KubeletVersion, NEWEST_MINOR } from './version.ts';
 
-export interface Reader {
+export interface KubeletReadContext {
   readonly version: KubeletVersion | undefined;
   /** The caller uses the settings, rather than validating them as `check` does. */
   readonly isLenient: boolean;
@@ -12,13 +12,13 @@ export interface Reader {
   readonly hasKubelet: boolean;
 }
 
-/** Whether every problem of a value may be a change in a release that is not modelled. */
-export function isNewerThanTables({ version, isLenient, hasKubelet }: Reader): boolean {
+/** Whether the kubelet may be newer than the tables, so that any invalid value could be valid in its release. */
+export function isNewerThanTables({ version, isLenient, hasKubelet }: KubeletReadContext): boolean {
   return isLenient && (version === undefined ? hasKubelet : version.minor > NEWEST_MINOR);
 }
 
-/** Whether a problem is only a warning, since the kubelet may know better. */
-export function isOnlyWarning({ unverifiedFromMinor }: ConfigProblem, reader: Reader): boolean {
+/** Whether a problem is only a warning, because the tables cannot confirm it for this kubelet's release. */
+export function isOnlyWarning({ unverifiedFromMinor }: ConfigProblem, reader: KubeletReadContext): boolean {
   if (isNewerThanTables(reader)) return true;
   if (unverifiedFromMinor === undefined) return false;
   const { version, isLenient } = reader;
@@ -26,13 +26,16 @@ export function isOnlyWarning({ unverifiedFromMinor }: ConfigProblem, reader: Re
   return isLenient ? version.minor > DEFAULT_MINOR : version.minor >= unverifiedFromMinor;
 }
 
-/** An error as a warning. */
-export function asWarning<T extends ConfigProblem | Diagnostic>(problem: T, { version }: Reader): T {
+/** Rewords an error as a warning, by adding that the kubelet may accept the value. */
+export function asWarning<T extends ConfigProblem | Diagnostic>(
+  problem: T,
+  { version }: KubeletReadContext,
+): T {
   const kubelet = version === undefined ? 'a newer kubelet' : `kubelet 1.${version.minor}`;
   return { ...problem, message: `${problem.message} (${kubelet} may accept it, so nodeqos continues)` };
 }
 
-/** A file of another API version, to be read like the known one. The same object if it has that one. */
+/** Rewrites a file's apiVersion to v1beta1, so that it can be read. Returns the same object if nothing changes. */
 export function asKnownApiVersion(input: TextFile): TextFile {
   const text = input.text.replace(/(?<=apiVersion"?: *["']?kubelet\.config\.k8s\.io\/)v\w+/g, 'v1beta1');
   return text === input.text ? input : { ...input, text };

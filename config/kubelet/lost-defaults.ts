@@ -1,4 +1,5 @@
-// One key in evictionHard turns off all default thresholds that it does not name: the mistake that operators make most.
+// Warns that setting evictionHard turns off every default threshold that it does not list. This is operators' most common
+// mistake.
 
 import type { ConfigProblem } from '../diagnostic.ts';
 import { isRecord, type PlainValue } from '../text/plain-value.ts';

@@ -4,12 +4,14 @@ import { isGateOn } from './gates.ts';
 import type { KubeletSettings } from './settings.ts';
 import { DEFAULT_MINOR, rulesMinor } from './version.ts';
 
-type GateSettings = Pick<KubeletSettings, 'version' | 'memoryQosGateStatedTrue' | 'memoryQosGateStatedFalse'>;
+type GateSettings = Pick<KubeletSettings, 'version' | 'isMemoryQosExplicitlyOn' | 'isMemoryQosExplicitlyOff'>;
 
-/** The kubelet's MemoryQoS gate: as stated, or else by its release's default. An unknown release counts as 1.37. */
+/**
+ * Whether the kubelet's MemoryQoS gate is on: as configured, or else by its release's default. An unknown release counts as 1.37.
+ */
 function isMemoryQosOn(kubelet: GateSettings): boolean {
-  if (kubelet.memoryQosGateStatedFalse) return false;
-  return kubelet.memoryQosGateStatedTrue ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
+  if (kubelet.isMemoryQosExplicitlyOff) return false;
+  return kubelet.isMemoryQosExplicitlyOn ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
 }
 
 /**
@@ -22,11 +24,14 @@ export function writesMemoryQos(kubelet: KubeletSettings): boolean {
 }
 
 /** Whether the kubelet may be older than 1.37. */
-export function mayBeOlder({ version, memoryQosGateStatedTrue }: GateSettings): boolean {
-  return version === undefined ? memoryQosGateStatedTrue === true : version.minor < DEFAULT_MINOR;
+export function mayBeOlder({
+  version,
+  isMemoryQosExplicitlyOn: isMemoryQosExplicitlyOn,
+}: GateSettings): boolean {
+  return version === undefined ? isMemoryQosExplicitlyOn === true : version.minor < DEFAULT_MINOR;
 }
 
-/** The fields of its configuration that make a kubelet of 1.37 write. */
+/** The fields in this configuration that make a 1.37 kubelet write Memory QoS values. */
 export function memoryQosFields(kubelet: KubeletSettings): readonly (keyof KubeletSettings)[] {
   return [
     ...(kubelet.memoryThrottlingFactor === null ? [] : ['memoryThrottlingFactor' as const]),

@@ -12,7 +12,7 @@ import { type FieldType, fieldInAnyCase, KUBELET_FIELDS, struct } from './fields
 import { isGateOn } from './gates.ts';
 import { textAt } from './values.ts';
 
-/** What a kubelet is started with. */
+/** The layers of configuration that a kubelet is started with. */
 export interface Layers {
   /** undefined without `--config`. */
   readonly main: PlainRecord | undefined;
@@ -42,7 +42,10 @@ function gatesOf(lower: PlainRecord, upper: PlainRecord): PlainRecord {
   return { featureGates: { ...asRecord(lower['featureGates']), ...asRecord(upper['featureGates']) } };
 }
 
-/** A relative path in the main file, but not in a drop-in, is joined to that file's directory. The rules need only its form. */
+/**
+ * The kubelet resolves a relative podLogsDir in the main file, but not in a drop-in, against that file's directory. The rules
+ * only check the path's form, so any absolute path will do here.
+ */
 function withResolvedLogDirectory(main: PlainRecord): PlainRecord {
   const path = textAt(main, 'podLogsDir');
   if (path === '' || path.startsWith('/')) return main;
@@ -62,7 +65,7 @@ function applyDropIns(base: PlainRecord, dropIns: readonly PlainRecord[], minor:
       Object.hasOwn(KUBELET_FIELDS, key) && value !== null && !(isList(value) && value.length === 0),
   );
   const patched = dropIns.reduce<PlainRecord>(mergePatch, Object.fromEntries(kept));
-  // The former default matters here only because it outranks a factor whose key has the wrong case.
+  // Add the pre-1.37 default factor only if some key sets the factor: the default wins over a key in the wrong letter case.
   const hasFactor = Object.keys(patched).some((key) => key.toLowerCase() === 'memorythrottlingfactor');
   const former: PlainRecord =
     minor < 37 && hasFactor ? { memoryThrottlingFactor: FORMER_THROTTLING_FACTOR } : {};

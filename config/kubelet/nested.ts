@@ -59,7 +59,7 @@ function isSettings(value: PlainValue, path: KeyPath): boolean {
   );
 }
 
-/** Whether the top level repeats a map, as it does with a YAML merge key. */
+/** Whether a nested map's settings also appear at the top level, as they do after a YAML merge key. */
 function isMergedInto(top: PlainRecord, value: PlainValue): boolean {
   const settings = Object.entries(isRecord(value) ? value : {}).filter(
     ([key]) => key !== 'apiVersion' && key !== 'kind',
@@ -70,7 +70,7 @@ function isMergedInto(top: PlainRecord, value: PlainValue): boolean {
   );
 }
 
-/** OpenShift has a kind of the same name. */
+/** Whether this is Talos' KubeletConfig. The apiVersion tells it from OpenShift's kind of the same name. */
 export function isTalosDocument({ kind, apiVersion }: PlainRecord): boolean {
   return kind === 'KubeletConfig' && apiVersion === 'v1alpha1';
 }

@@ -5,7 +5,7 @@ export interface PlatformPaths {
   readonly dropInDir?: string;
 }
 
-/** By the chart's value `platform`. */
+/** The paths for each value of `platform` in the Helm chart. */
 export const PLATFORMS = {
   kubeadm: { file: '/var/lib/kubelet/config.yaml' },
   eks: { file: '/etc/kubernetes/kubelet/config.json', dropInDir: '/etc/kubernetes/kubelet/config.json.d' },

@@ -11,7 +11,7 @@ const DROP_INS = '/etc/kubelet.conf.d';
 /** What k3s or RKE2 has published on its Node. */
 export interface RancherNode {
   readonly distribution: RancherDistribution;
-  /** undefined if none is stated. */
+  /** undefined if no data directory is configured. */
   readonly dataDir: string | undefined;
   /** The flags that the kubelet gets from `kubelet-arg`, each as `--name=value`. */
   readonly kubeletArguments: readonly string[];
@@ -27,7 +27,7 @@ export function agentDirectory({ distribution, dataDir }: Omit<RancherNode, 'kub
   return `/${[...segments.filter((one) => one !== '' && one !== '.'), 'agent'].join('/')}`;
 }
 
-/** A `config` or `config-dir` in `kubelet-arg` is copied into this directory. */
+/** The kubelet's drop-in directory. k3s and RKE2 also copy any `config` or `config-dir` from `kubelet-arg` into it. */
 export function dropInDirectory(node: Omit<RancherNode, 'kubeletArguments'>): string {
   return `${agentDirectory(node)}${DROP_INS}`;
 }
@@ -39,7 +39,7 @@ export function embeddedRuntimeRoot(dropInDir: string | undefined): string | und
     : undefined;
 }
 
-/** The flags as `kubelet-arg` states them. */
+/** Parses the kubelet flags in `kubelet-arg`. */
 export function rancherFlags(node: RancherNode): KubeletFlags {
   const source = `the Node's annotation ${argumentsAnnotation(node.distribution)}`;
   return parseKubeletFlags(source, node.kubeletArguments);
@@ -67,7 +67,10 @@ export function dataDirOption(words: readonly string[]): string | undefined {
   return optionValues(words, ['data-dir', 'd']).at(-1);
 }
 
-/** Older releases set this variable themselves, to the directory of their unpacked binaries. */
+/**
+ * The data directory from K3S_DATA_DIR or RKE2_DATA_DIR. Older releases set that variable themselves, to the subdirectory with
+ * their unpacked binaries, so that suffix is removed.
+ */
 function dataDirVariable(value: PlainValue | undefined): string | undefined {
   return asString(value)?.replace(/\/data\/[0-9a-f]{64}$/, '');
 }
@@ -76,7 +79,7 @@ function jsonOf(annotation: PlainValue | undefined): PlainValue | undefined {
   try {
     return JSON.parse(asString(annotation) ?? 'null') as PlainValue;
   } catch {
-    // The Node's allocatable memory still shows whether a setting is missing.
+    // Ignore an invalid annotation. If a setting is missed this way, the Node's allocatable memory still reveals it.
     return undefined;
   }
 }

@@ -12,24 +12,31 @@ import {
   asWarning,
   isNewerThanTables,
   isOnlyWarning,
-  type Reader,
+  type KubeletReadContext,
   withoutPaths,
 } from './later-releases.ts';
 import { lostDefaults } from './lost-defaults.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import type { KubeletSettings } from './settings.ts';
-import { checkShape } from './shape.ts';
 import { type CheckedFile, checkFile } from './sources.ts';
+import { checkTypes } from './type-check.ts';
 import { startupProblems } from './validate.ts';
 import { fieldAt } from './values.ts';
 import { type KubeletVersion, rulesMinor } from './version.ts';
 import { asProblemsOfPatch } from './wrappers.ts';
 
+/** Tells the user where some of the kubelet's settings come from. */
+export interface KubeletNote {
+  readonly message: string;
+  /** Set if the note says that the main file is a wrapper, such as a response of /configz. */
+  readonly isAboutWrapper?: true;
+}
+
 export interface KubeletReading {
   readonly errors: readonly Diagnostic[];
   readonly warnings: readonly Diagnostic[];
-  /** What was taken from a wrapper or from flags. */
-  readonly notes?: readonly string[];
+  /** Notes for the user on which settings came from a wrapper document or from flags. */
+  readonly notes?: readonly KubeletNote[];
   /** Present if and only if there are no errors. */
   readonly settings?: KubeletSettings;
 }
@@ -40,9 +47,9 @@ export interface KubeletReadOptions {
   readonly flags?: KubeletFlags;
   /** There is a drop-in directory, though it may be empty. */
   readonly hasDropInDirectory?: boolean;
-  /** For commands that use the settings rather than judge them: see `startupFaults`. */
+  /** Set by commands that use the settings rather than validate them: see `startupProblems`. */
   readonly isLenient?: boolean;
-  /** The node has a kubelet, though it may be down, or its `flags` and `version` out of sight. */
+  /** The node has a kubelet, even if it is down or its `flags` and `version` cannot be read. */
   readonly hasKubelet?: boolean;
   /** The files come from a capture. */
   readonly isRedacted?: boolean;
@@ -71,13 +78,16 @@ export function readKubeletConfiguration(
 
   const layers = layersOf(mainFile, dropInFiles, options);
   const isConfigz = mainFile.wrapper?.kind === 'running';
-  // Files may have been edited since the kubelet started, so `check` does not take its word for them.
+  // For `check`, a running kubelet does not prove the files valid, since they may have been edited after it started.
   const isRunning = isLenient && (flags !== undefined || isConfigz);
-  const reader: Reader = { version, isLenient, hasKubelet: hasKubelet || isRunning };
+  const reader: KubeletReadContext = { version, isLenient, hasKubelet: hasKubelet || isRunning };
   const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
   const warnings = [...lostDefaults(layers, minor, isConfigz), ...whole.warnings];
-  const derived = { ...whole, ...judged({ ...whole, warnings }, mainFile) };
-  const startup = judged(startupProblems(layers, { version, isLenient, isRunning, isRedacted }), mainFile);
+  const derived = { ...whole, ...adjustedForPatch({ ...whole, warnings }, mainFile) };
+  const startup = adjustedForPatch(
+    startupProblems(layers, { version, isLenient, isRunning, isRedacted }),
+    mainFile,
+  );
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
   const diagnostics = (
@@ -86,17 +96,17 @@ export function readKubeletConfiguration(
   ): readonly Diagnostic[] =>
     sortDiagnostics([...own, ...problems.map((problem) => locate(problem, sources, flags))], order);
   const typeErrors = files.flatMap((file) => file.errors);
-  // A value of the wrong type breaks its rule too, which need not be said again.
+  // Drop the rule violations that merely follow from a type error, which is reported already.
   const broken = startup.errors.filter(
     ({ path }) => !typeErrors.some((error) => isWithin(formatPath(path), error.path)),
   );
   const problems = [
-    ...checkShape(layers.flags, KUBELET_FIELDS, 'exact').errors,
+    ...checkTypes(layers.flags, KUBELET_FIELDS, 'exact').errors,
     ...derived.errors,
     ...broken,
   ];
   const downgraded = problems.filter((problem) => isOnlyWarning(problem, reader));
-  // No release starts with a file that cannot be parsed.
+  // A newer kubelet may accept other types, but a file that cannot be parsed stays an error: no release starts with it.
   const downgradedTypes = isNewerThanTables(reader)
     ? files.flatMap((file) => (file.source ? file.errors : []))
     : [];
@@ -119,7 +129,7 @@ export function readKubeletConfiguration(
       ],
       [...derived.warnings, ...startup.warnings, ...downgraded.map((problem) => asWarning(problem, reader))],
     ),
-    notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
+    notes: [...wrapperNotes(mainFile), ...flagNotes(flags).map((message) => ({ message }))],
     ...(errors.length === 0 ? { settings } : {}),
   };
 }
@@ -139,31 +149,31 @@ export function kubeletDiagnostic(
   return diagnostic.file === '' ? { ...diagnostic, file: "the kubelet's defaults" } : diagnostic;
 }
 
-function judged(problems: ConfigProblems, { source, wrapper }: CheckedFile): ConfigProblems {
+function adjustedForPatch(problems: ConfigProblems, { source, wrapper }: CheckedFile): ConfigProblems {
   return source && wrapper?.kind === 'patch' ? asProblemsOfPatch(problems, source.record, wrapper) : problems;
 }
 
 function checkInAnyApiVersion(file: TextFile, role: 'main' | 'drop-in', minor: number): CheckedFile {
-  const stated = checkFile(file, role, minor);
+  const explicit = checkFile(file, role, minor);
   const known = asKnownApiVersion(file);
-  if (stated.source !== undefined || known === file) return stated;
+  if (explicit.source !== undefined || known === file) return explicit;
   const checked = checkFile(known, role, minor);
   const message = 'is not known to nodeqos, so the file is read as kubelet.config.k8s.io/v1beta1';
   return { ...checked, warnings: [{ file: file.file, path: 'apiVersion', message }, ...checked.warnings] };
 }
 
-/** The problems of the whole configuration, and the settings without the values that are in doubt. */
-function derivedFor(reader: Reader, layers: Layers, stated: readonly PlainRecord[]): Derived {
+/** The problems of the whole configuration, and its settings without the invalid values that only cause a warning. */
+function derivedFor(reader: KubeletReadContext, layers: Layers, explicit: readonly PlainRecord[]): Derived {
   const minor = rulesMinor(reader.version);
   const { configuration } = mergeLayers(layers, minor);
-  const derived = deriveSettings(configuration, stated, minor);
-  const paths = [...derived.errors, ...checkShape(configuration, KUBELET_FIELDS, 'exact').errors]
+  const derived = deriveSettings(configuration, explicit, minor);
+  const paths = [...derived.errors, ...checkTypes(configuration, KUBELET_FIELDS, 'exact').errors]
     .filter((problem) => isOnlyWarning(problem, reader))
     .map(({ path }) => path);
   if (paths.length === 0) return derived;
   const { settings } = deriveSettings(
     withDefaults(withoutPaths(configuration, paths), () => false),
-    stated.map((record) => withoutPaths(record, paths)),
+    explicit.map((record) => withoutPaths(record, paths)),
     minor,
   );
   return { ...derived, settings };
@@ -178,7 +188,7 @@ function layersOf(
   dropInFiles: readonly CheckedFile[],
   { flags, hasDropInDirectory, isRedacted }: KubeletReadOptions,
 ): Layers {
-  // Earlier captures lack the swap behaviour, and the word in its place is no unknown one.
+  // Older captures have "redacted" as the swap behaviour. Drop it, so that it is not mistaken for an unknown behaviour.
   const recordOf = ({ record }: Source): PlainRecord =>
     isRedacted === true && fieldAt(record, 'memorySwap.swapBehavior') === 'redacted'
       ? withoutPaths(record, [['memorySwap']])
@@ -203,13 +213,13 @@ function locate(
     : diagnosticIn(sources, problem);
 }
 
-function wrapperNotes({ source, wrapper }: CheckedFile): readonly string[] {
+function wrapperNotes({ source, wrapper }: CheckedFile): readonly KubeletNote[] {
   if (source === undefined || wrapper === undefined) return [];
   const caveat =
     wrapper.kind === 'patch'
       ? "; the platform adds settings of its own, which only the node's /configz shows"
       : '';
-  return [`${source.file}: using ${wrapper.description}${caveat}`];
+  return [{ message: `${source.file}: using ${wrapper.description}${caveat}`, isAboutWrapper: true }];
 }
 
 function flagNotes(flags: KubeletFlags | undefined): readonly string[] {

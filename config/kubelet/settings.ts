@@ -24,30 +24,30 @@ export interface KubeletSettings {
   /** Negative means the pod's own grace period. */
   readonly evictionMaxPodGracePeriodSeconds: number;
   readonly memoryThrottlingFactor: number | null;
-  /** The factor is the 0.9 of a /configz, which shows that default of kubelets before 1.37 like a stated value. */
+  /** The factor is 0.9 and comes from /configz, which cannot tell the default of kubelets before 1.37 from an explicit value. */
   readonly memoryThrottlingFactorMayBeDefault?: true;
   readonly memoryReservationPolicy: MemoryReservationPolicy;
-  /** Absent if there are none. With `protection`, memoryReservationPolicy says None. */
+  /** The files whose rule nodeqos does not model; absent if none. If `protection` is listed, memoryReservationPolicy is None. */
   readonly unmodelled?: readonly UnmodelledFiles[];
-  /** Its swapBehavior is not NoSwap. */
+  /** The kubelet's swapBehavior is set, and is not NoSwap. */
   readonly podsMaySwap?: true;
   /** True unless explicitly disabled. */
   readonly memoryQosGate: boolean;
-  readonly memoryQosGateStatedFalse: boolean;
+  readonly isMemoryQosExplicitlyOff: boolean;
   /** Explicitly enabled, which a kubelet before 1.37 needs. */
-  readonly memoryQosGateStatedTrue?: true;
+  readonly isMemoryQosExplicitlyOn?: true;
   /** HugepageAwareEviction is explicitly disabled: memory.available counts huge pages as available, as before 1.37. */
-  readonly hugepageGateStatedFalse?: true;
+  readonly isHugepageGateExplicitlyOff?: true;
   /** localStorageCapacityIsolation is false: no limit on local storage is enforced. */
-  readonly storageIsolationStatedFalse?: true;
+  readonly isStorageIsolationOff?: true;
   readonly cgroupDriver: CgroupDriver;
-  readonly cgroupDriverStated: boolean;
+  readonly isCgroupDriverExplicit: boolean;
   readonly cgroupRoot: string;
   /** cgroupsPerQOS is false. */
   readonly hasNoPodCgroups?: true;
   readonly kubeReserved: ReadonlyMap<string, Quantity>;
   readonly systemReserved: ReadonlyMap<string, Quantity>;
-  /** The reserved memory is only the sum that the Node implies, because the configuration is out of sight. */
+  /** The configuration could not be read, so the reserved memory is only a total, inferred from the Node object. */
   readonly isReservationImplied?: true;
   /** The memory manager's reservations by NUMA node, if there are any. */
   readonly reservedMemory?: readonly {

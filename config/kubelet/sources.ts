@@ -3,7 +3,7 @@ import { diagnosticIn, mergePatch, type Source } from '../source.ts';
 import type { PlainRecord } from '../text/plain-value.ts';
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { addedAfter, KUBELET_FIELDS, withoutLaterFields } from './fields.ts';
-import { checkShape } from './shape.ts';
+import { checkTypes } from './type-check.ts';
 import { fieldAt } from './values.ts';
 import { openKubeletFile, type Wrapper } from './wrappers.ts';
 
@@ -24,7 +24,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   const isMain = role === 'main';
   // Null in a patch deletes, whatever the type of the field is.
   const typed = isMain ? source.record : mergePatch({}, source.record);
-  const shape = checkShape(withoutLaterFields(typed, minor), KUBELET_FIELDS, isMain ? 'exact' : 'any-case');
+  const types = checkTypes(withoutLaterFields(typed, minor), KUBELET_FIELDS, isMain ? 'exact' : 'any-case');
   const locate = (problem: ConfigProblem): Diagnostic => diagnosticIn([source], problem);
   const duplicates = source.document.duplicates.map(({ path, line, column }) => ({
     file: source.file,
@@ -41,11 +41,11 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   return {
     ...opened,
     source: isMain ? source : locatedInAnyCase(source),
-    errors: [...shape.errors.map(locate), ...(isMain ? [] : duplicates)],
+    errors: [...types.errors.map(locate), ...(isMain ? [] : duplicates)],
     warnings: [
       ...opened.warnings,
       ...[
-        ...shape.unknown.map((problem) => unknownField(problem, minor)),
+        ...types.unknown.map((problem) => unknownField(problem, minor)),
         ...laterFields(typed, minor),
         ...lateSwitch,
       ].map(locate),
@@ -54,7 +54,7 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   };
 }
 
-/** The newest release has fields that the table lacks, so its kubelet may well read one. */
+/** Softens the warning about an unknown field for the newest release, whose kubelet may have fields that the table lacks. */
 function unknownField(problem: ConfigProblem, minor: number): ConfigProblem {
   const message = 'nodeqos does not know this field and ignores it; check its name and indentation';
   return minor >= (problem.unverifiedFromMinor ?? Infinity) ? { ...problem, message } : problem;
@@ -69,7 +69,7 @@ function laterFields(record: PlainRecord, minor: number): readonly ConfigProblem
   });
 }
 
-/** Rules name a field in its proper case, which a drop-in need not use. */
+/** Makes position lookups ignore the case of top-level keys: rules name a field in its proper case, which a drop-in need not use. */
 function locatedInAnyCase(source: Source): Source {
   const { document, record } = source;
   const spelled = (path: KeyPath): KeyPath =>

@@ -14,15 +14,15 @@ interface Circumstances {
   readonly version: KubeletVersion | undefined;
   /** Without a known version, accept what any modelled release accepts. */
   readonly isLenient: boolean;
-  /** A kubelet runs with this configuration, which outweighs the tables: vendors add gates and change defaults. */
+  /** A kubelet is running with this configuration, which overrules the tables: vendors add gates and change defaults. */
   readonly isRunning: boolean;
-  /** From a capture, which keeps only the texts that nodeqos uses. */
+  /** The files come from a capture, which redacts the strings that nodeqos does not use. */
   readonly isRedacted: boolean;
 }
 
 const MINORS = Array.from({ length: NEWEST_MINOR - OLDEST_MINOR + 1 }, (_, index) => OLDEST_MINOR + index);
 
-/** Whether a kubelet would start, apart from the settings that nodeqos itself depends on. */
+/** The problems that would keep a kubelet from starting, except in the settings that nodeqos itself uses, which derive.ts checks. */
 export function startupProblems(layers: Layers, circumstances: Circumstances): ConfigProblems {
   const { version, isLenient, isRunning, isRedacted } = circumstances;
   const minor = rulesMinor(version);
@@ -32,11 +32,14 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  const warnings = [...ofLogs, ...(isLenient || isRedacted ? [] : expectedRefusals(statedIn(layers), minor))];
+  const warnings = [
+    ...ofLogs,
+    ...(isLenient || isRedacted ? [] : expectedRefusals(explicitLayers(layers), minor)),
+  ];
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
-  // What older releases accept says nothing of a later one.
+  // For a kubelet newer than the tables, do not try other releases: what they accept says nothing about it.
   if ((version?.minor ?? minor) > minor) return { errors: broken, warnings: [...warnings, ...unknown] };
 
   const accepting = (broken.length === 0 ? [] : MINORS)
@@ -51,11 +54,14 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
     : { errors: hinted, warnings: [...warnings, ...unknown] };
 }
 
-function statedIn({ main = {}, dropIns = [], flags }: Layers): readonly PlainRecord[] {
+function explicitLayers({ main = {}, dropIns = [], flags }: Layers): readonly PlainRecord[] {
   return [main, ...dropIns, flags];
 }
 
-/** Names the releases that would start. Those that are older than the field start only because they ignore it. */
+/**
+ * Adds the releases that would start to a problem's message. It lists separately those that only start because they predate the
+ * field.
+ */
 function withOtherReleases(problem: ConfigProblem, minors: readonly number[]): ConfigProblem {
   const ignoring = minors.filter((minor) => addedAfter(String(problem.path[0]), minor) !== undefined);
   const accepting = minors.filter((minor) => !ignoring.includes(minor));

@@ -4,12 +4,12 @@ import { asList, asRecord, asString, type PlainValue, valueIn } from '../text/pl
 
 /*
  * Typed access to a configuration by a dotted field name, such as `memorySwap.swapBehavior`. A value of the wrong type
- * reads as absent, since shape.ts reports it.
+ * reads as absent, since type-check.ts reports it.
  */
 
 type Value = PlainValue | undefined;
 
-/** undefined for null too. */
+/** The value of a field; undefined if it is missing or null. */
 export function fieldAt(value: Value, field: string): Value {
   return valueIn(value, field.split('.')) ?? undefined;
 }

@@ -15,7 +15,7 @@ import { entriesAt, fieldAt, listAt, textAt } from './values.ts';
 
 const IDENTITY = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
 
-/** What a configuration was taken from. */
+/** The kind of document that a KubeletConfiguration was embedded in, such as a ConfigMap or a /configz response. */
 export interface Wrapper {
   readonly description: string;
   /** `running`: what a kubelet reports. `patch`: settings that a platform adds to its own. */
@@ -24,7 +24,7 @@ export interface Wrapper {
   readonly evictionHard?: PlainRecord;
   /** The fields that the platform does not allow in a patch. */
   readonly refused?: readonly string[];
-  /** The document's `kind`, where the name of the field is too common to tell by. */
+  /** The `kind` that the document must have, if the field's name is too common to identify the wrapper. */
   readonly inKind?: string;
 }
 
@@ -143,13 +143,16 @@ function refusedFields({ source, wrapper }: Candidate): readonly Diagnostic[] {
 }
 
 function candidatesOfFile(documents: readonly Source[], fileText: string): readonly Candidate[] {
-  const stated = documents.flatMap((source) => candidatesIn(source, fileText));
-  return stated.length > 0
-    ? stated
+  const explicit = documents.flatMap((source) => candidatesIn(source, fileText));
+  return explicit.length > 0
+    ? explicit
     : documents.flatMap(withEmptyExtraConfig).flatMap((source) => candidatesIn(source, fileText));
 }
 
-/** A Talos machine configuration needs no extraConfig. None for any other document, or if it has settings in another place. */
+/**
+ * Adds an empty extraConfig to a Talos machine configuration without one. Returns nothing for any other document, or if it has
+ * kubelet settings in another place.
+ */
 function withEmptyExtraConfig(source: Source): readonly Source[] {
   if (source.record['version'] !== 'v1alpha1' || !isRecord(source.record['machine'])) return [];
   if ((fieldAt(source.record, 'machine.kubelet.extraConfig') ?? null) !== null) return [];
@@ -192,9 +195,9 @@ function candidatesIn(source: Source, fileText: string): readonly Candidate[] {
 
 function completed(record: PlainRecord, { kind, evictionHard }: Wrapper): PlainRecord {
   if (kind === 'running') return asRunning(record);
-  const stated = record['evictionHard'] ?? {};
-  return evictionHard && isRecord(stated)
-    ? { ...record, evictionHard: { ...evictionHard, ...stated } }
+  const explicit = record['evictionHard'] ?? {};
+  return evictionHard && isRecord(explicit)
+    ? { ...record, evictionHard: { ...evictionHard, ...explicit } }
     : record;
 }
 
@@ -281,8 +284,8 @@ export function unwrappedConfiguration(input: TextFile): PlainRecord | undefined
 }
 
 /**
- * The problems of a patch. One that the platform may mend with a field that the patch leaves out is only a warning, and loses its
- * advice: that was worked out from the kubelet's defaults, and could keep the real kubelet from starting.
+ * Adjusts the problems for a platform's patch. If the platform may fix a problem with a field that the patch omits, it becomes a
+ * warning and loses its advice, which was based on the kubelet's defaults and could keep the real kubelet from starting.
  */
 export function asProblemsOfPatch(
   { errors, warnings }: ConfigProblems,

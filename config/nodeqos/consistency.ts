@@ -1,10 +1,10 @@
-// What the schema cannot tell of nodeqos.yaml: settings that contradict each other, or that have no effect.
+// Checks of nodeqos.yaml that the schema cannot express: settings that contradict each other, or that have no effect.
 
 import { type ConfigProblem, problemIf } from '../diagnostic.ts';
 import { MIB } from '../numbers/bytes.ts';
 import type { KeyPath } from '../text/position.ts';
 import { parseListen } from './listen-address.ts';
-import { hasLadder } from './mitigation-settings.ts';
+import { hasPreEvictionReclaim } from './mitigation-settings.ts';
 import type { NodeQosDocument } from './schema.ts';
 
 export function conflictingSettings(document: NodeQosDocument): readonly ConfigProblem[] {
@@ -35,7 +35,7 @@ export function ineffectiveSettings({
         'has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
     })),
     ...problemIf(
-      hasLadder(reclaim) && reclaim.maxBytes < MIB,
+      hasPreEvictionReclaim(reclaim) && reclaim.maxBytes < MIB,
       'reclaim.maxBytes',
       'is less than 1Mi, too little to avoid any eviction; write a size such as 500Mi',
     ),
@@ -44,7 +44,7 @@ export function ineffectiveSettings({
   ];
 }
 
-/** This is no error, because the agent runs without its HTTP server. */
+/** An invalid listen address is only a warning, because the agent can run without its HTTP server. */
 function unusableAddress(listen: string): readonly ConfigProblem[] {
   const address = parseListen(listen);
   if (address.ok) return [];
@@ -68,7 +68,7 @@ export function forecastHasTicks({ forecast, loop }: Pick<NodeQosDocument, 'fore
   return forecast.window >= 6 * loop.interval;
 }
 
-/** A template that renders no namespace would otherwise give the rule to every pod without a word. */
+/** Also warns of an empty list: a template that renders no namespace would silently apply the rule to every pod. */
 function ruleNamespaceProblems(
   names: readonly string[] | undefined,
   rule: KeyPath,
@@ -86,7 +86,7 @@ function impossibleNamespaces(names: readonly string[], section: KeyPath): reado
   );
 }
 
-/** What a stated `alongsideKubelet: act` cannot go with. */
+/** Errors for settings that conflict with an explicit `alongsideKubelet: act`. */
 export function actProblems({ profile, eviction }: NodeQosDocument): readonly ConfigProblem[] {
   if (eviction.alongsideKubelet !== 'act') return [];
   const problems: ConfigProblem[] = [];
@@ -104,7 +104,7 @@ export function actProblems({ profile, eviction }: NodeQosDocument): readonly Co
   return problems;
 }
 
-/** What it should not go with; released configurations have it, and keep starting. */
+/** Settings that work badly with `alongsideKubelet: act`. They are only warnings, so that existing configurations still start. */
 export function actWarnings({ eviction, pods }: NodeQosDocument): readonly ConfigProblem[] {
   if (eviction.alongsideKubelet !== 'act') return [];
   const harm = 'the kubelet restarts containers that are stopped through the runtime, so a leak comes back';

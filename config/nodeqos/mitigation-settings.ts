@@ -1,28 +1,28 @@
-// The settings of the reclaim ladder and of the stuck detector.
+// The settings of reclaim before eviction, and of the relief of containers that are stuck at memory.high.
 import * as z from 'zod';
 import { defined } from '../text/defined.ts';
 import { duration, shareBelowOne, size } from './value-schemas.ts';
 
-/** Not `off` and `on`, which are booleans in YAML 1.1. */
+/** The modes are not called `off` and `on`, because those are booleans in YAML 1.1. */
 const MODES = ['disabled', 'dry-run', 'enforce'] as const;
 export type MitigationMode = (typeof MODES)[number];
 
-/** The steps of the ladder, in the order in which they are tried. */
-export const LADDER_STEPS = ['bestEffort', 'burstable', 'throttle'] as const;
-export type LadderStep = (typeof LADDER_STEPS)[number];
+/** The steps of reclaim before eviction, in the order in which they are tried. */
+export const PRE_EVICTION_RECLAIM_STEPS = ['bestEffort', 'burstable', 'throttle'] as const;
+export type PreEvictionReclaimStep = (typeof PRE_EVICTION_RECLAIM_STEPS)[number];
 
-export interface ReclaimSettings extends Readonly<Record<LadderStep, MitigationMode>> {
-  /** In any minute, over all steps. */
+export interface ReclaimSettings extends Readonly<Record<PreEvictionReclaimStep, MitigationMode>> {
+  /** The most that all steps together may reclaim in any minute. */
   readonly maxBytes: bigint;
   readonly maxDurationMs: number;
 }
 
 export interface StuckSettings {
   readonly mode: MitigationMode;
-  /** Whose memory.high is raised: only the values that nodeqos wrote, unless the mode is stated. */
+  /** Which memory.high values may be raised: only those that nodeqos wrote, or all if the mode is set explicitly. */
   readonly scope: 'own' | 'all';
   readonly afterMs: number;
-  /** A share of the container's usage: 0.25 is 25%. Absent: as much as the node's room allows. */
+  /** The size of a raise, as a share of the container's usage: 0.25 is 25%. If absent, a raise takes half of the node's headroom. */
   readonly step?: number;
   readonly restoreAfterMs: number;
   readonly withoutRoom: 'report' | 'evict-first';
@@ -41,7 +41,9 @@ const reclaim = z.strictObject({
   throttle: mode('Third step: lower memory.high of the pod that would be evicted, until reclaim ends'),
   maxBytes: size()
     .prefault('1Gi')
-    .describe('Maximum amount to reclaim in any minute. Page cache that keeps coming back is in use'),
+    .describe(
+      'Maximum amount to reclaim in any minute. If more page cache than this keeps coming back, it is in use, and a pod is evicted instead',
+    ),
   maxDuration: duration('above-zero', { ms: 30_000, text: '30s' })
     .prefault('2s')
     .describe('Longest time that the steps may delay an eviction, at most 30s'),
@@ -60,16 +62,18 @@ const stuckContainers = z.strictObject({
   step: shareBelowOne()
     .optional()
     .describe(
-      "Share of the container's usage that one step adds, at least 8Mi. If unset, a step adds half of the node's spare memory. The result never exceeds memory.max",
+      "How much each step raises memory.high, as a share of the container's usage, but at least 8Mi. If unset, a step adds half of the node's spare memory. The result never exceeds memory.max",
     ),
   restoreAfter: duration('above-zero')
     .prefault('5m')
-    .describe('How long the working set has to fit under the original memory.high before that is restored'),
+    .describe(
+      "How long a container's working set must stay below its original memory.high before that value is restored",
+    ),
   withoutRoom: z
     .enum(['report', 'evict-first'])
     .default('report')
     .describe(
-      'If the node has no memory to spare: only report it, or rank its pod first among those over their requests',
+      'What happens to a stalled container if the node has no memory to spare. report only reports it, and evict-first also ranks its pod first among those over their requests',
     ),
 });
 
@@ -82,13 +86,13 @@ export const MITIGATION_SECTIONS = {
 export function mitigationSettings(
   document: z.output<z.ZodObject<typeof MITIGATION_SECTIONS>>,
 ): MitigationSettings {
-  const { maxDuration, ...ladder } = document.reclaim;
-  const { mode: stated, after = 0, step, restoreAfter, withoutRoom } = document.stuckContainers;
+  const { maxDuration, ...reclaimSettings } = document.reclaim;
+  const { mode: explicitMode, after = 0, step, restoreAfter, withoutRoom } = document.stuckContainers;
   return {
-    reclaim: { ...ladder, maxDurationMs: maxDuration },
+    reclaim: { ...reclaimSettings, maxDurationMs: maxDuration },
     stuckContainers: {
-      mode: stated ?? 'enforce',
-      scope: stated === undefined ? 'own' : 'all',
+      mode: explicitMode ?? 'enforce',
+      scope: explicitMode === undefined ? 'own' : 'all',
       afterMs: after,
       ...defined({ step }),
       restoreAfterMs: restoreAfter,
@@ -97,7 +101,9 @@ export function mitigationSettings(
   };
 }
 
-/** Whether any step of the ladder is enabled, if only as a dry-run. */
-export function hasLadder(steps: Readonly<Record<LadderStep, MitigationMode>>): boolean {
-  return LADDER_STEPS.some((step) => steps[step] !== 'disabled');
+/** Whether any step of reclaim before eviction is enabled, even as a dry-run. */
+export function hasPreEvictionReclaim(
+  steps: Readonly<Record<PreEvictionReclaimStep, MitigationMode>>,
+): boolean {
+  return PRE_EVICTION_RECLAIM_STEPS.some((step) => steps[step] !== 'disabled');
 }

@@ -1,6 +1,6 @@
 import { size, sizeOrMax } from './value-schemas.ts';
 
-/** What can be set for a single pod, by the names of its annotations. */
+/** The values that can be set for a single pod, keyed by annotation name. */
 export type OverrideValues = Required<z.output<typeof rule>['set']>;
 
 export type OverrideName = keyof OverrideValues;
@@ -8,7 +8,7 @@ export type OverrideName = keyof OverrideValues;
 export const PROTECTIONS = ['kubelet', 'safe', 'none'] as const;
 export const EVICT_VALUES = ['never', 'first', 'default'] as const;
 
-/** `evict` has two, since `first` harms only the pod itself and `never` harms its neighbours. */
+/** The entries of `annotations.allow`. `evict` has two, since `first` harms only the pod itself and `never` harms its neighbours. */
 export const PERMISSIONS = [
   'memory-high',
   'throttling-factor',
@@ -19,7 +19,7 @@ export const PERMISSIONS = [
   'evict-never',
 ] as const;
 
-/** How far the owner of a pod may move its values. */
+/** The bounds on the values that a pod's annotations may set. */
 interface AnnotationBounds {
   readonly minMemoryHighBytes: bigint;
   readonly maxThrottlingFactor: number;
@@ -35,7 +35,7 @@ export type OverrideRule = Required<Omit<z.output<typeof rule>, 'set'>> & {
 export interface OverrideSettings {
   readonly annotations: AnnotationBounds & {
     readonly allow: readonly (typeof PERMISSIONS)[number][];
-    /** Empty: all. */
+    /** The namespaces whose pods may use annotations; an empty list means all. */
     readonly namespaces: readonly string[];
   };
   readonly rules: readonly OverrideRule[];
@@ -44,9 +44,9 @@ export interface OverrideSettings {
 /** One override in force. */
 export interface Override<T> {
   readonly value: T;
-  /** For reasons: the annotation or the rule. Never contains text from the pod. */
+  /** Names the annotation or the rule, for the reasons that users read. Never contains text from the pod. */
   readonly source: string;
-  /** Absent for a rule, which is the operator's own. */
+  /** Absent for a rule, since rules come from the operator and are not bounded. */
   readonly bounds?: AnnotationBounds;
 }
 
@@ -63,23 +63,23 @@ const annotations = z.strictObject({
     .array(z.enum(PERMISSIONS))
     .default([])
     .describe(
-      `The nodeqos.dev/ annotations that pods may use, of ${PERMISSIONS.join(', ')}; none by default, since anyone who can edit a pod can set them`,
+      `The nodeqos.dev/ annotations that pods may use. Choose from ${PERMISSIONS.join(', ')}. None is allowed by default, since anyone who can edit a pod can set them`,
     ),
   namespaces: NAMESPACES.default([]).describe(
-    'The namespaces whose pods may use them; an empty list allows all namespaces',
+    'The namespaces whose pods may use these annotations. An empty list allows all namespaces',
   ),
   minMemoryHigh: size()
     .prefault('32Mi')
     .describe(
-      'Lowest memory.high that an annotation can set; far below its needs, a container stalls and keeps the disk busy',
+      'Lowest memory.high that an annotation can set. A container that is throttled far below its needs stalls and keeps the disk busy',
     ),
   maxThrottlingFactor: FACTOR.default(1).describe(
-    'Highest memory.high that an annotation can set, as a throttling factor; 1 lets a pod opt out of throttling, since its limit still applies',
+    'Highest memory.high that an annotation can set, expressed as a throttling factor. 1 lets a pod opt out of throttling, although its limit still applies',
   ),
   maxSwap: sizeOrMax()
     .prefault('1Gi')
     .describe(
-      "Maximum swap that an annotation can give each container, or max; bounded because no quota covers the node's swap",
+      "Maximum swap that an annotation can give each container, or max for no bound. The default has a bound because no quota covers the node's swap",
     ),
 });
 
@@ -107,7 +107,7 @@ export const OVERRIDES_SCHEMA = z.strictObject({
     .array(rule)
     .prefault([])
     .describe(
-      'Overrides for pods that you cannot change, each with namespaces, labels and set; a rule wins over an annotation, and a later rule over an earlier one',
+      'Overrides for pods that you cannot annotate. Each rule has namespaces, labels and set. A rule wins over an annotation, and a later rule wins over an earlier one',
     ),
 });
 

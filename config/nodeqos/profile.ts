@@ -6,7 +6,10 @@ import { forecastHasTicks, pointlessPolling } from './consistency.ts';
 import type { Profile } from './profile-names.ts';
 import type { NodeQosDocument } from './schema.ts';
 
-/** Thresholds above the kubelet's are met by page cache alone, and the kubelet remains for pods within their requests. */
+/**
+ * The defaults for evicting beside a kubelet. Page cache alone would meet thresholds above the kubelet's, so it counts as
+ * available. Pods within their requests are left to the kubelet.
+ */
 const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as const;
 
 /** The defaults of `protect`, by section and key. */
@@ -18,22 +21,22 @@ export const PROTECT = {
   forecast: { announce: true },
 } as const;
 
-/** `--profile` as a last drop-in. So it wins over every file, outlasts a reload, and is kept in a capture. */
+/** Turns `--profile` into a last drop-in, so that it wins over every file, outlasts a reload, and is kept in a capture. */
 export function profileOption(profile: Profile): TextFile {
   return { file: '--profile', text: `profile: ${profile}\n` };
 }
 
 /**
- * The document with the defaults that follow from its profile and other settings, for the keys that are not in `stated`. A
- * default that other settings rule out is left away, so that a profile never makes a valid configuration invalid.
+ * Applies the defaults that depend on the profile and on other settings, to the keys that are not in `explicit`. A default that
+ * other settings rule out is omitted, so that a profile never makes a valid configuration invalid.
  */
-export function withProfile(document: NodeQosDocument, stated: PlainRecord): NodeQosDocument {
+export function withProfile(document: NodeQosDocument, explicit: PlainRecord): NodeQosDocument {
   const section = <Name extends keyof typeof PROTECT>(
     name: Name,
     defaults: Partial<NodeQosDocument[Name]>,
   ): NodeQosDocument[Name] => ({
     ...document[name],
-    ...Object.fromEntries(Object.entries(defaults).filter(([key]) => !isStated(stated, name, key))),
+    ...Object.fromEntries(Object.entries(defaults).filter(([key]) => !isExplicit(explicit, name, key))),
   });
   const loop = section('loop', { pollMemory: pointlessPolling(document) === undefined });
   if (document.profile !== 'protect') {
@@ -49,26 +52,35 @@ export function withProfile(document: NodeQosDocument, stated: PlainRecord): Nod
   };
 }
 
-/** Whether `alongsideKubelet: act` is only the profile's, which never keeps the agent from starting. */
-export function actsByProfile({ profile }: NodeQosDocument, stated: PlainRecord): boolean {
-  return profile === 'protect' && !isStated(stated, 'eviction', 'alongsideKubelet');
+/**
+ * Whether `eviction.alongsideKubelet` is left at `act`, the default of `protect`. That default never keeps the agent from
+ * starting.
+ */
+export function actsByProfile({ profile }: NodeQosDocument, explicit: PlainRecord): boolean {
+  return profile === 'protect' && !isExplicit(explicit, 'eviction', 'alongsideKubelet');
 }
 
-function isStated(stated: PlainRecord, section: string, key: string): boolean {
-  return valueAt(asRecord(stated[section]), key) !== undefined;
+function isExplicit(explicit: PlainRecord, section: string, key: string): boolean {
+  return valueAt(asRecord(explicit[section]), key) !== undefined;
 }
 
-/** Stated keys that take away what makes `protect` harmless. Earlier releases shipped a nodeqos.yaml that states them. */
-export function halfProfileProblems(
+/**
+ * Warns of explicit keys that turn off a part or a safeguard of `protect`. Earlier releases shipped a nodeqos.yaml that sets
+ * them.
+ */
+export function weakenedProfileProblems(
   document: NodeQosDocument,
-  stated: PlainRecord,
+  explicit: PlainRecord,
 ): readonly ConfigProblem[] {
   if (document.profile !== 'protect') return [];
   if (!document.memoryQos.enabled) return evictionProblems(document);
-  return [...layoutProblems(document), ...evictionProblems(document), ...reliefProblems(document, stated)];
+  return [...layoutProblems(document), ...evictionProblems(document), ...reliefProblems(document, explicit)];
 }
 
-/** `evictor: dry` is the way to ask for that, and is what the chart states. */
+/**
+ * Warns of settings that turn off the profile's evictions, unless `evictor: dry` asks for that on purpose, as the Helm chart
+ * does.
+ */
 function evictionProblems({ eviction }: NodeQosDocument): readonly ConfigProblem[] {
   if (eviction.evictor === 'dry') return [];
   const remedy = 'delete this line, or set eviction.evictor: dry if that is what you want';
@@ -101,7 +113,7 @@ function layoutProblems({ memoryQos }: NodeQosDocument): readonly ConfigProblem[
 
 function reliefProblems(
   { stuckContainers, memoryQos }: NodeQosDocument,
-  stated: PlainRecord,
+  explicit: PlainRecord,
 ): readonly ConfigProblem[] {
   const mode =
     memoryQos.throttlingFactor === undefined
@@ -114,6 +126,6 @@ function reliefProblems(
     after: slower,
     step: slower,
   })
-    .filter(([key]) => isStated(stated, 'stuckContainers', key))
+    .filter(([key]) => isExplicit(explicit, 'stuckContainers', key))
     .map(([key, message]) => ({ path: ['stuckContainers', key], message }));
 }

@@ -12,7 +12,7 @@ import { defined } from '../text/defined.ts';
 import { type PlainRecord, type PlainValue, valueIn } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
 import { actProblems, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
-import { actsByProfile, halfProfileProblems, PROTECT, withProfile } from './profile.ts';
+import { actsByProfile, PROTECT, weakenedProfileProblems, withProfile } from './profile.ts';
 import { KIND, NODEQOS_SCHEMA } from './schema.ts';
 import { ANY_REMEDY, problemsOf } from './schema-errors.ts';
 import { type NodeQosSettings, settingsOf } from './settings.ts';
@@ -23,12 +23,15 @@ export interface NodeQosReading {
   readonly warnings: readonly Diagnostic[];
   /** Present if and only if there are no errors. */
   readonly settings?: NodeQosSettings;
-  /** The stated keys among those that the profile has a default for; absent under `kubelet`, which has none. */
-  readonly statedAt?: StatedAt;
+  /**
+   * The positions of the explicit keys that `protect` has a default for; absent under the profile `kubelet`, which has no
+   * defaults.
+   */
+  readonly configuredAt?: ConfiguredAt;
 }
 
-/** Where keys are stated, by their path such as `loop.pollMemory`. */
-export type StatedAt = ReadonlyMap<string, { readonly file: string; readonly line: number }>;
+/** The file and line that set each key, by its path, such as `loop.pollMemory`. */
+export type ConfiguredAt = ReadonlyMap<string, { readonly file: string; readonly line: number }>;
 
 const IDENTITY = { apiVersion: API_VERSION, kind: KIND };
 
@@ -47,10 +50,10 @@ export function readNodeQosConfiguration(
   const sources = inputs
     .map((input) => openSource(input, input === main ? 'needed' : 'optional', { errors, warnings }))
     .filter((source) => source !== undefined);
-  const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {
+  const explicit = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {
     ...IDENTITY,
   });
-  const result = derive(stated);
+  const result = derive(explicit);
   const files = inputs.map(({ file }) => file);
   errors.push(...result.errors.map((problem) => diagnosticIn(sources, problem)));
   warnings.push(
@@ -60,15 +63,15 @@ export function readNodeQosConfiguration(
   const sorted = { errors: sortDiagnostics(errors, files), warnings: sortDiagnostics(warnings, files) };
   const { settings } = result;
   if (settings === undefined || errors.length > 0) return sorted;
-  const statedAt = settings.profile === 'protect' ? profileKeysIn(sources, stated) : undefined;
-  return { ...sorted, settings, ...defined({ statedAt }) };
+  const configuredAt = settings.profile === 'protect' ? profileKeysIn(sources, explicit) : undefined;
+  return { ...sorted, settings, ...defined({ configuredAt: configuredAt }) };
 }
 
 /**
- * For undoing nodeqos' work while its configuration is invalid: the defaults, with those stated keys that say where and how it
- * has written. `isGuess`: a file or its stateDir could not be read.
+ * Settings for undoing nodeqos' writes while its configuration is invalid: the defaults, plus the valid keys that say where and
+ * how it has written. `isGuess` is true if a file or its stateDir could not be read.
  */
-export function salvagedSettings(
+export function settingsForUndo(
   main: TextFile | undefined,
   dropIns: readonly TextFile[],
 ): {
@@ -77,13 +80,13 @@ export function salvagedSettings(
 } {
   const files = main === undefined ? dropIns : [main, ...dropIns];
   const sources = readableSources(main, dropIns);
-  const stated = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
+  const explicit = sources.reduce<PlainRecord>((record, source) => mergePatch(record, source.record), {});
   const patches: readonly PlainRecord[] = [
-    { stateDir: valueIn(stated, ['stateDir']) ?? stateDirLineIn(files) ?? null },
-    { mode: valueIn(stated, ['mode']) ?? null },
-    { profile: valueIn(stated, ['profile']) ?? null },
-    { memoryQos: { writer: valueIn(stated, ['memoryQos', 'writer']) ?? null } },
-    { kubeletConfiguration: valueIn(stated, ['kubeletConfiguration']) ?? null },
+    { stateDir: valueIn(explicit, ['stateDir']) ?? stateDirLineIn(files) ?? null },
+    { mode: valueIn(explicit, ['mode']) ?? null },
+    { profile: valueIn(explicit, ['profile']) ?? null },
+    { memoryQos: { writer: valueIn(explicit, ['memoryQos', 'writer']) ?? null } },
+    { kubeletConfiguration: valueIn(explicit, ['kubeletConfiguration']) ?? null },
   ];
   const kept = patches.filter(
     (patch) => NODEQOS_SCHEMA.safeParse(mergePatch(IDENTITY, patch), { jitless: true }).success,
@@ -119,14 +122,14 @@ function readableSources(main: TextFile | undefined, dropIns: readonly TextFile[
   );
 }
 
-function profileKeysIn(sources: readonly Source[], stated: PlainRecord): StatedAt {
+function profileKeysIn(sources: readonly Source[], explicit: PlainRecord): ConfiguredAt {
   const paths = Object.entries(PROTECT).flatMap(([section, keys]) =>
     Object.keys(keys).map((key) => [section, key]),
   );
   return new Map(
     paths.flatMap((path) => {
       // A drop-in may have deleted the key with null.
-      const place = valueIn(stated, path) === undefined ? undefined : positionIn(sources, path);
+      const place = valueIn(explicit, path) === undefined ? undefined : positionIn(sources, path);
       return place === undefined ? [] : [[formatPath(path), { file: place.file, line: place.line }] as const];
     }),
   );
@@ -157,7 +160,7 @@ interface Derived extends ConfigProblems {
 }
 
 function derive(configuration: PlainRecord): Derived {
-  // Generating a parser takes longer than this one parse.
+  // `jitless`, because compiling a parser takes longer than this single parse.
   const result = NODEQOS_SCHEMA.safeParse(configuration, {
     jitless: true,
     // Applies where a schema has no remedy of its own.
@@ -181,7 +184,7 @@ function derive(configuration: PlainRecord): Derived {
     ...impossibleLabels(document),
     ...sizesWithoutUnit(configuration),
     ...(isActDefault ? [] : actWarnings(document)),
-    ...halfProfileProblems(document, configuration),
+    ...weakenedProfileProblems(document, configuration),
   ];
   const thresholds =
     reading && sortThresholds([...reading.thresholds, ...allocatableCopies(reading.thresholds)]);

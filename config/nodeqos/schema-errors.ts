@@ -11,7 +11,7 @@ interface KnownKey {
   readonly key: string;
 }
 
-/** What to do about a key that the map at `path` does not have: it is indented wrongly, misspelt, or neither. */
+/** The advice for a key that the map at `path` does not allow. The key may be indented wrongly, misspelt, or simply unknown. */
 function unknownKeyRemedy(path: KeyPath, key: string): string {
   const section = path.filter((part) => typeof part === 'string').join('.');
   const known = keysOf(NODEQOS_SCHEMA, '');

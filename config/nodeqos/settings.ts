@@ -19,11 +19,11 @@ export type RuntimeAccess = NodeQosSettings['runtime'];
 /** Which NoExecute taints the node has, and whether they evict. */
 export type TaintSettings = NodeQosSettings['taints'];
 
-/** The eviction settings that are not a key of the document. */
+/** The eviction settings that are computed, rather than copied from a key of the document. */
 interface ResolvedEviction {
   /** If set, replaces all of the kubelet's thresholds. */
   readonly thresholds?: readonly Threshold[];
-  /** `act` is only the profile's default: next to a kubelet, it evicts through the API server or not at all. */
+  /** Set if `act` comes from the profile's default. Beside a kubelet, the agent then evicts through the API server or not at all. */
   readonly actsByProfile?: true;
 }
 

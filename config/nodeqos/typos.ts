@@ -7,7 +7,7 @@ import { asList, asRecord, type PlainRecord, valueIn } from '../text/plain-value
 import type { NodeQosDocument } from './schema.ts';
 
 const PROTECTED_LABELS = ['eviction', 'protected', 'labels'];
-/** reclaim.maxBytes has a warning of its own. */
+/** The size settings that are checked for a missing unit. reclaim.maxBytes has a warning of its own. */
 const SIZES = [
   ['audit', 'maxBytes'],
   ['trace', 'maxBytes'],
@@ -19,19 +19,19 @@ const SIZES_OF_RULE = [
   ['set', 'swap-max'],
 ];
 
-/** Takes the configuration as it is written, since a parsed size no longer shows its unit. */
-export function sizesWithoutUnit(stated: PlainRecord): readonly ConfigProblem[] {
-  const rules = asList(valueIn(stated, ['overrides', 'rules'])) ?? [];
+/** Warns of sizes without a unit. It takes the raw configuration, since a parsed size no longer shows its unit. */
+export function sizesWithoutUnit(explicit: PlainRecord): readonly ConfigProblem[] {
+  const rules = asList(valueIn(explicit, ['overrides', 'rules'])) ?? [];
   const ofRules = rules.flatMap((_, index) =>
     SIZES_OF_RULE.map((path) => ['overrides', 'rules', index, ...path]),
   );
   return [...SIZES, ...ofRules].flatMap((path) => {
-    const value = valueIn(stated, path);
+    const value = valueIn(explicit, path);
     return typeof value === 'string' || typeof value === 'number' ? sizeWarnings(path, String(value)) : [];
   });
 }
 
-/** Labels that Kubernetes allows on no pod. */
+/** Warns of labels that Kubernetes would reject, and that therefore match no pod. */
 export function impossibleLabels({ eviction, overrides }: NodeQosDocument): readonly ConfigProblem[] {
   return [
     ...labelProblems(eviction.protected.labels, PROTECTED_LABELS),
@@ -53,7 +53,7 @@ function labelProblems(
   });
 }
 
-/** A key without a value deletes that key, which makes sense only if an earlier file has set it. */
+/** Warns of a protected label without a value. Null deletes the key, which makes sense only if an earlier file has set it. */
 export function labelsWithoutValue(sources: readonly Source[]): readonly Diagnostic[] {
   const message = 'has no value, so it protects no pod; write the value of the label, or "" if that is empty';
   return sources.flatMap((source, index) =>

@@ -28,7 +28,10 @@ export function humanBytes(bytes: bigint): string {
   return `${rounded / 10n}${fraction}${UNITS[unit] ?? ''}`;
 }
 
-/** Whole Mi up to 10Gi, where a tenth of a Gi would hide the difference between two amounts. 2Gi and 1.5Gi stay so. */
+/**
+ * Formats bytes in whole Mi from 100Mi to 10Gi, where a tenth of a Gi would hide differences. Round values such as 1.5Gi stay in
+ * Gi.
+ */
 export function preciseBytes(bytes: bigint): string {
   const mebibytes = (bytes + MIB / 2n) / MIB;
   const isRound = bytes % (GIB / 2n) === 0n;
@@ -45,7 +48,7 @@ function tenths(bytes: bigint, unit: number): bigint {
   return (bytes * 20n + size) / (size * 2n);
 }
 
-/** undefined if none is known. */
+/** The sum of the known parts; undefined if none is known. */
 export function sumOfKnown(parts: readonly (bigint | undefined)[]): bigint | undefined {
   const known = parts.filter((part) => part !== undefined);
   return known.length === 0 ? undefined : known.reduce((sum, part) => sum + part, 0n);

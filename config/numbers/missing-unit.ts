@@ -1,4 +1,4 @@
-// Amounts whose unit is evidently not the one that was meant. They still count as written, as they do for the kubelet.
+// Warns of amounts whose unit is evidently a mistake. They still take effect as written, as they do for the kubelet.
 import { type ConfigProblem, problemIf } from '../diagnostic.ts';
 import { MIB } from './bytes.ts';
 

@@ -16,7 +16,7 @@ const INT64_MIN = -9223372036854775808n;
 const INT32_MAX = 2147483647;
 /** No real quantity is longer, and converting digits takes quadratic time. */
 const MAX_TEXT_LENGTH = 1000;
-/** Beyond this many digits between two summands the smaller one only says on which side of the larger one the sum is. */
+/** If two summands are more orders of magnitude apart than this, only the sign of the smaller one affects the sum. */
 const FARTHEST_DIGITS = 10_000;
 
 const DECIMAL_UNITS: ReadonlyMap<string, number> = new Map([
@@ -89,10 +89,10 @@ function scaleOf(suffix: string, text: string): Parsed<Scale> {
     : parsed({ exponent, factor: 1n, format: 'DecimalExponent' });
 }
 
-/** 5GB may mean 5G or 5Gi, and 5gib only the latter. */
+/** Suggests a valid unit: 5GB may mean 5G or 5Gi, and 5gib only the latter. */
 function unitRemedy(suffix: string, text: string): string {
   const [, letter, binary] = /^ ?([KMGTP])(I)?B?$/.exec(suffix.toUpperCase()) ?? [];
-  // "500 m" is rather cpu than megabytes.
+  // "500 m" more likely means millicores than megabytes.
   if (letter === undefined || suffix === ' m')
     return `: ${JSON.stringify(suffix)} is not one of the units ${UNITS}`;
   const number = text.slice(0, -suffix.length);
@@ -106,8 +106,8 @@ export function quantityOf(integer: bigint, format: QuantityFormat = 'DecimalSI'
 }
 
 /**
- * The canonical text, computed afresh (apimachinery: Quantity.CanonicalizeBytes): 1.5Gi is 1536Mi, 1.1Gi is
- * 1181116006400m, 0.07 is 70m. What is finer than a nano is rounded away from zero to one, as no unit says less.
+ * Formats a quantity in canonical form (apimachinery: Quantity.CanonicalizeBytes): 1.5Gi is 1536Mi, 1.1Gi is 1181116006400m, 0.07
+ * is 70m. Fractions of a nano are rounded away from zero, since there is no smaller unit.
  */
 export function formatQuantity(quantity: Quantity): string {
   if (quantity.unscaled === 0n) return '0';
@@ -125,7 +125,7 @@ function formatBinary(quantity: Quantity): string {
   return `${mantissa}${unit}`;
 }
 
-/** The value where it is a whole number of at most some 60 digits, which all amounts with a binary unit are. */
+/** The value as an integer; undefined if it has a fraction, or far more digits than any amount with a binary unit. */
 function exactInteger(quantity: Quantity): bigint | undefined {
   const { unscaled, exponent } = quantity;
   if (exponent >= 0) {
@@ -186,7 +186,7 @@ function saturate(value: bigint): bigint {
 export function addQuantities(a: Quantity, b: Quantity): Quantity {
   if (a.unscaled === 0n) return b;
   if (b.unscaled === 0n) return a;
-  const [x, y] = a.exponent === b.exponent ? [a, b] : nearby(a, b);
+  const [x, y] = a.exponent === b.exponent ? [a, b] : withBoundedExponentGap(a, b);
   const exponent = Math.min(x.exponent, y.exponent);
   const unscaled =
     x.unscaled * powerOfTen(x.exponent - exponent) + y.unscaled * powerOfTen(y.exponent - exponent);
@@ -198,14 +198,16 @@ export function subtractQuantities(a: Quantity, b: Quantity): Quantity {
   return addQuantities(a, { ...b, unscaled: -b.unscaled });
 }
 
-/** Both as they are, or the far smaller one replaced by one that is still far smaller and can be added cheaply. */
-function nearby(a: Quantity, b: Quantity): [Quantity, Quantity] {
+/**
+ * Returns both summands. If one is vastly smaller, a tiny stand-in of the same sign replaces it, so that adding them stays cheap.
+ */
+function withBoundedExponentGap(a: Quantity, b: Quantity): [Quantity, Quantity] {
   const difference = magnitude(a) - magnitude(b);
-  if (difference > FARTHEST_DIGITS) return [a, trace(b, magnitude(a))];
-  return -difference > FARTHEST_DIGITS ? [trace(a, magnitude(b)), b] : [a, b];
+  if (difference > FARTHEST_DIGITS) return [a, tinyStandIn(b, magnitude(a))];
+  return -difference > FARTHEST_DIGITS ? [tinyStandIn(a, magnitude(b)), b] : [a, b];
 }
 
-function trace(small: Quantity, magnitudeOfLarge: number): Quantity {
+function tinyStandIn(small: Quantity, magnitudeOfLarge: number): Quantity {
   return {
     unscaled: small.unscaled < 0n ? -1n : 1n,
     exponent: magnitudeOfLarge - FARTHEST_DIGITS,

@@ -3,7 +3,7 @@ import { type Parsed, parsed, refused } from '../result.ts';
 /** A node taint, verbatim. */
 export interface Taint {
   readonly key: string;
-  /** '' where it has none. */
+  /** Empty if the taint has no value. */
   readonly value: string;
   readonly effect: string;
 }

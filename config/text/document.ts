@@ -3,7 +3,13 @@ import { isJsonTooDeep, jsonMapBounds } from './json-list.ts';
 import { type JsonScan, scanJson } from './json-scan.ts';
 import { MAX_YAML_BYTES, startsLikeJson } from './limits.ts';
 import { codePoint } from './odd-spaces.ts';
-import { explainSyntaxError, oddSpaceInSyntax, strayLine, withoutPullReport } from './paste-errors.ts';
+import {
+  clusterInfoDump,
+  explainSyntaxError,
+  oddSpaceInSyntax,
+  strayLine,
+  withoutPullReport,
+} from './paste-errors.ts';
 import type { PlainValue } from './plain-value.ts';
 import {
   DEEPEST_LEVEL,
@@ -35,8 +41,8 @@ const BROKEN_LARGE_JSON =
   'looks like JSON but is not valid JSON, and exceeds the limit of 64 MB for YAML; it may be truncated or damaged, so recreate it';
 
 /**
- * Reads the documents of a file: as JSON where it is JSON, else as YAML the way the
- * kubelet reads it. A text of blanks and comments has no documents. Integers come exactly; see PlainValue.
+ * Reads the documents of a file: as JSON if it is valid JSON, otherwise as YAML the way the kubelet reads it. A text with only
+ * whitespace and comments has no documents. Integers keep their exact value; see PlainValue.
  */
 export function readDocuments(input: TextFile): DocumentsReading {
   const text = withoutByteOrderMark(input.text);
@@ -64,16 +70,18 @@ export function readDocuments(input: TextFile): DocumentsReading {
 }
 
 /**
- * `readDocuments` for Kubernetes objects, which may also be JSON documents one after another (`>>`, `jq '.items[]'`).
- * Their readers ignore unknown fields, so a key that an odd space has moved to another level is rejected here.
+ * `readDocuments` for Kubernetes objects, which may also be JSON documents one after another (`>>`, `jq '.items[]'`). The readers
+ * of these objects ignore unknown fields, so this rejects a key that an unusual space character has moved to another level.
  */
 export function readObjectDocuments(raw: TextFile): DocumentsReading {
   const input = { ...raw, text: withoutPullReport(withoutByteOrderMark(raw.text)) };
+  const dump = clusterInfoDump(input);
+  if (dump !== undefined) return { diagnostic: dump };
   const stream = readJsonStream(input);
   if (stream !== undefined) return stream;
   const reading = readDocuments(input);
   if ('diagnostic' in reading) return reading;
-  // Valid JSON has odd spaces in strings only, and may be too large for the YAML lexer.
+  // Skip the checks for JSON: it can have unusual spaces only in strings, and may be too large for the YAML lexer.
   const isJson = startsLikeJson(input.text) && !/^ *[^\S \t\r\n]/m.test(input.text);
   const diagnostic = isJson
     ? undefined
@@ -81,7 +89,7 @@ export function readObjectDocuments(raw: TextFile): DocumentsReading {
   return diagnostic === undefined ? reading : { diagnostic };
 }
 
-/** YAML that was joined with `cat` or `>>` is one map, in which the last object would replace the others. */
+/** Detects YAML objects joined with `cat` or `>>`. They parse as one map, in which the last object would replace the others. */
 function missingSeparator(file: string, documents: readonly StructuredDocument[]): Diagnostic | undefined {
   for (const { duplicates } of documents) {
     const repeated = duplicates.filter(
@@ -111,10 +119,10 @@ function withoutByteOrderMark(text: string): string {
 /** Several times the objects of the largest cluster. */
 const MAX_STREAM_DOCUMENTS = 1_000_000;
 
-/** Undefined unless the text starts with a JSON map that another one follows. */
+/** Reads JSON maps that follow one another. Returns undefined unless the text starts with two of them. */
 function readJsonStream(input: TextFile): DocumentsReading | undefined {
   const { file, text } = input;
-  // Spares most single documents the bracket matching.
+  // This quick test lets most single documents skip the bracket matching.
   if (!/\}\s*\{/.test(text)) return undefined;
   const [, second] = jsonMapBounds(text);
   if (second === undefined) return undefined;
@@ -132,16 +140,16 @@ function readJsonStream(input: TextFile): DocumentsReading | undefined {
   }
   const rest = text.slice(readTo).search(/\S/);
   if (rest === -1) return { documents };
-  // A single document with a missing quote has brackets in the wrong places too.
+  // If not even the first map parses, this may be one document with a missing quote, which also upsets the bracket matching.
   if (documents.length === 0) return undefined;
   const message = `document ${documents.length + 1} is not valid JSON; it may be cut off or damaged, so recreate it`;
   const position = text.length > MAX_LENGTH_WITH_POSITIONS ? {} : positionAt(text, readTo + rest);
   return { diagnostic: explainSyntaxError(input, { file, ...position, path: '', message }) };
 }
 
-/** The first document of a file, where there is any, and the line at which something follows it. */
+/** The first document of a file, if any, and the position of any further content. */
 export type FirstDocumentReading =
-  | { readonly document: StructuredDocument | undefined; readonly followedAt?: Position }
+  | { readonly document: StructuredDocument | undefined; readonly nextDocumentAt?: Position }
   | { readonly diagnostic: Diagnostic };
 
 /** Whether the text has only whitespace, comments and at most a document marker. */
@@ -167,17 +175,20 @@ export function readFirstDocument(input: TextFile): FirstDocumentReading {
   const document = reading.documents[0];
   return next === undefined
     ? { document }
-    : { document, followedAt: { line: next.linesBefore + 1, column: 1 } };
+    : { document, nextDocumentAt: { line: next.linesBefore + 1, column: 1 } };
 }
 
-/** Spelled out, since V8 then skips ahead: it rules out LONG_INTEGER in a tenth of the time. */
+/**
+ * A pre-check for LONG_INTEGER. It repeats the class instead of using {16}, which lets V8 skip ahead and take a tenth of the
+ * time.
+ */
 const SIXTEEN_DIGITS = new RegExp('[0-9]'.repeat(16));
 /** An integer that may exceed double precision. Can also match inside a string. */
 const LONG_INTEGER = /[:[,\s-](?:9[0-9]{15}|[0-9]{17})/;
 
 /**
- * Reads a text that has to be JSON, integers exactly; undefined if it is not JSON, or where its nesting would make
- * parsing expensive. A short text may still be nested deeper than DEEPEST_LEVEL.
+ * Parses JSON and keeps integers exact. Returns undefined if the text is not JSON, or if its nesting would make parsing
+ * expensive. A short text may still be nested deeper than DEEPEST_LEVEL.
  */
 export function parseJson(text: string): PlainValue | undefined {
   const hasLongInteger = SIXTEEN_DIGITS.test(text) && LONG_INTEGER.test(text);

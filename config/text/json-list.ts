@@ -1,7 +1,7 @@
 import { asList, asRecord, type PlainRecord, valueAt } from './plain-value.ts';
 import { DEEPEST_LEVEL } from './position.ts';
 
-/** What a List may have before its items, and after them: apiVersion, kind, metadata. */
+/** The size limit for the fields before a List's items, and for those after them: apiVersion, kind, metadata. */
 export const MAX_FRAME_BYTES = 64 * 1024;
 
 /** A JSON List split into its envelope and the source text of each item. */
@@ -31,7 +31,7 @@ export function splitJsonList(text: string): JsonListPieces | undefined {
   return frame !== undefined && asList(valueAt(frame, 'items'))?.length === 0 ? { frame, items } : undefined;
 }
 
-/** Just after the opening bracket of a List's items; undefined unless the first key of that name is at the top level. */
+/** The offset just after the opening bracket of a List's items; undefined unless the first `items` key is at the top level. */
 export function startOfItems(text: string): number | undefined {
   const head = /^\s*\{.*?"items"\s*:\s*\[/s.exec(text.slice(0, MAX_FRAME_BYTES))?.[0];
   return head === undefined || parsedRecord(`${head}]}`) === undefined ? undefined : head.length;
@@ -69,7 +69,7 @@ export function isJsonTooDeep(text: string): boolean {
 const QUOTE = 0x22;
 const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
-/** What each character adds to the depth. */
+/** How each character changes the nesting depth, by character code. */
 const NESTING = Int8Array.from({ length: 256 }, (_, code) => {
   const character = String.fromCharCode(code);
   return Number('[{'.includes(character)) - Number(']}'.includes(character));
@@ -80,7 +80,7 @@ const NESTING = Int8Array.from({ length: 256 }, (_, code) => {
  * batches validates them. Offsets count characters, so they count bytes where a file is decoded as Latin-1.
  */
 export class JsonListScanner {
-  /** Offsets of the commas between batches, and at last of the closing bracket. */
+  /** The offsets of the commas between batches, followed by that of the closing bracket. */
   readonly cuts: number[] = [];
   /** Whether what has been scanned nests deeper than DEEPEST_LEVEL. */
   isTooDeep = false;
@@ -128,7 +128,7 @@ export class JsonListScanner {
   }
 }
 
-/** Just after the closing quote; beyond the end of the chunk if the string goes on. */
+/** The offset just after the closing quote; beyond the end of the chunk if the string continues in the next one. */
 function afterString(chunk: string, start: number): number {
   let at = start;
   for (; at < chunk.length; at += 1) {

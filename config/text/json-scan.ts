@@ -22,8 +22,8 @@ interface Frame {
 const TOKEN = /[{}[\]]|"(?:[^"\\]|\\.)*"|-?[0-9][0-9.eE+-]*|true|false|null/g;
 
 /**
- * Rescans text that JSON.parse has accepted for what that loses: exact integers, positions and duplicate keys. Uses an
- * explicit stack, so depth cannot overflow the call stack. Positions cost memory and are recorded only on request.
+ * Rescans text that JSON.parse has accepted, to recover exact integers, positions and duplicate keys. Uses an explicit stack, so
+ * depth cannot overflow the call stack. Positions cost memory and are recorded only on request.
  */
 export function scanJson(text: string, positions: 'with-positions' | 'without-positions'): JsonScan {
   const node = positions === 'with-positions' ? positionNode(0) : undefined;

@@ -1,4 +1,4 @@
-// What the schemas of nodeqos' own JSON files share.
+// Building blocks for the schemas of nodeqos' own JSON files.
 import * as z from 'zod';
 
 /** An integer that was written as a JSON number. Readers give a bigint only beyond 2^53. */

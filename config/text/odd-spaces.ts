@@ -1,4 +1,7 @@
-/** Characters that look like a space, or like nothing, and are neither to YAML and JSON. Web pages and chat programs add them. */
+/**
+ * "Odd spaces": characters that look like a space or are invisible, but are not whitespace in YAML or JSON. Web pages and chat
+ * programs insert them.
+ */
 export const ODD_SPACE = /[\u00a0\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]/;
 
 /** Names the first odd space of a text, such as `a no-break space (U+00A0)`; undefined if there is none. */

@@ -1,4 +1,4 @@
-/** What copying, pasting and redirecting leave in a file. A parser's own message rarely points to it. */
+/** Detects the debris that copying, pasting and redirecting leave in a file. A parser's own message rarely points to it. */
 import { CST, Lexer } from 'yaml';
 import type { Diagnostic, TextFile } from '../diagnostic.ts';
 import { ODD_SPACE, oddSpaceName, showOddSpaces } from './odd-spaces.ts';
@@ -35,6 +35,18 @@ export function withoutPullReport(text: string): string {
     : text;
 }
 
+/** kubectl prints this line before each container's log. Neither YAML nor JSON can contain it unindented. */
+const START_OF_LOG = '\n==== START logs for container ';
+
+/** Detects the output of `kubectl cluster-info dump`. It is rejected, since it would be mistaken for the whole cluster. */
+export function clusterInfoDump({ file, text }: TextFile): Diagnostic | undefined {
+  const offset = text.indexOf(START_OF_LOG);
+  if (offset === -1) return undefined;
+  const message =
+    "this is the output of kubectl cluster-info dump, which has container logs between its objects, has no PriorityClasses or disruption budgets, and by default covers only two namespaces; save the output of kubectl get nodes,pods,pdb,priorityclasses -A -o json instead, or remove the logs with sed '/^==== START logs/,/==== END logs/d'";
+  return { file, ...positionAt(text, offset + 1), path: '', message };
+}
+
 /** The likely cause of a syntax error; the error itself if there is no better explanation. */
 export function explainSyntaxError(input: TextFile, error: Diagnostic): Diagnostic {
   if (error.line === undefined) return error;
@@ -54,7 +66,7 @@ function templateAction({ file, text }: TextFile): Diagnostic | undefined {
   return undefined;
 }
 
-/** The first line that a terminal or a web page has added. Only for a text that is unusable as it is. */
+/** Finds the first line that a terminal or a web page has added. Call it only for a text that is already known to be unusable. */
 export function strayLine({ file, text }: TextFile): Diagnostic | undefined {
   const found = STRAY_LINES.map(([pattern, what]) => ({ offset: text.search(pattern), what }));
   const head = text.slice(0, HEAD_CHARACTERS);
@@ -77,9 +89,9 @@ function excerpt(line: string): string {
 const IN_SYNTAX = new RegExp(`^(?:-|:|[\\w./-]{1,253}:|[\\w./-]{1,253}(?=.$))?${ODD_SPACE.source}`);
 
 /**
- * The first odd space that stands for indentation or a separator. YAML reads it as part of a word, so the text may even
- * parse, with a key at the wrong level. Quoted and block scalars and comments are left alone. With `keys`, so is whatever
- * does not start its line.
+ * Finds the first odd space that is used as indentation or as a separator. YAML reads it as part of a word, so the text may even
+ * parse, with a key at the wrong level. Quoted scalars, block scalars and comments are ignored. With the scope `keys`, only the
+ * first word of each line is checked.
  */
 export function oddSpaceInSyntax(
   { file, text }: TextFile,

@@ -47,8 +47,8 @@ export function asInteger(value: PlainValue | undefined): bigint | undefined {
 }
 
 /**
- * A key's own value: what a map inherits, such as `constructor`, is not in the document. Use this for keys that come from
- * a file; undefined if the key is missing.
+ * Looks up a key, ignoring inherited properties such as `constructor`, which are not in the document. Use this for keys that come
+ * from a file. Returns undefined if the key is missing.
  */
 export function valueAt(record: PlainRecord | undefined, key: string): PlainValue | undefined {
   const value = record?.[key];

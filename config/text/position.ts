@@ -8,7 +8,7 @@ export interface Position {
   readonly column: number;
 }
 
-/** The offset of a key, or of an item of a list, and the same for what is below it. */
+/** The offset of a key or list item, with the nodes of its children. */
 export interface PositionNode {
   readonly offset: number;
   readonly children: Map<string | number, PositionNode>;
@@ -59,7 +59,7 @@ export function isDeeperThan(value: PlainValue, levels: number): boolean {
   return false;
 }
 
-/** Deeper than any configuration or pod; the walks over values use the call stack and must not run out of it. */
+/** The nesting limit. It exceeds the depth of any configuration or pod, and keeps recursive walks from overflowing the stack. */
 export const DEEPEST_LEVEL = 500;
 
 export const TOO_DEEP = `is nested more than ${DEEPEST_LEVEL} levels deep; check the program that wrote this file`;

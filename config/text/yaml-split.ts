@@ -10,7 +10,7 @@ export interface ListPieces {
   readonly groups: readonly Piece[];
 }
 
-/** Items are put together up to this size: the syntax tree of one group takes a hundred times its text. */
+/** Items are batched up to this size, since a batch's syntax tree takes a hundred times the memory of its text. */
 const GROUP_CHARACTERS = 512 * 1024;
 
 /** Splits a text at its document markers, which no scalar can contain at the start of a line. */

@@ -141,7 +141,7 @@ export class YamlWalk {
     return undefined;
   }
 
-  /** Messages leave out the name: it may be a password that lacks its quotes. */
+  /** Resolves an alias. Error messages omit its name, which may be an unquoted password. */
   #aliasValue(alias: Alias): PlainValue | YamlProblem {
     const anchored = this.#anchors.get(alias.source);
     if (anchored === undefined) {

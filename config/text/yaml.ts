@@ -30,9 +30,9 @@ type Reading = { readonly documents: readonly StructuredDocument[] } | { readonl
  */
 const LARGEST_WHOLE = 2 * 1024 * 1024;
 const LARGEST_PIECE = 8 * 1024 * 1024;
-/** How much of a larger piece is parsed to see whether nesting is the better reason to give. */
+/** How much of an oversized piece is parsed, to see whether the error should blame its nesting rather than its size. */
 const DEPTH_SAMPLE = 1024 * 1024;
-/** The walk over the nodes enforces the exact depth, and knows the position. */
+/** A loose limit for the parser. YamlWalk enforces the exact depth later, and can report the position. */
 const DEEPEST_PARSER_STACK = 2 * DEEPEST_LEVEL;
 
 /**
@@ -112,7 +112,7 @@ function readWhole(input: TextFile): Reading {
   return { documents };
 }
 
-/** The parser is fed token by token, so that it stops at excessive nesting (undefined), and at the first stray token. */
+/** Parses token by token, so that it can stop at the first stray token, and at excessive nesting, where it returns undefined. */
 function syntaxTree(text: string): readonly CST.Token[] | undefined {
   const parser = new Parser();
   const tokens: CST.Token[] = [];
@@ -136,7 +136,7 @@ function withoutSource({ code, message }: YAMLError): string {
 }
 
 function syntaxDiagnostic(input: TextFile, error: YAMLError): Diagnostic {
-  if (error.message.startsWith('Maximum call stack size exceeded')) {
+  if (error.code === 'RESOURCE_EXHAUSTION') {
     return { file: input.file, path: '', message: TOO_DEEP };
   }
   // A key that is indented too far is reported where the value above it starts.

@@ -134,7 +134,7 @@ function controlText(facts: ControlFields): string {
     `Maintainer: ${facts.maintainer}`,
     `Installed-Size: ${facts.installedKib}`,
     `Depends: ${DEPENDS.join(', ')}`,
-    // For memoryQos.writer: the rule that lets the agent's user set properties of units.
+    // For memoryQos.writer: polkitd applies the rule that lets the agent's user set the properties of systemd units.
     'Suggests: polkitd',
     'Section: admin',
     'Priority: optional',

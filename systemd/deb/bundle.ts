@@ -37,7 +37,7 @@ export interface BundledLibrary {
   readonly version: string;
   /** An SPDX identifier. */
   readonly license: string;
-  /** The text of its licence file, where it has one, else undefined. */
+  /** The text of its licence file; undefined if it has none. */
   readonly text: string | undefined;
   readonly author: string | undefined;
 }
@@ -49,14 +49,14 @@ interface Manifest {
   readonly author?: string | { readonly name: string; readonly email?: string };
 }
 
-/** The libraries that went into a bundle, by name; `meta` is esbuild's metafile. */
+/** The libraries in a bundle, sorted by name; `meta` is esbuild's metafile. */
 export function bundledLibraries(meta: string): readonly BundledLibrary[] {
   const { inputs } = JSON.parse(meta) as { readonly inputs: Readonly<Record<string, unknown>> };
   const directories = Object.keys(inputs).flatMap((path) => {
     const [directory] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [];
     return directory === undefined ? [] : [directory];
   });
-  // Several directories can hold the same version.
+  // Remove duplicates, since the same version of a library can be installed in several directories.
   const found = new Map([...new Set(directories)].map(libraryAt).map((one) => [labelOf(one), one]));
   return [...found.values()].toSorted((a, b) => order(labelOf(a), labelOf(b)));
 }

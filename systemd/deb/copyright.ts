@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { BundledLibrary } from './bundle.ts';
 
 const APACHE = '/usr/share/common-licenses/Apache-2.0';
-/** The licences of Node.js and its dependencies: 150 KB, so a separate file. */
+/** The licences of Node.js and its dependencies. They take 150 KB, so they get a file of their own. */
 export const NODE_NOTICES = 'usr/share/doc/nodeqos/nodejs-notices.gz';
 
 /**

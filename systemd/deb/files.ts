@@ -5,7 +5,7 @@ import { fishCompletion } from '#agent/tools/completion/fish.ts';
 import { zshCompletion } from '#agent/tools/completion/zsh.ts';
 import { COMMAND_TREE } from '../command-tree.ts';
 import { manPages } from '../man/pages.ts';
-import type { Edition } from '../man/roff.ts';
+import type { ManPageEdition } from '../man/roff.ts';
 import type { BundledLibrary } from './bundle.ts';
 import { copyrightText, NODE_NOTICES } from './copyright.ts';
 import { dataFile, type PackagedFile, programFile } from './packaged-file.ts';
@@ -21,12 +21,12 @@ const INSTALL_LOCATIONS: readonly { readonly from: string; readonly ending: stri
     { from: 'systemd', ending: '.sysusers', to: 'usr/lib/sysusers.d' },
     { from: 'systemd/polkit', ending: '.rules', to: 'usr/share/polkit-1/rules.d' },
     { from: 'systemd/drop-ins', ending: '.conf', to: 'usr/share/nodeqos/drop-ins' },
-    // Their first place, which dpkg excludes on minimal systems.
+    // The drop-ins are also installed in their original location, which dpkg excludes on minimal systems.
     { from: 'systemd/drop-ins', ending: '.conf', to: `${DOCUMENTATION}/examples` },
   ];
 
 /** The files installed verbatim from the sources. */
-export function sourceFiles(): readonly PackagedFile[] {
+export function verbatimFiles(): readonly PackagedFile[] {
   return [
     programFile('usr/bin/nodeqos', readFileSync('systemd/deb/launcher.sh')),
     dataFile('etc/nodeqos/nodeqos.yaml', readFileSync('config/nodeqos/nodeqos.yaml')),
@@ -53,8 +53,8 @@ export function completionFiles(): readonly PackagedFile[] {
   ];
 }
 
-/** The man pages, as man(1) looks for them. */
-export function manFiles(edition: Edition): readonly PackagedFile[] {
+/** The compressed man pages, at the paths where man(1) looks for them. */
+export function manFiles(edition: ManPageEdition): readonly PackagedFile[] {
   return manPages(edition).map(({ name, section, text }) =>
     dataFile(`usr/share/man/man${section}/${name}.${section}.gz`, compressed(text)),
   );
@@ -74,7 +74,7 @@ export function documentationFiles(
   ];
 }
 
-/** As gzip -9n: without a name and without a time, so that the same text gives the same bytes. */
+/** Compresses like gzip -9n: without a file name or timestamp, so that the same text gives the same bytes. */
 function compressed(text: string): Uint8Array {
   return gzipSync(text, { level: 9 });
 }

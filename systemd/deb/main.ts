@@ -4,7 +4,7 @@ import { type BuildRequest, runBuild } from '../build-command.ts';
 import type { Architecture } from './architecture.ts';
 import { COMPRESSIONS, type Compression, writeArchive } from './archive.ts';
 import { builtBundle, bundledLibraries, libraryAt } from './bundle.ts';
-import { completionFiles, documentationFiles, manFiles, programFiles, sourceFiles } from './files.ts';
+import { completionFiles, documentationFiles, manFiles, programFiles, verbatimFiles } from './files.ts';
 import { nodeRuntime, runtimeFiles } from './runtime.ts';
 import { newestEntry, packageVersion } from './version.ts';
 
@@ -41,7 +41,7 @@ function buildPackage(architecture: Architecture, request: BuildRequest<Compress
     architecture,
     entry: { ...newest, version },
     files: [
-      ...sourceFiles(),
+      ...verbatimFiles(),
       ...programFiles(bundle),
       ...runtimeFiles(architecture, node),
       ...completionFiles(),

@@ -6,7 +6,7 @@ export interface PackagedFile {
   readonly content: string | Uint8Array | CopiedFile;
 }
 
-/** A file that is too large to be held in memory for long. */
+/** A file that is copied from a path, because it is too large to keep in memory for long. */
 interface CopiedFile {
   readonly copyOf: string;
 }

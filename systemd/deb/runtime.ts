@@ -40,7 +40,7 @@ export function nodeRuntime(architecture: Architecture): NodeRuntime {
   };
 }
 
-/** The files of Node.js and of the native addon, `koffi`: its loader, and the object of this architecture alone. */
+/** The Node.js binary and the native addon `koffi`, which consists of a loader and the shared object for this architecture only. */
 export function runtimeFiles(architecture: Architecture, node: NodeRuntime): readonly PackagedFile[] {
   const name = `@koromix/koffi-linux-${NODE_ARCHITECTURE[architecture]}`;
   const native = unpackedArchive(lockedArchive(name));
@@ -57,7 +57,7 @@ export function runtimeFiles(architecture: Architecture, node: NodeRuntime): rea
   ];
 }
 
-/** What package-lock.json pins a package at. */
+/** The version and integrity hash of a package in package-lock.json. */
 function lockedArchive(name: string): { name: string; version: string; integrity: string } {
   const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
     packages: Record<string, { version: string; integrity: string } | undefined>;

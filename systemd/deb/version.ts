@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 
-/** An upstream version as deb-version(7) has it, without epoch and revision: the package has neither. */
+/** An upstream version as defined in deb-version(7). The package has no epoch or revision, so neither is accepted. */
 const VERSION = /^[0-9][0-9A-Za-z.+~]*$/;
 
-/** Validates a package version; undefined if it is valid. */
+/** Returns an error message for an invalid package version, or undefined for a valid one. */
 export function versionError(version: string): string | undefined {
   return VERSION.test(version)
     ? undefined

@@ -20,9 +20,9 @@ export const SUITE = 'bookworm';
 
 /** The Debian release files, the CA certificates, and the libraries that Node.js and the native addon link against. */
 const PACKAGES = ['base-files', 'ca-certificates', 'libc6', 'libgcc-s1', 'libstdc++6'] as const;
-const AUTHORITIES = 'usr/share/ca-certificates/mozilla/';
+const CA_DIRECTORY = 'usr/share/ca-certificates/mozilla/';
 
-/** Files not needed at run time. Licences are kept. */
+/** Files that the image omits because they are not needed at run time. Licences are kept. */
 const LEFT_OUT = [
   /^usr\/share\/(?!common-licenses\/|doc\/[^/]+\/copyright$)/,
   /^usr\/lib\/[^/]+\/(?:gconv|audit)\//,
@@ -34,7 +34,7 @@ const LEFT_OUT = [
 /** A minimal Debian base that can run a C++ program. */
 export interface DebianFiles {
   readonly entries: readonly LayerEntry[];
-  /** Name and version of each package of Debian, by name. */
+  /** The version of each Debian package, by package name. */
   readonly packages: ReadonlyMap<string, string>;
 }
 
@@ -53,8 +53,8 @@ export function debianFiles(architecture: Architecture): DebianFiles {
       entries: [
         ...mergedUsrLinks(kept),
         ...kept,
-        fileEntry('etc/ssl/certs/ca-certificates.crt', authorities(join(directory, 'root', AUTHORITIES))),
-        // The distroless convention, which lets vulnerability scanners identify the packages.
+        fileEntry('etc/ssl/certs/ca-certificates.crt', caBundle(join(directory, 'root', CA_DIRECTORY))),
+        // List the packages in status.d, as distroless images do, so that vulnerability scanners can identify them.
         ...packages.map(({ name, control }) => fileEntry(`var/lib/dpkg/status.d/${name}`, control)),
       ],
       packages: new Map(packages.map(({ name, version }) => [name, version])),
@@ -64,7 +64,7 @@ export function debianFiles(architecture: Architecture): DebianFiles {
   }
 }
 
-/** Uses private apt lists, cache and state, leaving the host's untouched. */
+/** Downloads the packages with private apt lists, cache and state, leaving the host's untouched. */
 function fetchPackages(directory: string, architecture: Architecture): void {
   for (const name of ['lists/partial', 'cache/archives/partial', 'debs'])
     mkdirSync(join(directory, name), { recursive: true });
@@ -106,7 +106,7 @@ function unpack(archive: string, root: string): Unpacked {
   return { name, version, control };
 }
 
-/** Debian has a merged /usr, but its packages still use the old paths. */
+/** The directories that become symlinks into /usr. Debian has a merged /usr, but its packages still use the old paths. */
 const MERGED = ['bin', 'lib', 'lib64', 'sbin'] as const;
 
 function mergedUsrLinks(entries: readonly LayerEntry[]): readonly LayerEntry[] {
@@ -129,7 +129,7 @@ function entriesBelow(root: string): readonly LayerEntry[] {
 }
 
 /** The CA bundle, as the ca-certificates package generates it on installation. */
-function authorities(directory: string): string {
+function caBundle(directory: string): string {
   const names = readdirSync(directory).filter((name) => statSync(join(directory, name)).isFile());
   return names
     .toSorted()

@@ -29,7 +29,7 @@ export function directoryEntry(path: string, mode = 0o755): LayerEntry {
  */
 export async function tarOf(entries: readonly LayerEntry[], epochSeconds: number): Promise<Uint8Array> {
   const archive = pack();
-  for (const entry of complete(entries)) {
+  for (const entry of sortedWithParents(entries)) {
     const header = { ...headerOf(entry), uid: 0, gid: 0, mtime: new Date(epochSeconds * 1000) };
     if (entry.kind === 'file') archive.entry(header, Buffer.from(entry.content));
     else archive.entry(header);
@@ -49,7 +49,7 @@ function headerOf(entry: LayerEntry): Partial<Header> & { name: string } {
   }
 }
 
-function complete(entries: readonly LayerEntry[]): readonly LayerEntry[] {
+function sortedWithParents(entries: readonly LayerEntry[]): readonly LayerEntry[] {
   const found = new Map<string, LayerEntry>();
   for (const entry of entries) {
     const parts = entry.path.split('/');

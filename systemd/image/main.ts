@@ -61,7 +61,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   return await runBuild({ name: 'image', help: HELP, compressions: LAYER_COMPRESSIONS, build, pusher }, argv);
 }
 
-/** Writes a whole file or none, and returns its path. */
+/** Writes a file atomically, and returns its path. */
 function write({ out, version }: Request, ending: string, content: string | Uint8Array): string {
   const path = resolve(out, `nodeqos-${version ?? packageVersion()}${ending}`);
   const unfinished = `${path}.${process.pid}`;

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
-/** A line of sources.list for a suite of Debian, from the mirror that this machine uses. Throws if it knows none. */
+/** A sources.list line for a Debian suite, using this machine's mirror. Throws if apt has no Debian mirror. */
 export function debianSource(suite: string): string {
   const found = /^(\S+) Debian$/m.exec(targets()) ?? /^(\S+\/debian\/?) /m.exec(targets());
   if (found?.[1] === undefined)
@@ -20,7 +20,7 @@ function sourceLine(mirror: string, suite: string): string {
   return `deb [signed-by=${KEYRING}] ${mirror} ${suite} main`;
 }
 
-/** Where apt-get fetches from. A machine that has never fetched a list of packages has no labels yet. */
+/** Lists apt's sources as lines of `SITE LABEL`. The labels are missing until the machine has fetched its package lists. */
 function targets(): string {
   try {
     return execFileSync('apt-get', ['indextargets', '--format', '$(SITE) $(LABEL)'], { encoding: 'utf8' });

@@ -92,7 +92,7 @@ export function nodeqosImage(architecture: Architecture, version: string): Image
   };
 }
 
-/** The launcher needs a shell, so the shebang points at the bundled Node.js instead. */
+/** The program's files. The image has no shell for the package's launcher, so the entry's shebang points at the bundled Node.js. */
 function programEntries(bundle: ReadonlyMap<string, string>): readonly LayerEntry[] {
   const files = [...bundle].map(([name, text]) => {
     const isEntry = text.startsWith('#!');

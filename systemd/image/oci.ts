@@ -8,7 +8,7 @@ export type LayerCompression = (typeof LAYER_COMPRESSIONS)[number];
 
 /** The subset of the OCI Image Format Specification v1.1 used here. */
 export interface Image {
-  /** The reference after import, such as `localhost/nodeqos:0.15.0`. */
+  /** The reference after import, such as `localhost/nodeqos:0.16.0`. */
   readonly name: string;
   readonly architecture: string;
   readonly epochSeconds: number;
@@ -33,14 +33,14 @@ const LAYER_TYPE = {
 const INDEX_TYPE = 'application/vnd.oci.image.index.v1+json';
 const TAG = 'org.opencontainers.image.ref.name';
 
-/** An image as blobs. */
+/** An image packed into content-addressed blobs: its config, manifest and layers. */
 export interface PackedImage extends Pick<Image, 'name' | 'epochSeconds'> {
-  /** Its entry in an index. */
+  /** The manifest's descriptor, as listed in an image index. */
   readonly manifest: object;
   readonly blobs: readonly Blob[];
 }
 
-/** The same image gives the same bytes. */
+/** Packs an image into blobs reproducibly: the same image gives the same bytes. */
 export async function packedImage(image: Image, compression: LayerCompression): Promise<PackedImage> {
   const created = new Date(image.epochSeconds * 1000).toISOString().replace('.000Z', 'Z');
   const layers: Blob[] = [];
@@ -80,7 +80,7 @@ export async function packedImage(image: Image, compression: LayerCompression): 
   };
 }
 
-/** A tag allows fewer characters than a version. */
+/** Turns a version into an image tag, replacing the characters that a tag does not allow. */
 export function tagOf(version: string): string {
   return version.replaceAll(/[^\w.-]/g, '-');
 }
@@ -97,7 +97,7 @@ export async function archiveOfOne({
   return await layoutArchive({ ...manifest, annotations }, blobs, epochSeconds);
 }
 
-/** The same for several architectures under one tag. `digest` is that of their index, by which a node pulls its own. */
+/** Like `archiveOfOne`, for several architectures under one tag. `digest` identifies the index, from which a node picks its image. */
 export async function archiveOfAll(
   images: readonly PackedImage[],
   tag: string,

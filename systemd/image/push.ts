@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
 
-/** A host with a dot or a port, or localhost; a path; perhaps a tag. Without the host, skopeo would push to Docker Hub. */
+/**
+ * Matches HOST/PATH[:TAG], where the host is localhost or has a dot or a port. The host is required, since skopeo would otherwise
+ * push to Docker Hub.
+ */
 const TARGET =
   /^((?:localhost|[\w-]+(?:\.[\w-]+)+|[\w-]+(?=:))(?::\d+)?(?:\/[a-z0-9][a-z0-9._-]*)+)(?::(\w[\w.-]*))?$/;
 
@@ -21,7 +24,7 @@ export function lacksSkopeo(): boolean {
   return spawnSync('skopeo', ['--version']).error !== undefined;
 }
 
-/** Copies an archive as it is, so that its digest holds in the registry. Returns whether that worked; skopeo says why not. */
+/** Pushes an archive unchanged, so that it keeps its digest in the registry. Returns false on failure; skopeo prints the reason. */
 export function push(archive: string, reference: string): boolean {
   const args = ['copy', '--all', '--preserve-digests', `oci-archive:${archive}`, `docker://${reference}`];
   return spawnSync('skopeo', args, { stdio: ['ignore', 'inherit', 'inherit'] }).status === 0;

@@ -1,22 +1,22 @@
 import type { Architecture } from '../deb/architecture.ts';
 import type { BundledLibrary } from '../deb/bundle.ts';
 
-/** Where the image holds it. Scanners find it by the ending. */
+/** The SBOM's path in the image. Scanners recognise it by the extension `.cdx.json`. */
 export const SBOM_PATH = 'usr/share/doc/nodeqos/sbom.cdx.json';
 
-export interface Contents {
+export interface SbomContents {
   readonly version: string;
   readonly architecture: Architecture;
   readonly nodeVersion: string;
-  /** Those in the bundle, and the native addon. */
+  /** The libraries in the bundle, and the native addon. */
   readonly libraries: readonly Pick<BundledLibrary, 'name' | 'version' | 'license'>[];
-  /** Versions by name. */
+  /** The version of each Debian package, by package name. */
   readonly debianPackages: ReadonlyMap<string, string>;
   readonly debianSuite: string;
 }
 
 /** The image's bill of materials in CycloneDX 1.5. It has no serial number and no time, so the image stays reproducible. */
-export function sbomText(contents: Contents): string {
+export function sbomText(contents: SbomContents): string {
   const { version, architecture, nodeVersion, libraries, debianPackages, debianSuite } = contents;
   const ofDebian = [...debianPackages].map(([name, of]) => ({
     type: 'library',

@@ -1,7 +1,7 @@
 import { EXIT } from '#agent/exit.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
-/** What each exit status means; the compiler names one that is missing. */
+/** The meaning of each exit status. The type makes a missing status a compile error. */
 const MEANINGS: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: 'Success.',
   no: 'The answer is no: a configuration that is not valid (check), something to write (plan --check), nothing to patch (advise -o patch), no place for the pod (preempt, admit).',

@@ -3,12 +3,12 @@ import { COMMON_OPTIONS, type CommandDescription } from '#agent/tools/completion
 import { COMMAND_TREE } from '../command-tree.ts';
 import { exitStatusParagraphs } from './exit-statuses.ts';
 import { argumentParagraphs, optionParagraphs, synopsis } from './options-section.ts';
-import { type Edition, roffText, taggedParagraph, titleLine } from './roff.ts';
+import { type ManPageEdition, roffText, taggedParagraph, titleLine } from './roff.ts';
 import { settingKeys, settingParagraphs } from './setting-keys.ts';
 
 const DIRECTORY = 'systemd/man';
 
-/** A page as man(1) finds it: `nodeqos.8` in man8. */
+/** A man page. Its name and section give its path, such as `nodeqos.8` in man8. */
 export interface ManPage {
   readonly name: string;
   readonly section: 5 | 8;
@@ -19,7 +19,7 @@ export interface ManPage {
  * All man pages. The prose is in the templates next to this file; commands, options, exit statuses and settings are
  * generated from the program.
  */
-export function manPages(edition: Edition): readonly ManPage[] {
+export function manPages(edition: ManPageEdition): readonly ManPage[] {
   return [
     {
       name: 'nodeqos',
@@ -44,7 +44,7 @@ export function manPages(edition: Edition): readonly ManPage[] {
   ];
 }
 
-function commandPage(command: CommandDescription, edition: Edition): ManPage {
+function commandPage(command: CommandDescription, edition: ManPageEdition): ManPage {
   const name = `nodeqos-${command.name}`;
   const given = [...command.options].sort((a, b) => Number(b.isRequired) - Number(a.isRequired));
   return {
@@ -74,7 +74,7 @@ function seeAlso(pages: readonly string[]): string {
   return `${pages.map((page) => `.BR ${roffText(page)}`).join(',\n')}\n`;
 }
 
-/** Fills a template's placeholder lines, such as `@COMMANDS@`. Throws for an unknown one. */
+/** Fills a template's placeholder lines, such as `@COMMANDS@`. Throws for an unknown placeholder. */
 function filled(template: string, parts: Readonly<Record<string, string>>): string {
   return readFileSync(`${DIRECTORY}/${template}`, 'utf8').replaceAll(
     /^@([A-Z ]+)@\n/gm,

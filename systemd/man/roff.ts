@@ -9,13 +9,13 @@ export function taggedParagraph(tag: string, body: string): string {
   return `.TP\n${tag}\n${body}\n`;
 }
 
-/** The head of a page (man(7), TH). */
-export function titleLine(name: string, section: number, { date, version }: Edition): string {
+/** The title line of a man page: the TH macro of man(7). */
+export function titleLine(name: string, section: number, { date, version }: ManPageEdition): string {
   return `.TH "${roffText(name)}" "${section}" "${date}" "nodeqos ${version}" "nodeqos"\n`;
 }
 
 /** The version and date (such as 2026-11-30) of the pages. */
-export interface Edition {
+export interface ManPageEdition {
   readonly date: string;
   readonly version: string;
 }

@@ -1,7 +1,7 @@
 import { nodeQosJsonSchema } from '#config/nodeqos/schema.ts';
 import { roffText, taggedParagraph } from './roff.ts';
 
-/** What is used of the JSON schema of nodeqos.yaml. */
+/** The parts of nodeqos.yaml's JSON schema that this file uses. */
 interface SchemaNode {
   readonly type?: string;
   readonly description?: string;
@@ -18,10 +18,10 @@ interface SchemaNode {
 
 /** One key that takes a value. */
 export interface SettingKey {
-  /** As `memoryQos.onStop`. */
+  /** The dotted path, such as `memoryQos.onStop`. */
   readonly path: string;
   readonly description: string | undefined;
-  /** What can be written there, such as `integer, 1 or more`. */
+  /** A description of the allowed values, such as `integer, 1 or more`. */
   readonly values: string;
   /** In YAML syntax; undefined if omitting the key has its own meaning. */
   readonly default: string | undefined;

@@ -7,7 +7,7 @@ import { loadNode } from '#agent/tools/shared/load-node.ts';
 import { nodeParams } from '#agent/tools/shared/options.ts';
 import { readDifferences } from '#cgroup/plan/diff.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { statedThresholds } from '#config/policy.ts';
+import { configuredThresholds } from '#config/policy.ts';
 import { benchNode } from './fake-node.ts';
 import { medians } from './measure.ts';
 
@@ -28,7 +28,7 @@ try {
   const { root, kubelet, policy, layout } = inputs;
   if (root === undefined) throw new Error('there is no root');
   const read = () => readCgroupSnapshot(root.cgroups, { layout, reserved: [], workingSets: false });
-  const thresholds = statedThresholds(kubelet, inputs.nodeqos);
+  const thresholds = configuredThresholds(kubelet, inputs.nodeqos);
   const planned = { ...inputs, policy, thresholds, snapshot: read() };
   const { desired } = desiredValues(planned);
   const tookMs = medians(101, {

@@ -17,7 +17,7 @@ describe('compareBytewise', () => {
     ['\ud7ff', '\ue000', -1],
     ['\ud7ff', '\u{10000}', -1],
     ['\u{10001}', '\u{10000}', 1],
-  ])('%j against %j', (a, b, sign) => {
+  ])('compares %j with %j', (a, b, sign) => {
     expect(Math.sign(compareBytewise(a, b))).toBe(sign);
   });
 

@@ -239,7 +239,7 @@ describe('overlays/evict', () => {
     expect(await verdict(cluster.installation.token, evict('unscheduled'))).toContain('names no node');
   });
 
-  it('denies nothing that an agent does in a shortage', () =>
+  it('denies none of the requests that an agent makes during a shortage', () =>
     play(cluster, [1], (each) =>
       each(async (story) => {
         const { node } = story;

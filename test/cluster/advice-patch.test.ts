@@ -63,7 +63,7 @@ function manifest(kind: string, name: string, members: readonly Member[]): objec
     : { apiVersion: 'apps/v1', kind, metadata, spec };
 }
 
-it('changes the advised resources and nothing else', () => {
+it('the patch from advise changes the advised resources and nothing else', () => {
   const workloads = fc
     .sample(WORKLOAD, sized(60, 400))
     .map((one, index) => ({ ...one, workload: `w${index}` }));

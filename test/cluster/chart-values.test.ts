@@ -33,7 +33,7 @@ async function kubeletPaths(values: string, version = 'v1.34.3') {
 
 describe.skipIf(lacksHelm())('the Helm chart', () => {
   it.each(Object.entries({ ...PLATFORMS, other: {} }))(
-    'mounts what the agent knows of %s',
+    'mounts the kubelet paths that the agent expects on the platform %s',
     async (name, paths) => {
       expect(await kubeletPaths(`platform=${name}`)).toEqual(paths);
     },
@@ -86,7 +86,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ]);
   });
 
-  it('has the PodMonitor and the NetworkPolicy cover both, while neither takes the pods of the other', async () => {
+  it("selects the pods of both DaemonSets in the PodMonitor and the NetworkPolicy, and keeps the DaemonSets' selectors disjoint", async () => {
     const labels = 'podLabels.app\\.kubernetes\\.io/name=x,commonLabels.app\\.kubernetes\\.io/name=y';
     const { all } = await rendered(`${POOLS},networkPolicy=true,monitoring.podMonitor=true,${labels}`);
     const names = ['nodeqos', 'nodeqos-enforce'];
@@ -116,7 +116,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
       },
     ],
     [`${POOLS},reset=true`, { 'pods-reader': 'nodeqos' }],
-  ])('with conditions and overridden budgets, binds no more than %s needs', async (values, bound) => {
+  ])('with conditions and overridden budgets, binds only the roles that %s needs', async (values, bound) => {
     const { all } = await rendered(`${values},conditions=true,evict.overrideBudgets=true`, '--no-hooks');
     const bindings = all('ClusterRoleBinding').map(({ metadata, subjects }) => [
       metadata.name.replace('nodeqos-', ''),
@@ -145,7 +145,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     });
   });
 
-  it('gives the agent the numbers of --set as numbers', async () => {
+  it('passes numbers from --set to the agent as numbers', async () => {
     const { all } = await rendered(
       [
         'config.memoryQos.throttlingFactor=0.8,config.overrides.annotations.maxThrottlingFactor=1.0',
@@ -175,7 +175,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     await expect(rendered(`config.${value}`)).rejects.toThrow(/schema/);
   });
 
-  it('takes the values that other charts have', async () => {
+  it('supports the conventional values for images, labels, annotations, priority and extra volumes', async () => {
     const digest = `sha256:${'a'.repeat(64)}`;
     const { text, objects, all } = await rendered(
       [
@@ -254,7 +254,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     await expect(template('nodeqos.enabeld=true')).rejects.toThrow("'enabeld' not allowed");
   });
 
-  it('has every value in its README', () => {
+  it('documents every value in its README', () => {
     const { properties } = parse(readFileSync(`${CHART}/values.schema.json`, 'utf8')) as {
       properties: Record<string, { properties?: object }>;
     };

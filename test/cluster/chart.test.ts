@@ -71,10 +71,11 @@ function template(values: string, ...options: readonly string[]): Promise<string
   );
 }
 
-/** Objects by kind and name, without the Namespace, the ConfigMap's hash, empty drop-ins, comments and the order of mounts. */
+/** Objects by kind and name, without the Namespace, the ConfigMap's hash, the chart's warnings, empty drop-ins, comments and the order of mounts. */
 function comparable(text: string): Readonly<Record<string, RenderedObject>> {
   const reviver = (key: unknown, value: unknown): unknown => {
     if (String(key).endsWith('.yaml')) return value === '{}' ? undefined : parse(String(value));
+    if (key === 'annotations' && 'nodeqos.dev/values-warnings' in (value as object)) return undefined;
     if (key !== 'volumeMounts') return value;
     return Object.fromEntries((value as { name: string }[]).map((mount) => [mount.name, mount]));
   };
@@ -126,14 +127,14 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     await expect(alertsWith(',monitoring.disabledAlerts.NodeqosDwon=true')).rejects.toThrow('NodeqosDwon');
   });
 
-  it('leaves the dashboard to its overlay, which holds nothing else', () => {
+  it('does not contain the dashboard, which is the only content of its own overlay', () => {
     expect(parse(kustomize(['dashboard'], []))).toMatchObject({
       kind: 'ConfigMap',
       metadata: { name: 'nodeqos-dashboard' },
     });
   });
 
-  it('is compared with every other overlay and component', () => {
+  it('has an equivalence test for every component, and for every overlay except the dashboard', () => {
     const shipped = (kind: string) => new Set(readdirSync(join(KUSTOMIZE, kind)));
     expect(new Set(['dashboard', ...EQUIVALENTS.flatMap(([overlays]) => overlays)])).toEqual(
       shipped('overlays'),
@@ -154,6 +155,13 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     const text = await template(values, '-f', 'examples/helm-values.yaml', '-n', 'tools');
     expect(new Set(text.match(/ namespace: .*/g))).toEqual(new Set([' namespace: "tools"']));
     expect(text).toContain('image: "registry.example/nodeqos:');
+    expect(comparable(text)['DaemonSet nodeqos']).toHaveProperty(
+      'spec.template.spec.containers.0.resources',
+      {
+        requests: { cpu: '200m', memory: '128Mi' },
+        limits: { memory: '256Mi' },
+      },
+    );
     expect(text).toContain('path: "/data/plugins/nodeqos.dev"');
     expect(settingsIn(text)).toMatchObject({
       profile: 'kubelet',
@@ -169,6 +177,8 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['profile=protect,evict.enabled=false,evict.memoryAvailable=300Mi', 'dry', undefined],
     ['profile=protect,config.eviction.evictor=dry', 'dry', undefined],
     ['evict.enabled=true', 'auto', 300],
+    ['evict.enabled=true,evict.trial=true', 'dry', 300],
+    ['profile=protect,evict.trial=true', 'dry', undefined],
     ['evict.enabled=true,evict.memoryAvailable=1Gi', 'auto', 1024],
     ['evict.enabled=false,evict.memoryAvailable=300Mi', 'dry', undefined],
     ['profile=kubelet,evict.memoryAvailable=1Gi', 'dry', undefined],
@@ -223,7 +233,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     [['-f', 'examples/helm-values.yaml'], false],
     [['--set', 'profile=protect'], false],
     [['--set', 'config.memoryQos.reservationPolicy=None'], false],
-  ])('has notes that, with %j, name the recommended values: %s', async (values, areNamed) => {
+  ])('with %j, has install notes that name the recommended values: %s', async (values, areNamed) => {
     const text = await helm(folder, 'install', 'nodeqos', CHART, '--dry-run=client', ...values);
     expect(text.includes('The recommended values are in')).toBe(areNamed);
   });
@@ -235,9 +245,21 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['profile=kubelet,evict.enabled=true,ownNode=false', /Taint +off.*only with config.api.taints=true/s],
     ['ownNode=false', /Taint +off.*change any Node.*only with config.api.taints=true/s],
     ['ownNode=false,config.api.taints=true', /Taint +on.*change any Node/s],
-  ])('has notes on the taint with "%s"', async (values, notes) => {
+  ])('has install notes about the taint with "%s"', async (values, notes) => {
     const set = ['--set', `profile=protect,${values}`];
     expect(await helm(folder, 'install', 'nodeqos', CHART, '--dry-run=client', ...set)).toMatch(notes);
+  });
+
+  it.each([
+    ['evict.enabled=true,evict.trial=true', /Evictions +only logged, as a trial/],
+    [
+      'mode=enforce,reset=true,enforceOn.label=pool',
+      /NOTES:\nWarning: reset: .*\n\nWarning: enforceOn .*\n\nEach node/,
+    ],
+  ])('has notes that, with %s, match %s', async (values, notes) => {
+    expect(await helm(folder, 'install', 'nodeqos', CHART, '--dry-run=client', '--set', values)).toMatch(
+      notes,
+    );
   });
 
   it.each(['tolerations=null', 'tolerations[0].operator=Exists,tolerations[0].effect=NoExecute'])(
@@ -267,7 +289,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     'profile=protect,config.memoryQos.enabled=false,evict.enabled=true,config.eviction.enabled=false',
     'profile=protect,config.memoryQos.reservationPolicy=None',
     'evict.enabled=true,config.memoryQos.throttlingFactor=1,config.memoryQos.reservationPolicy=TieredReservation',
-  ])('has notes that say what the agent makes of %s', async (values) => {
+  ])("has install notes that match the agent's effective settings for %s", async (values) => {
     const text = await helm(
       folder,
       'install',

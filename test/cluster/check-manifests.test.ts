@@ -1,9 +1,12 @@
 // `nodeqos check -` on what Helm and kustomize really render.
+
 import { spawnSync } from 'node:child_process';
-import { cpSync, readdirSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { captures } from '../docs/markdown.ts';
+import { fileWrittenBy, rolloutScripts, type Step } from '../docs/rollout.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
-import { CHART, helm, lacksHelm, runScript } from './helm.ts';
+import { CHART, helm, lacksHelm, runScript, shellWithHelm } from './helm.ts';
 
 const OVERLAYS = 'systemd/kustomize/overlays';
 /** The others only add monitoring. */
@@ -94,5 +97,111 @@ describe.skipIf(lacksHelm())('check on rendered manifests', () => {
       status: 1,
       errors: [{ file: expect.stringMatching(/key 50-enforce.yaml$/), line: 1, path: 'mode' }],
     });
+  });
+});
+
+/** Runs the guide's check on a values file. Helm's errors are part of the output. */
+function checkValues(values: string): { readonly status: number | null; readonly output: string } {
+  const folder = home();
+  const file = folder.write('values.yaml', values);
+  const script = `exec 2>&1; helm template nodeqos ${CHART} -n nodeqos -f ${file} | '${process.execPath}' dist/nodeqos.mjs check -`;
+  const env = shellWithHelm(folder.path(''));
+  const { status, stdout } = spawnSync('sh', ['-c', script], { env, encoding: 'utf8' });
+  return { status, output: stdout };
+}
+
+describe.skipIf(lacksHelm())("the rollout's values, piped from helm template into check", () => {
+  const valuesAt = (step: Step): string => fileWrittenBy(rolloutScripts('Helm')[step]);
+  const ENFORCING = valuesAt('enforce everywhere');
+  const TRIAL_IN_CONFIG = 'evict: {enabled: true}\nconfig:\n  eviction: {evictor: dry}\n';
+  const TRIAL = 'Evictions: only logged, because eviction.evictor is dry\n';
+
+  it('give the summary that the guide shows', () => {
+    const [shown] = captures(readFileSync('docs/guide/install.md', 'utf8'), /```text\n(Mode: .*?)```/gs);
+    expect(checkValues(valuesAt('dry-run')).output).toContain(`(dry-run):\n${shown}`);
+  });
+
+  it('are described in the guide by a line that only a trial prints', () => {
+    expect(readFileSync('docs/guide/install.md', 'utf8')).toContain(`\`${TRIAL.trim()}\``);
+  });
+
+  it.each<[Step, string]>([
+    ['enforce on a few', 'Evictions: left to the kubelet\n'],
+    ['enforce everywhere', 'Evictions: left to the kubelet\n'],
+    ['trial of evictions', TRIAL],
+    ['evictions on', 'Evictions: nodeqos evicts pods\n'],
+    ['evictions off', 'Evictions: left to the kubelet\n'],
+    ['restore', 'Mode: dry-run'],
+  ])('give no warning at the step "%s", and say %j', (step, line) => {
+    const { status, output } = checkValues(valuesAt(step));
+    expect([status, output]).toEqual([0, expect.stringContaining(line)]);
+    expect(output).not.toContain('warning:');
+  });
+
+  it.each(['dry-run', 'enforce everywhere'] as const)(
+    'start a trial whether its block is pasted above or below the values of the step "%s"',
+    (step) => {
+      const block = valuesAt('trial of evictions').replace(ENFORCING, '');
+      for (const values of [block + valuesAt(step), valuesAt(step) + block]) {
+        const { output } = checkValues(values);
+        expect(output).toContain(TRIAL);
+        expect(output).toContain('(memory.low), and system services');
+      }
+    },
+  );
+
+  it.each([
+    ['a second config key above the first', TRIAL_IN_CONFIG + ENFORCING, 'Evictions: nodeqos evicts pods'],
+    [
+      'a second config key above the first, in dry-run',
+      TRIAL_IN_CONFIG + valuesAt('dry-run'),
+      'in enforce mode, nodeqos evicts pods',
+    ],
+    ['a second config key below the first', ENFORCING + TRIAL_IN_CONFIG, 'mode: there is nothing to enforce'],
+    ['no protection: safe', ENFORCING.replace('    protection: safe\n', ''), 'Keeps memory free: no'],
+    [
+      'mode: enforce and enforceOn',
+      `${ENFORCING}enforceOn: {label: pool, values: [a]}`,
+      'Helm values: mode: enforce applies to every node',
+    ],
+    [
+      'enforceOn without values',
+      `${valuesAt('dry-run')}enforceOn: {label: pool}`,
+      'Helm values: enforceOn has a label but no values',
+    ],
+    [
+      'mode: enforce and reset',
+      `${ENFORCING}reset: true`,
+      'Helm values: reset: true overrides mode: enforce',
+    ],
+    [
+      'enforceOn and reset',
+      `${valuesAt('enforce on a few')}reset: true`,
+      'Helm values: reset: true overrides enforceOn',
+    ],
+  ])('show the effect of %s', (_, values, text) => {
+    expect(checkValues(values)).toEqual({ status: 0, output: expect.stringContaining(text) });
+  });
+
+  it.each([
+    ['resources: {limits: {memory: 64Mi}}', 'would be OOM-killed'],
+    ['resources: {requests: null, limits: {memory: 256m}}', 'would be OOM-killed'],
+    ['resources: {requests: {memory: 50M}, limits: {memory: 80000000}}', 'would be OOM-killed'],
+    ['resources: {requests: {memory: 0.5Gi}}', 'above the limit of 256Mi'],
+    ['evict: {enabled: true, trial: true}\nconfig: {eviction: {evictor: api}}', 'would carry them out'],
+  ])("fail with Helm's error for %j", (values, message) => {
+    const { status, output } = checkValues(values);
+    expect([status, output]).toEqual([1, expect.stringContaining(message)]);
+    expect(output).toContain('standard input: is empty; the command that writes it has probably failed');
+  });
+
+  it.each([
+    'null',
+    '{limits: null}',
+    '{limits: {memory: 128Mi}}',
+    '{limits: {memory: 1e9}}',
+    '{limits: {memory: 1G}}',
+  ])('pass with the resources %s', (resources) => {
+    expect(checkValues(`resources: ${resources}`).status).toBe(0);
   });
 });

@@ -69,7 +69,7 @@ afterAll(async () => {
 });
 
 describe('--from-cluster', () => {
-  it('ranks with the four reads that it prints, and no other request', async () => {
+  it('ranks using only the four requests that it prints', async () => {
     const { status, stdout, stderr } = await nodeqos('rank', ...FROM);
     const paths = [NODE, PODS, `${NODE}/proxy/stats/summary`, `${NODE}/proxy/configz`];
     expect(stderr.replaceAll("'", '')).toBe(paths.map((path) => `+ kubectl get --raw ${path}\n`).join(''));
@@ -86,7 +86,7 @@ describe('--from-cluster', () => {
     await expect.poll(audited).toEqual(['get nodes', 'get nodes/proxy', 'get nodes/proxy', 'list pods']);
   });
 
-  it('answers as from the four files that kubectl saves', async () => {
+  it('gives the same answers as the four files that kubectl saves', async () => {
     const get = async (name: string, ...args: readonly string[]): Promise<string> =>
       saved(name, (await cluster.plane.kubectl('get', ...args)).stdout);
     const files = [
@@ -129,7 +129,7 @@ describe('--from-cluster', () => {
     expect(await nodeqos('check', ...FROM, ...as)).toMatchObject({ status: 77, stdout: '' });
   });
 
-  it('tells whether a manifest fits, as from a snapshot that kubectl saves', async () => {
+  it('gives the same answer on whether a manifest fits as a snapshot that kubectl saves', async () => {
     const manifest = saved(
       'api.yaml',
       `{apiVersion: v1, kind: Namespace, metadata: {name: shop}}
@@ -158,7 +158,7 @@ spec:
     expect((await nodeqos('preempt', '--cluster', '--pod', manifest)).status).toBe(77);
   });
 
-  it("fetches the volumes of a pod that has one, and takes a manifest's pod over the cluster's", async () => {
+  it("fetches a pod's volumes if it has any, and says that a running pod cannot be given one", async () => {
     await cluster.plane.api.send('POST', '/api/v1/namespaces/shop/persistentvolumeclaims', {
       metadata: { name: 'data' },
       spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
@@ -167,15 +167,21 @@ spec:
       containers: [{ name: 'db', image: 'db' }],
       volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
     };
-    const metadata = { name: 'postgres-0', namespace: 'shop' };
-    const manifest = saved('db.json', JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata, spec }));
     const asAdmin = ['--kubeconfig', join(cluster.plane.folder, 'kubeconfig')];
-    const { status, stdout, stderr } = await nodeqos('preempt', ...asAdmin, '--pod', manifest, '-o', 'json');
+    const preempt = async (name: string) => {
+      const metadata = { name, namespace: 'shop' };
+      const manifest = saved('db.json', JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata, spec }));
+      return await nodeqos('preempt', ...asAdmin, '--pod', manifest, '-o', 'json');
+    };
+    const { status, stdout, stderr } = await preempt('postgres-9');
     expect([status, JSON.parse(stdout)], stderr).toMatchObject([1, { outcome: 'no-candidate' }]);
     expect(stdout).toContain('the volume claim shop/data is not bound yet');
+    const running = await preempt('postgres-0');
+    expect([running.status, JSON.parse(running.stdout)]).toMatchObject([1, { outcome: 'not-eligible' }]);
+    expect(running.stdout).toContain('"immutable-field"');
   });
 
-  it('surveys a fleet, in which a node without a kubelet is a row', async () => {
+  it('fleet lists every node, and shows a node without a kubelet as not read', async () => {
     await cluster.plane.api.send('POST', '/api/v1/nodes', {
       metadata: { name: 'worker-4' },
       status: { capacity: { memory: '8Gi' } },
@@ -187,7 +193,7 @@ spec:
     expect(stdout).toMatch(/^worker-4: kubectl could not read the statistics .*\(Error from server/m);
   });
 
-  it('tells an unknown node, an unknown context, a rejected token and a kubelet that is down apart', async () => {
+  it('gives different errors for an unknown node, an unknown context, a rejected token and a kubelet that is down', async () => {
     const expired = saved('expired', cluster.plane.kubeconfig({ token: 'expired' }));
     await cluster.kubelet.stop();
     for (const [args, status, message] of [

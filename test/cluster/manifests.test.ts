@@ -73,7 +73,7 @@ describe('the shipped manifests on a strict cluster', () => {
     expect((await cluster.install(overlay, components)).warnings).toBe('');
   });
 
-  it('get their pod although critical priority classes need a quota', async () => {
+  it('get their pod created although critical priority classes need a quota', async () => {
     const { api } = cluster.plane;
     await cluster.install('dry-run');
     await api.send('POST', '/api/v1/nodes', {
@@ -125,7 +125,7 @@ describe('the shipped manifests on a strict cluster', () => {
     );
   });
 
-  it('are reset with the image and volumes of one’s own kustomization, and then deleted whole', async () => {
+  it('are reset with the image and volumes of the user’s own kustomization, and then deleted completely', async () => {
     const { plane } = cluster;
     await cluster.install('enforce', COMPONENTS, OWN);
     const { folder } = await cluster.install('enforce', [...COMPONENTS, 'reset'], OWN);

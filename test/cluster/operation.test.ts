@@ -35,7 +35,7 @@ async function answers(story: Story, path: string, status: number): Promise<void
 
 describe('an agent beside a real API server', () => {
   it(
-    'follows the list and answers probes when pods are deleted and every tick overruns its interval',
+    'keeps its pod list current and answers probes when pods are deleted and every tick overruns its interval',
     onNode(async (story) => {
       const { node } = story;
       await story.prepare({ loop: { interval: '10ms', minInterval: '10ms' } });
@@ -103,7 +103,7 @@ describe('an agent beside a real API server', () => {
   );
 
   it(
-    'names the component where api.conditions lacks its role',
+    'suggests components/conditions if api.conditions is set without its role',
     onNode(async (story) => {
       await story.start({ api: { conditions: true } });
       await story.until('the refusal is logged', () => story.node.log.includes('patch nodes/status'));
@@ -112,7 +112,7 @@ describe('an agent beside a real API server', () => {
   );
 
   it(
-    'does not log anew for each pod that goes that it waits for evicted pods',
+    'does not repeat the log line about waiting for evicted pods each time a pod exits',
     onNode(async (story) => {
       const { node } = story;
       await story.prepare({ eviction: { evictor: 'api' } });
@@ -143,7 +143,7 @@ describe('an agent beside a real API server', () => {
   );
 
   it(
-    'takes the kubeconfigs that doctor calls good, and refuses the others in the doctor’s words',
+    'accepts the kubeconfigs that doctor accepts, and rejects the others with doctor’s message',
     onNode(async (story) => {
       const { node } = story;
       const run = (...command: readonly string[]) =>
@@ -199,7 +199,7 @@ describe('an ordinary cluster', () => {
 
   const finishedCount = sized(200, 12_500);
   it(
-    `has ${finishedCount} finished pods on a node, whose agent keeps to its memory limit and sees an eviction end`,
+    `has ${finishedCount} finished pods on a node, whose agent stays within its memory limit and completes an eviction`,
     onNode(async (story) => {
       const { node } = story;
       const { plane } = cluster;

@@ -167,7 +167,7 @@ afterAll(async () => {
 });
 
 it.skipIf(isLacking)(
-  'advises for the largest replica, which is gone with its node, and tells what the trial would have evicted',
+  'with Prometheus, advise sizes for the largest replica although its node is gone, and trial reports the dry-run evictions',
   async () => {
     const { api } = cluster.plane;
     const [a, b, c] = await Promise.all([addNode(), addNode(), addNode()]);

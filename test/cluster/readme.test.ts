@@ -42,13 +42,13 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
     return `${mode}, ${eviction.alongsideKubelet} with evictor ${eviction.evictor}`;
   }
 
-  it('of the README start a dry run, and then enforce', async () => {
+  it('in the README start a dry run, and then enforce', async () => {
     expect(await agentsAfter(readmeCommand('helm install'))).toBe('dry-run, observe with evictor auto');
     expect(await agentsAfter(readmeCommand('helm upgrade'))).toBe('enforce, observe with evictor dry');
     await runHelmOf(rolloutScripts('Helm').uninstall);
   });
 
-  it('of the rollout enforce step by step, evict only at the end, and go back', async () => {
+  it('in the rollout guide enforce step by step, evict only at the end, and roll back', async () => {
     const scripts = rolloutScripts('Helm');
     expect(await agentsAfter(scripts['dry-run'])).toBe('dry-run, observe with evictor auto');
     expect(await agentsAfter(scripts['enforce on a few'], 'nodeqos-enforce')).toBe(

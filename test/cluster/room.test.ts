@@ -78,7 +78,7 @@ async function output(...args: readonly string[]): Promise<string> {
   return command.stdout;
 }
 
-describe.skipIf(lacksHelm())('under the chart, the taint', () => {
+describe.skipIf(lacksHelm())('under the chart, the taint that is set when making room', () => {
   const run = (...args: readonly string[]) => helm(cluster.plane.folder, ...args, '-n', 'nodeqos');
   const upgrade = (values: string) => run('upgrade', 'nodeqos', CHART, '--reuse-values', '--set', values);
 
@@ -107,7 +107,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
 
   // A starved server can take longer than the eviction waits, so only the full size counts the replacements.
   it.each(Array.from({ length: sized(1, 20) }, (_, at) => at + 1))(
-    'keeps a replacement away, run %i',
+    'keeps a replacement pod off the node, run %i',
     async () => {
       const node = await tainted();
       if (IS_FULL) expect(await node.nodeOfReplacement()).toMatch(/^spare-/);
@@ -116,7 +116,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     },
   );
 
-  it('is what keeps it away: an agent that may not taint gets it back, warns once and stays healthy', async () => {
+  it('is necessary: if the agent may not taint, the replacement returns to the node, and the agent warns once and stays healthy', async () => {
     const { api } = cluster.plane;
     const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/nodeqos-node-tainter';
     const { rules } = await api.send<{ rules: object }>('GET', role);
@@ -149,7 +149,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     await node.untilTainted();
   });
 
-  it('outlasts SIGKILL and a restart, is named in dry-run, and goes with the state directory', async () => {
+  it('survives SIGKILL and a restart, and without its state directory is reported in dry-run and removed in enforce mode', async () => {
     const node = await tainted();
     await until('the eviction is over', () => node.records('eviction').length > 0);
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
@@ -184,7 +184,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     await node.untilTainted(false);
   });
 
-  it.runIf(IS_FULL)('goes after an outage over its expiry', async () => {
+  it.runIf(IS_FULL)('is removed after an outage of the API server that lasted past its expiry', async () => {
     const node = await tainted(SHORT);
     await cluster.plane.whileDown(() =>
       until('the removal has failed', () => node.log.includes('still has the taints')),
@@ -197,13 +197,13 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
       [{ eviction: { evictor: 'dry' } }],
       [{ eviction: { evictor: 'dry' } }, { mode: 'dry-run' }, { api: { taints: false } }],
     ),
-  )('goes at a reload with %j', async (settings) => {
+  )('is removed at a reload with %j', async (settings) => {
     const node = await tainted();
     await configure(node, settings);
     await node.untilTainted(false);
   });
 
-  it.runIf(IS_FULL)('goes when it is turned off, even if its agent was killed', async () => {
+  it.runIf(IS_FULL)('is removed when it is turned off, even if its agent was killed', async () => {
     const node = await tainted();
     await node.stopAgent('SIGKILL');
     await upgrade('config.api.taints=false');
@@ -213,7 +213,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     await run('upgrade', 'nodeqos', CHART, '--set', 'profile=protect,mode=enforce');
   });
 
-  it('goes on each way back to dry-run, and with the release, even if its agent was killed', async () => {
+  it('is removed by every way of returning to dry-run, and by uninstalling, even if its agent was killed', async () => {
     const node = await tainted();
     const goesWith = async (change: () => Promise<string>): Promise<void> => {
       await node.stopAgent('SIGKILL');
@@ -253,7 +253,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
     expect(await node.isTainted()).toBe(false);
   });
 
-  it.runIf(IS_FULL)('comes with an upgrade from 0.9.0 that reuses its values', async () => {
+  it.runIf(IS_FULL)('is set after an upgrade from 0.9.0 that reuses its values', async () => {
     const released = releasedChart(RELEASED, cluster.plane.folder);
     await run('install', 'nodeqos', released, '--set', 'profile=protect,mode=enforce');
     await run('upgrade', 'nodeqos', CHART, '--reuse-values');
@@ -265,7 +265,7 @@ describe.skipIf(lacksHelm())('under the chart, the taint', () => {
   });
 });
 
-it('under overlays/protect, the taint goes when overlays/reset replaces the agent', async () => {
+it('under overlays/protect, the taint is removed when overlays/reset replaces the agent', async () => {
   await cluster.install('protect');
   const node = await tainted();
   await cluster.plane.kubectl('apply', '-k', 'systemd/kustomize/overlays/reset', '--openapi-patch=false');

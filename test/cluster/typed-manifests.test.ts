@@ -98,16 +98,20 @@ async function disagreement(manifest: Manifest): Promise<string | undefined> {
     : `qos is silent: ${server.said}`;
 }
 
-it.each(Object.entries(VALID))('agrees with the server on mistakes in: %s', async (name, valid) => {
-  expect([await create(valid), await disagreement(valid)]).toEqual([
-    { isRefused: false, said: '' },
-    undefined,
-  ]);
-  const differences: string[] = [];
-  for (const [change, changed] of [...variants(valid)].filter((_, at) => at % STEP === 0)) {
-    const difference = await disagreement(changed as Manifest);
-    const line = `${name}: ${change}: ${difference ?? ''}`;
-    if (difference !== undefined && !DELIBERATE.some((pattern) => pattern.test(line))) differences.push(line);
-  }
-  expect(differences).toEqual([]);
-});
+it.each(Object.entries(VALID))(
+  'nodeqos and the API server reject the same mistakes in the manifest: %s',
+  async (name, valid) => {
+    expect([await create(valid), await disagreement(valid)]).toEqual([
+      { isRefused: false, said: '' },
+      undefined,
+    ]);
+    const differences: string[] = [];
+    for (const [change, changed] of [...variants(valid)].filter((_, at) => at % STEP === 0)) {
+      const difference = await disagreement(changed as Manifest);
+      const line = `${name}: ${change}: ${difference ?? ''}`;
+      if (difference !== undefined && !DELIBERATE.some((pattern) => pattern.test(line)))
+        differences.push(line);
+    }
+    expect(differences).toEqual([]);
+  },
+);

@@ -8,9 +8,9 @@ const POLL_MS = 200;
 export async function until(
   what: string,
   isMet: () => boolean | Promise<boolean>,
-  patienceMs: number = PATIENCE_MS,
+  failoverAfterMs: number = PATIENCE_MS,
 ): Promise<void> {
-  const endMs = performance.now() + patienceMs;
+  const endMs = performance.now() + failoverAfterMs;
   while (!(await isMet())) {
     if (performance.now() > endMs) throw new Error(`timed out waiting until ${what}`);
     await sleep(POLL_MS);

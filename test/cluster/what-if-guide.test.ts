@@ -8,9 +8,12 @@ afterAll(() => {
   home.remove();
 });
 
-it.skipIf(lacksHelm())("the guide's pipe from helm prints what it shows, and no warning", () => {
-  home.write('kubeconfig', '{"apiVersion":"v1","kind":"Config"}');
-  const sessions = sessionsIn('docs/guide/what-if.md').filter((session) => session.includes('$ helm '));
-  expect(sessions).not.toEqual([]);
-  expect(expectSession(sessions.join(''), '.', [0], shellWithHelm(home.folder))).toEqual([]);
-});
+it.skipIf(lacksHelm())(
+  "the what-if guide's helm pipeline prints the output that the guide shows, and no warning",
+  () => {
+    home.write('kubeconfig', '{"apiVersion":"v1","kind":"Config"}');
+    const sessions = sessionsIn('docs/guide/what-if.md').filter((session) => session.includes('$ helm '));
+    expect(sessions).not.toEqual([]);
+    expect(expectSession(sessions.join(''), '.', [0], shellWithHelm(home.folder))).toEqual([]);
+  },
+);

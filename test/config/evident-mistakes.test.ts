@@ -13,7 +13,7 @@ function findings(...texts: readonly string[]): readonly string[] {
 
 const protecting = (labels: string): string => `eviction: {protected: {labels: {${labels}}}}`;
 
-describe('a label', () => {
+describe('a label in nodeqos.yaml', () => {
   it.each(['app: "db,cache"', 'app: "*"', 'app=db: ""'])(
     'that no pod can have gets a warning: %s',
     (label) => {
@@ -25,19 +25,19 @@ describe('a label', () => {
     },
   );
 
-  it('without a value gets one, unless it removes that of an earlier file', () => {
+  it('without a value gets a warning, unless it deletes a label of an earlier file', () => {
     expect(findings(protecting('app: '))).toEqual([
       expect.stringMatching(/^0.yaml:1:.*labels.app: has no value/),
     ]);
     expect(findings(protecting('app: db'), protecting('app: '))).toEqual([]);
   });
 
-  it('with a prefix or an empty value gets none', () => {
+  it('with a prefix or an empty value gets no warning', () => {
     expect(findings(protecting('app.kubernetes.io/name: My_db-1.2, keep: ""'))).toEqual([]);
   });
 });
 
-describe('a size', () => {
+describe('a size in nodeqos.yaml', () => {
   it.each([
     ['eviction: {thresholds: {hard: {memory.available: "750"}}}', 'did you mean 750Mi?'],
     ['eviction: {thresholds: {hard: {nodefs.available: "10"}}}', 'did you mean 10Gi or 10%?'],
@@ -48,7 +48,7 @@ describe('a size', () => {
     ['eviction: {thresholds: {hard: {memory.available: 750}}}', 'write it with its unit'],
     ['audit: {maxBytes: 64m}', 'write 64Mi'],
     ['trace: {maxBytes: 256}', 'did you mean 256Mi?'],
-  ])('without its unit is pointed out: %s', (text, advice) => {
+  ])('without a unit gets a warning: %s', (text, advice) => {
     expect(findings(text)).toEqual([expect.stringContaining(advice)]);
   });
 
@@ -57,7 +57,7 @@ describe('a size', () => {
     'overrides: {rules: [{set: {swap-max: 0, memory-high: max}}]}',
     'audit: {maxBytes: 67108864}',
     'audit: {maxBytes: 64Ki}',
-  ])('that is sound gets none: %s', (text) => {
+  ])('that is plausible gets no warning: %s', (text) => {
     expect(findings(text)).toEqual([]);
   });
 });

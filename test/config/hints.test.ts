@@ -215,7 +215,7 @@ describe.each([
     (text: string) => said(readNodeQosConfiguration(file(NODEQOS + text), [])),
   ],
 ])('following a hint about %s', (_subject, table, read) => {
-  it.for(hintTable(table))('$hint', ({ hint, before, ways }) => {
+  it.for(hintTable(table))('removes the problem: $hint', ({ hint, before, ways }) => {
     expect(read(before)).toContain(hint);
     for (const way of ways) expect(read(way), way).toBe('');
   });

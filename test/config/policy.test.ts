@@ -4,11 +4,11 @@ import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import {
+  configuredThresholds,
+  makeRoomTaintMs,
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
-  roomTaintMs,
-  statedThresholds,
 } from '#config/policy.ts';
 import { resolveScheme } from '#config/scheme.ts';
 
@@ -34,8 +34,8 @@ const ofKubelet = kubelet(
   'memoryThrottlingFactor: 0.7\nmemoryReservationPolicy: TieredReservation\nevictionMaxPodGracePeriod: 7\nevictionPressureTransitionPeriod: 7s',
 );
 
-describe('the policy of Memory QoS', () => {
-  it("is the kubelet's where nothing else is said", () => {
+describe('the Memory QoS policy', () => {
+  it("is the kubelet's if nothing else is configured", () => {
     expect(memoryQosPolicy(ofKubelet, nodeqos(''))).toMatchObject({
       memoryThrottlingFactor: 0.7,
       memoryReservationPolicy: 'TieredReservation',
@@ -45,7 +45,7 @@ describe('the policy of Memory QoS', () => {
     expect(memoryQosPolicy(kubelet(''), nodeqos('')).memoryThrottlingFactor).toBeNull();
   });
 
-  it('is that of nodeqos.yaml where it says something, and the command line wins', () => {
+  it('is overridden by nodeqos.yaml, which the command line overrides in turn', () => {
     const own = nodeqos(
       'memoryQos: {throttlingFactor: 0.8, reservationPolicy: None, protection: safe, headroom: 20%}',
     );
@@ -70,20 +70,20 @@ describe('the policy of Memory QoS', () => {
   });
 });
 
-describe('eviction settings in force', () => {
+describe('the effective eviction settings', () => {
   const own = nodeqos(
     'eviction: {thresholds: {hard: {memory.available: 1Gi}}, pressureTransitionPeriod: 0s, maxPodGracePeriodSeconds: 0}',
   );
 
-  it("are the kubelet's where nodeqos.yaml says nothing", () => {
-    expect(statedThresholds(ofKubelet, nodeqos(''))).toBe(ofKubelet.evictionThresholds);
+  it("are the kubelet's if nodeqos.yaml sets none", () => {
+    expect(configuredThresholds(ofKubelet, nodeqos(''))).toBe(ofKubelet.evictionThresholds);
     expect(pressureTransitionPeriodMs(ofKubelet, nodeqos(''))).toBe(7000);
     expect(maxPodGracePeriodSeconds(ofKubelet, nodeqos(''))).toBe(7);
   });
 
-  it('are those of nodeqos.yaml, zeros too, with copies where pods are enforced', () => {
+  it('are those of nodeqos.yaml, including zeros, with allocatable copies if allocatable is enforced on pods', () => {
     const ids = (settings: KubeletSettings): readonly string[] =>
-      statedThresholds(settings, own).map(({ id }) => id);
+      configuredThresholds(settings, own).map(({ id }) => id);
     expect(ids(ofKubelet)).toEqual(['allocatableMemory.available hard 1Gi', 'memory.available hard 1Gi']);
     expect(ids(kubelet('enforceNodeAllocatable: []'))).toEqual(['memory.available hard 1Gi']);
     expect(pressureTransitionPeriodMs(ofKubelet, own)).toBe(0);
@@ -99,10 +99,10 @@ it.each([
   ['profile: protect\napi: {taints: true}', 7000],
   ['profile: protect\napi: {taints: false}', 0],
 ])('with %j and a transition period of 7 s, an eviction taints the Node for %i ms', (text, expectedMs) => {
-  expect(roomTaintMs(ofKubelet, nodeqos(text))).toBe(expectedMs);
+  expect(makeRoomTaintMs(ofKubelet, nodeqos(text))).toBe(expectedMs);
 });
 
-describe('the scheme of Memory QoS', () => {
+describe('the Memory QoS scheme', () => {
   const schemeOf = (memoryQos, ofKubelet = '', top = '') =>
     memoryQosPolicy(kubelet(ofKubelet), nodeqos(`memoryQos: {${memoryQos}}\n${top}`)).scheme;
 
@@ -122,10 +122,10 @@ describe('the scheme of Memory QoS', () => {
     },
   );
 
-  it('of the recommended setup looks after parents, services, free memory and throttles', () => {
+  it('of the recommended setup has a usage-based, capped memory.low, protects services, keeps memory free and lifts throttles at a stop', () => {
     expect(schemeOf('reservationPolicy: Soft, protection: safe')).toMatchObject({
-      followsMin: false,
-      followsLow: true,
+      hasUsageBasedMin: false,
+      hasUsageBasedLow: true,
       capsLow: true,
       protectsServices: true,
       keepFree: 'default',
@@ -147,7 +147,7 @@ describe('the scheme of Memory QoS', () => {
   it.each([
     ['', 'reset'],
     ['profile: protect', 'any-exit'],
-  ])('with protection: kubelet and %j ends a throttle at: %s', (top, throttleEnd) => {
+  ])('with protection: kubelet and %j lifts memory.high at: %s', (top, throttleEnd) => {
     expect(schemeOf('protection: kubelet', '', top).throttleEnd).toBe(throttleEnd);
   });
 });

@@ -3,7 +3,7 @@ import { formatDiagnostic } from '#config/diagnostic.ts';
 import { conditionOf, isSignal, SIGNALS } from '#config/signal.ts';
 
 describe('signals', () => {
-  it('stand for a condition each', () => {
+  it('each map to a node condition', () => {
     expect(SIGNALS.map((signal) => `${signal} ${conditionOf(signal)}`)).toEqual([
       'allocatableMemory.available MemoryPressure',
       'containerfs.available DiskPressure',
@@ -17,14 +17,14 @@ describe('signals', () => {
     ]);
   });
 
-  it('are nine, and nothing else is one', () => {
+  it('are nine, and isSignal rejects any other name', () => {
     expect(SIGNALS.every(isSignal)).toBe(true);
     expect(['swap.available', 'memory', '', 'Memory.available'].some(isSignal)).toBe(false);
   });
 });
 
-describe('formatFinding', () => {
-  it('leaves out what is not known', () => {
+describe('formatDiagnostic', () => {
+  it('omits the parts that are unknown', () => {
     const diagnostic = { file: 'f', path: 'a.b', message: 'm' };
     expect(formatDiagnostic({ ...diagnostic, line: 1, column: 2 })).toBe('f:1:2: a.b: m');
     expect(formatDiagnostic({ ...diagnostic, line: 1 })).toBe('f:1: a.b: m');

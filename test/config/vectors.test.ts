@@ -10,18 +10,12 @@ import {
   quantityToMilli,
 } from '#config/numbers/quantity.ts';
 import { readDocuments } from '#config/text/document.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 
-const fixtures = process.env['NODEQOS_FIXTURES'];
-const skipped = fixtures === undefined;
-if (skipped) {
-  console.info('The vectors are skipped: NODEQOS_FIXTURES does not name their folder.');
-}
+const { folder, isMissing } = dataSetForTests('vectors');
 
 function vectors<T>(name: string): readonly T[] {
-  if (fixtures === undefined) {
-    return [];
-  }
-  return readFileSync(`${fixtures}/vectors/${name}.jsonl`, 'utf8')
+  return readFileSync(`${folder}/${name}.jsonl`, 'utf8')
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as T);
@@ -99,8 +93,8 @@ function exactNumber(text: string): number | bigint {
   return Number.isSafeInteger(value) || !/^-?[0-9]+$/.test(text) ? value : BigInt(text);
 }
 
-describe.skipIf(skipped)('vectors of upstream code', () => {
-  it('agrees with every quantity but the named ones', () => {
+describe.skipIf(isMissing)('the test vectors from upstream code', () => {
+  it('match for every quantity, apart from the listed exceptions', () => {
     const all = vectors<QuantityVector>('quantity');
     expect(all.length).toBeGreaterThan(100);
     const expected = all.map((vector) => {
@@ -112,7 +106,7 @@ describe.skipIf(skipped)('vectors of upstream code', () => {
     expect(all.map((vector) => [vector.in, shownQuantity(vector.in)])).toEqual(expected);
   });
 
-  it('agrees with every duration', () => {
+  it('match for every duration', () => {
     for (const vector of vectors<{ in: string; ns?: number; str?: string }>('duration')) {
       const result = parseDuration(vector.in);
       expect([vector.in, result.ok], result.ok ? '' : result.message).toEqual([
@@ -126,7 +120,7 @@ describe.skipIf(skipped)('vectors of upstream code', () => {
     }
   });
 
-  it('agrees with all YAML', () => {
+  it('match for every YAML text', () => {
     for (const vector of vectors<{ yaml: string; json: string | null }>('yaml11')) {
       const reading = readDocuments({ file: 'v.yaml', text: vector.yaml });
       const value = 'documents' in reading ? reading.documents[0]?.value : undefined;
@@ -137,7 +131,7 @@ describe.skipIf(skipped)('vectors of upstream code', () => {
     }
   });
 
-  it('agrees with every percentage but those that spec refuses', () => {
+  it('match for every percentage, apart from those that nodeqos rejects on purpose', () => {
     const stricter = ['5%%', '1e1%', '1e-1%', '+5%', 'NaN%', '0x5p0%', '1_0%', '0%%', '100%%'];
     for (const vector of vectors<Record<string, string | number>>('percent')) {
       const text = String(vector['in']);

@@ -8,7 +8,7 @@ import { watchFiles } from '#config/watch.ts';
 it.each([
   ['EMFILE', 'fs.inotify.max_user_instances'],
   ['ENOSPC', 'fs.inotify.max_user_watches'],
-])('a change is noticed after %s, and %s is named once', async (code, sysctl) => {
+])('a change is still noticed after %s, and %s is named once', async (code, sysctl) => {
   const folder = mkdtempSync(join(tmpdir(), 'nodeqos-watch-'));
   const add = vi.spyOn(FSWatcher.prototype, 'add').mockImplementation(function (this: FSWatcher) {
     const fail = () => this.emit('error', Object.assign(new Error('watch'), { code }));

@@ -31,7 +31,7 @@ function kindsOf(type: ts.Type): readonly string[] {
   return membersOf(checker.getTypeOfSymbol(kind)).flatMap(kindsOf);
 }
 
-it('the audit tables are made from samples with every field of every event', () => {
+it('the audit tables are generated from samples with every field of every event', () => {
   const fields = declared(EVENTS, 'AgentEvent').flatMap((event) =>
     kindsOf(event).flatMap((kind) => event.getProperties().map(({ name }) => `${kind}.${name}`)),
   );

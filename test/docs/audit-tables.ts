@@ -56,6 +56,7 @@ const ENDED = {
   graceGrantedMs: 0,
   isHandedOver: true,
   isFallback: true,
+  resumedAfterMs: 0,
   freezeReport: {
     frozenMs: 0,
     killed: { because: 'running-out', graceMs: 0 },
@@ -67,13 +68,24 @@ const ENDED = {
   warnings: [],
 } as const;
 
+const SUMMARY = {
+  mode: 'enforce',
+  protection: { min: 'none', low: 'both', services: true },
+  keepFree: 'default',
+  throttlingFactor: null,
+  overrides: { protection: false, throttling: false },
+  evictions: { action: 'leave-to-kubelet', hasKubelet: true },
+} as const;
+
 export const KINDS: Kinds = {
   start: {
     when: 'The agent starts',
-    events: [{ kind: 'start', pid: 1, version: '', host: {}, evictionMode: MODE, watched: [] }],
+    events: [
+      { kind: 'start', pid: 1, version: '', host: {}, summary: SUMMARY, evictionMode: MODE, watched: [] },
+    ],
   },
   standing: {
-    when: 'In enforce mode, evictions start as or become `on`, `dry` or `off`',
+    when: 'In enforce mode, the agent starts with evictions `on`, `dry` or `off`, or switches between these states',
     events: [
       {
         kind: 'standing',
@@ -84,7 +96,7 @@ export const KINDS: Kinds = {
     ],
   },
   machine: {
-    when: 'Memory or swap was added or taken, or the cgroup driver has changed',
+    when: 'Memory or swap is added to or removed from the node, or the cgroup driver changes',
     events: [{ kind: 'machine', changes: [] }],
   },
   reload: {
@@ -96,14 +108,14 @@ export const KINDS: Kinds = {
     events: [{ kind: 'condition', type: 'MemoryPressure', status: true, signals: [] }],
   },
   taint: {
-    when: 'The taint that keeps room free is `set` or prolonged, has `ended`, or is first `forbidden`',
+    when: 'The taint that keeps room free is set or prolonged (`set`), or is removed (`ended`). The first time that the agent is not allowed to set it, the outcome is `forbidden`',
     events: [
       { kind: 'taint', outcome: 'set', pod: '', cause: '', until: '' },
       { kind: 'taint', outcome: 'forbidden', error: '' },
     ],
   },
   write: {
-    when: 'A limit is written, or would be',
+    when: 'The agent writes a cgroup value, or would write it in dry-run',
     events: [
       {
         kind: 'write',
@@ -125,7 +137,7 @@ export const KINDS: Kinds = {
     events: [{ kind: 'plan-applied', written: 0, failed: 0, wanted: 0 }],
   },
   drift: {
-    when: 'Another writer changed a limit; `leftAlone` if repairs pause, `reset` at most once an hour if protection was reset to 0',
+    when: 'Another program has changed a value. The record has `leftAlone` if the agent backs off from repairing it. If protection was reset to 0, the record has `reset`, and is written at most once an hour',
     events: [
       {
         kind: 'drift',
@@ -138,7 +150,7 @@ export const KINDS: Kinds = {
     ],
   },
   evicting: {
-    when: 'An eviction is about to start; `insteadOf` if the evictor is a fallback',
+    when: 'An eviction is about to start. If the agent has fallen back to another evictor, `insteadOf` names the usual one',
     events: [FOR_PRESSURE, FOR_TAINT].map((order) => ({
       kind: 'evicting',
       order,
@@ -147,12 +159,23 @@ export const KINDS: Kinds = {
     })),
   },
   eviction: {
-    when: 'Its outcome is known; `handedOver` if the agent stopped first; see also [what was done to the pod](evictors.md#records)',
+    when: 'The outcome of an eviction is known. The record has `handedOver` if the agent stopped before that. Other fields say [what was done to the pod](evictors.md#records)',
     events: [
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'gone', wasAlreadyDeleted: true } },
       { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },
     ],
+  },
+  'unresumed-eviction': {
+    when: 'The agent finds out how an eviction ended that [it began before a restart](evictors.md#after-a-restart-of-the-agent). Such a record has `unresumed`',
+    events: [FOR_PRESSURE, FOR_TAINT].map(({ pod, trigger }) => ({
+      kind: 'unresumed-eviction',
+      pod,
+      trigger,
+      gracePeriodSeconds: 0,
+      outcome: { kind: 'still-there', why: '' },
+      ageMs: 0,
+    })),
   },
   'no-eviction': {
     when: 'An eviction is due, but none starts',
@@ -177,7 +200,7 @@ export const KINDS: Kinds = {
     ],
   },
   forecast: {
-    when: 'A threshold is approaching, or no longer is (`over`)',
+    when: 'A signal is approaching a threshold, or has stopped approaching it (`over`)',
     events: [
       {
         kind: 'forecast',
@@ -187,11 +210,11 @@ export const KINDS: Kinds = {
     ],
   },
   'keep-free': {
-    when: 'The agent starts or stops [keeping memory free](memory-qos.md#keeping-memory-free), or would start; single writes have no record',
+    when: 'The agent starts or stops [keeping memory free](memory-qos.md#keeping-memory-free), or would start in dry-run. Individual writes to `memory.reclaim` are not recorded',
     events: [{ kind: 'keep-free', state: 'started', bytes: 0n, because: '' }],
   },
   'protection-failed': {
-    when: "A container's [protection stops holding](memory-qos.md#the-verdict-on-protection); one record for each failure",
+    when: "A container's [protection fails](memory-qos.md#the-verdict-on-protection). Each failure gets one record",
     events: [
       {
         kind: 'protection-failed',
@@ -199,12 +222,14 @@ export const KINDS: Kinds = {
         container: '',
         lostBytes: 0,
         rereadBytes: 0,
+        lostAt: '',
+        cause: { code: 'fast-reader', message: '', remedy: '', workload: '' },
         reason: { code: 'lru-leak', message: '' },
       },
     ],
   },
   reclaim: {
-    when: 'A step of the [reclaim ladder](eviction.md#reclaim-before-an-eviction) takes memory from a pod, or would',
+    when: 'A step of [reclaim before an eviction](eviction.md#reclaim-before-an-eviction) takes memory from a pod, or would do so in dry-run',
     events: [
       {
         kind: 'reclaim',
@@ -218,7 +243,7 @@ export const KINDS: Kinds = {
     ],
   },
   ladder: {
-    when: 'The ladder ends',
+    when: 'Reclaim before an eviction ends',
     events: [
       {
         kind: 'ladder',
@@ -275,7 +300,7 @@ export const KINDS: Kinds = {
     ],
   },
   trouble: {
-    when: 'A part of the agent fails, or recovers (`over`)',
+    when: 'A component of the agent fails, or recovers (`over`)',
     events: [{ kind: 'trouble', part: 'pods', sentence: '', over: false }],
   },
   stop: { when: 'The agent stops', events: [{ kind: 'stop', values: 'kept', reason: '' }] },
@@ -285,22 +310,21 @@ export const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>
   gone: 'The pod has terminated',
   'still-there': 'The pod had not terminated when the evictor stopped waiting',
   refused: 'This pod cannot be evicted, for example because of a PodDisruptionBudget',
-  unreachable: 'The API server or the runtime failed, which says nothing about the pod',
-  'dry-run': 'Nothing was done',
+  unreachable: 'The request to the API server or the runtime failed, so the state of the pod is not known',
+  'dry-run': 'The pod would have been evicted, but nothing was done',
 };
 
 export const WRITE_OUTCOMES: Readonly<Record<WriteOutcome, string>> = {
-  written: 'The limit is set',
-  failed: 'It could not be set; see `error`',
-  vanished: 'The cgroup was removed or recreated first',
-  wanted: 'Dry-run: it would have been written',
+  written: 'The value was written',
+  failed: 'The value could not be written, and `error` says why',
+  vanished: 'The cgroup was removed or recreated before the write',
+  wanted: 'The value would have been written, but the agent is in dry-run',
 };
 
 export function auditTables(): string {
-  const kinds = Object.entries<{ when: string; events: readonly AgentEvent[] }>(KINDS).map(
-    ([kind, { when, events }]) =>
+  const kinds = Object.values<{ when: string; events: readonly AgentEvent[] }>(KINDS).map(
+    ({ when, events }) =>
       kindRow(
-        kind,
         when,
         events.map((event) => auditRecord({ event, ...STAMP })),
       ),
@@ -308,7 +332,7 @@ export function auditTables(): string {
   const lost = lostRecord({ event: { kind: 'stop', values: 'kept', reason: '' }, ...STAMP }, 1);
   return [
     '## Kinds',
-    table(['Kind', 'When', 'Fields'], [...kinds, kindRow('lost', 'Records could not be written', [lost])]),
+    table(['Kind', 'When', 'Fields'], [...kinds, kindRow('Records could not be written', [lost])]),
     '## Outcomes of an eviction',
     outcomeTable(EVICTION_OUTCOMES),
     '## Outcomes of a write',
@@ -316,7 +340,8 @@ export function auditTables(): string {
   ].join('\n\n');
 }
 
-function kindRow(kind: string, when: string, records: readonly object[]): readonly string[] {
+function kindRow(when: string, records: readonly object[]): readonly string[] {
+  const [{ kind }] = records as [{ readonly kind: string }];
   const fields = new Set(records.flatMap((record) => Object.keys(record)));
   return [`\`${kind}\``, when, codeList([...fields].filter((field) => !COMMON_FIELDS.includes(field)))];
 }

@@ -71,7 +71,7 @@ describe('the documentation', () => {
     { fault: 'unknown setting', find: unknownSettings, example: '`eviction.none: true`' },
     { fault: 'unknown metric', find: unknownMetrics, example: '`nodeqos_none > 0`' },
   ])('$fault', ({ find, example }) => {
-    it('is on no page, and would be found', () => {
+    it('occurs on no page, and the check detects a planted example', () => {
       expect(PAGES.flatMap((page) => find(page).map((name) => `${page.path}: ${name}`))).toEqual([]);
       expect(find({ path: 'README.md', text: example })).toHaveLength(1);
     });
@@ -87,7 +87,7 @@ describe('the documentation', () => {
     expect(paths.filter((path) => !linked.includes(path))).toEqual([]);
   });
 
-  it('is named in source, manifests and man pages only by pages that exist', () => {
+  it('has every page that the source, manifests and man pages refer to', () => {
     const files = ['agent', 'cgroup', 'config', 'systemd'].flatMap((folder) =>
       readdirSync(folder, { recursive: true, withFileTypes: true })
         .filter((entry) => entry.isFile() && !entry.parentPath.includes('/node_modules'))

@@ -11,15 +11,17 @@ import { fileWrittenBy, rolloutScripts } from './rollout.ts';
 
 const textOf = (path: string): string => readFileSync(path, 'utf8');
 
+const HELM_VALUES = { config: { memoryQos: RECOMMENDED }, resources: { requests: { cpu: '200m' } } };
+
 describe('the recommended setup', () => {
   it('is in the README, for systemd and for Helm', () => {
     const [, values = ''] = / -f (\S+)/.exec(readmeCommand('helm install')) ?? [];
 
     expect(parse(readmeSettings()).memoryQos).toEqual(RECOMMENDED);
-    expect(parse(textOf(values))).toEqual({ config: { memoryQos: RECOMMENDED } });
+    expect(parse(textOf(values))).toEqual(HELM_VALUES);
   });
 
-  it('is what the rollout checks and tries in dry-run, before it is enforced', () => {
+  it('is what the rollout guide checks and tries in dry-run before enforcing it', () => {
     const [service, chart] = [rolloutScripts('systemd'), rolloutScripts('Helm')];
 
     expect(parse(fileWrittenBy(service['dry-run']))).toEqual({ ...parse(readmeSettings()), mode: 'dry-run' });
@@ -28,7 +30,7 @@ describe('the recommended setup', () => {
     expect(parse(fileWrittenBy(chart['dry-run']))).toEqual({
       image: { repository: 'registry.example/nodeqos' },
       mode: 'dry-run',
-      config: { memoryQos: RECOMMENDED },
+      ...HELM_VALUES,
     });
   });
 
@@ -40,7 +42,10 @@ describe('the recommended setup', () => {
   });
 
   it("is in the chart's notes", () => {
-    expect(textOf('systemd/helm/nodeqos/templates/NOTES.txt')).toContain(recommendedSettings());
+    const notes = textOf('systemd/helm/nodeqos/templates/NOTES.txt');
+
+    expect(notes).toContain(recommendedSettings());
+    expect(parse(captures(notes, /helm-values\.yaml:\n(.*?)\{\{/gs).join(''))).toEqual(HELM_VALUES);
   });
 });
 

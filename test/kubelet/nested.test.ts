@@ -165,7 +165,7 @@ describe.runIf(IS_FULL)('under the chart with the profile protect', () => {
   }
 
   it(
-    'neither page cache at the limit nor a full host costs a pod, and a leak ends before the limit',
+    'neither page cache at the limit nor a full host causes an eviction, and a leak is ended before the limit',
     async () => {
       const configuration = { cgroupRoot: '/kubelet', evictionHard: { 'nodefs.available': '0%' } };
       await useWholeCluster(cluster.plane, MEMORY_MIB, story, {

@@ -201,7 +201,7 @@ it.runIf(IS_LONG)(
 );
 
 it.runIf(IS_LONG)(
-  'an agent says when its platform is wrong or its files disagree with the Node, and runs on the Node without any',
+  "an agent reports a wrong platform or files that disagree with the Node, and without any files uses the Node's values",
   () =>
     withImportedImage(async (platforms, node) => {
       const ofEks = { thresholds: { 'hard memory.available': 300 }, reservedMib: 305 };

@@ -125,7 +125,7 @@ async function expectAgent(node: KubeletNode, bursting: RunningContainer, steady
 }
 
 it.each(IS_FULL ? SETUPS : SETUPS.slice(0, 1))(
-  'with $runtime under $driver, each value is where the processes are, and acts',
+  'with $runtime under $driver, each value is written to the cgroup that has the processes, and takes effect',
   async (setup) => {
     await withPods(setup, async (node) => {
       const find = (name: string) => node.until(`${name} runs`, () => RunningContainer.find(node, name));
@@ -157,7 +157,7 @@ it.each(IS_FULL ? SETUPS : SETUPS.slice(0, 1))(
 );
 
 it.runIf(IS_FULL)(
-  'a runtime on cgroupfs beside a kubelet on systemd is named as the reason why no value acts',
+  'a runtime on cgroupfs beside a kubelet on systemd is named as the reason why no value takes effect',
   async () => {
     await withPods({ runtime: 'runc', driver: 'systemd', runtimeDriver: 'cgroupfs' }, async (node) => {
       for (const command of [`apply ${OPTIONS}`, `explain default/steady ${OPTIONS}`, 'doctor']) {

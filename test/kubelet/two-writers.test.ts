@@ -261,7 +261,7 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
   );
 
   it(
-    'the agent does not fight, and its steps hand the files over',
+    'the agent does not fight the kubelet over the files, and the steps that it suggests hand them over',
     async () => {
       await onNode(driver, async (node, plane) => {
         await start(node, 'web', bursting('40Mi', '120Mi'));

@@ -44,18 +44,18 @@ describe('the comparison with a scheduler', () => {
     ['the same scores', 'same', [], fits({ n1: 447, n2: 447 })],
     ['scores that are one point off', 'different', [], fits({ n1: 448, n2: 448 })],
     ['fewer nodes that fit', 'different', [running('x', 'n2', 0)], fits({})],
-  ])('calls %s "%s"', (_, verdict, pods, expected) => {
+  ])('classifies %s as "%s"', (_, verdict, pods, expected) => {
     expect(compare(caseOf(pods, expected)).verdict).toBe(verdict);
   });
 
-  it('shrinks a case to what the difference needs', async () => {
+  it('shrinks a case to the minimum that still shows the difference', async () => {
     const small = await shrink(caseOf(twins, {}), ({ pods }) =>
       Promise.resolve(pods.some(({ name }) => name === 'a/y')),
     );
     expect([...small.nodes, ...small.pods].map(({ name }) => name)).toEqual(['n1', 'a/y', WANTED]);
   });
 
-  it.each(FAMILIES)('makes $name cases from the seed alone', (family) => {
+  it.each(FAMILIES)('generates $name cases from the seed alone', (family) => {
     expect(questionOf(family, 1)).toEqual(questionOf(family, 1));
     expect({ ...questionOf(family, 1), name: '' }).not.toEqual({ ...questionOf(family, 2), name: '' });
   });

@@ -54,7 +54,7 @@ const OF_BUSY_NODE = [
   'unread unknown',
 ];
 
-describe('on a node', () => {
+describe('warnings about throttling on a node', () => {
   it('a dry-run logs the relieved value that enforce would write', async () => {
     const { stdout, stderr, warnings } = await (await busyNode()).run(
       'run',
@@ -72,7 +72,7 @@ describe('on a node', () => {
     expect(warnings.join()).not.toContain('dry-run does not raise it');
   });
 
-  it('a dry-run warns of the throttles that were left for it', async () => {
+  it('a dry-run warns of the memory.high values that nodeqos wrote earlier', async () => {
     const node = await busyNode();
     await node.run('apply', ...FACTOR);
     const { warnings } = await node.run('run', '--once', '--listen', 'none');
@@ -81,7 +81,7 @@ describe('on a node', () => {
     );
   });
 
-  it('plan says why a relieved container differs from its value', async () => {
+  it("plan warns that a relieved container's memory.high differs from the planned value", async () => {
     const node = await busyNode();
     await node.run('run', '--once', '--enforce', '--listen', 'none', ...FACTOR);
     const { warnings } = (await node.ask('plan', ...FACTOR)) as unknown as MemoryQosPlan;
@@ -89,7 +89,7 @@ describe('on a node', () => {
     expect(relieved.toSorted()).toEqual(['default/mapped', 'default/over', 'default/tight']);
   });
 
-  it('plan shows usage beside memory.high, and ends with the verdict', async () => {
+  it('plan shows usage beside memory.high, and ends with the containers that would be throttled', async () => {
     const { stdout } = await (await busyNode()).run('plan', ...FACTOR);
     expect(stdout).toMatch(/high +max -> 1000Mi +1110Mi \(111%\) +\S+ \+ 0\.\d+ ×/);
     expect(stdout).toMatch(/high +max -> 1000Mi +not known +\S+ \+ 0\.\d+ ×/);
@@ -106,7 +106,7 @@ While the agent runs, none of them stalls, because it gives such a container a h
 `);
   });
 
-  it('plan, a capture, fleet and explain agree', async () => {
+  it('plan, plan on a capture, fleet and explain predict the same throttling', async () => {
     const node = await busyNode();
     expect(outcomes(await node.ask('plan', ...FACTOR))).toEqual(OF_BUSY_NODE);
     expect(outcomes(await node.askCapture('plan', ...FACTOR))).toEqual(OF_BUSY_NODE);
@@ -139,16 +139,19 @@ While the agent runs, none of them stalls, because it gives such a container a h
       950,
       'may stall: its memory.current is 1200Mi (it needs at least 400Mi of that)',
     ],
-  ])('plan says what a container with %s has to expect', async (_, inactive, mapped, sentence) => {
-    const node = await busyNode();
-    const stat = { anon: 200, active_file: 1000 - inactive, inactive_file: inactive, file_mapped: mapped };
-    node.edit(fileOf('cache', 'memory.stat'), () =>
-      Object.entries(stat)
-        .map(([key, mib]) => `${key} ${mib * MI}\n`)
-        .join(''),
-    );
-    expect((await node.run('plan', ...FACTOR)).stdout).toContain(`default/cache (app) ${sentence}`);
-  });
+  ])(
+    'plan predicts the effect of memory.high on a container with %s',
+    async (_, inactive, mapped, sentence) => {
+      const node = await busyNode();
+      const stat = { anon: 200, active_file: 1000 - inactive, inactive_file: inactive, file_mapped: mapped };
+      node.edit(fileOf('cache', 'memory.stat'), () =>
+        Object.entries(stat)
+          .map(([key, mib]) => `${key} ${mib * MI}\n`)
+          .join(''),
+      );
+      expect((await node.run('plan', ...FACTOR)).stdout).toContain(`default/cache (app) ${sentence}`);
+    },
+  );
 
   it('fleet says that a container would stall on a node whose relief is turned off', async () => {
     const node = await busyNode();
@@ -168,14 +171,14 @@ While the agent runs, none of them stalls, because it gives such a container a h
     expect(stdout).toContain('default/over (app) on n1 would stall');
   });
 
-  it('run relieves those of which plan says that they would stall', async () => {
+  it('run relieves exactly the containers that plan predicts would stall', async () => {
     const node = await busyNode();
     await node.tick('--enforce', ...FACTOR);
     const isRelieved = (pod: string) => node.cgroupValue(`burstable/pod${pod}/c/memory.high`) !== 1000 * MI;
     expect(NAMES.filter(isRelieved)).toEqual(['over', 'tight', 'mapped']);
   });
 
-  it('promises no relief that is turned off', async () => {
+  it('no relief is promised if relief is turned off', async () => {
     const node = await busyNode();
     const config = node.scratch.write(
       'nodeqos.yaml',
@@ -191,7 +194,7 @@ While the agent runs, none of them stalls, because it gives such a container a h
     expect(outcomes(await node.ask('plan', ...FACTOR))).toContain('cache may-stall');
   });
 
-  it('apply warns before it writes the value, and only then', async () => {
+  it('apply warns of a stall before it writes memory.high, and not again once the value is in place', async () => {
     const node = await busyNode();
     const high = () => node.cgroupValue('burstable/podover/c/memory.high');
     const io = new RecordingIo();
@@ -207,7 +210,7 @@ While the agent runs, none of them stalls, because it gives such a container a h
     expect(codesOf(await node.ask('apply', ...FACTOR))).not.toContain('high-would-stall');
   });
 
-  it('the script warns when it is run, before its first write', async () => {
+  it('the shell script from plan warns of a stall when it is run, before its first write', async () => {
     const node = await busyNode();
     const { stdout } = await node.run('plan', '-o', 'sh', ...FACTOR);
     expect(stdout.lastIndexOf('warning:')).toBeLessThan(stdout.indexOf('printf 1048576000'));
@@ -218,7 +221,7 @@ While the agent runs, none of them stalls, because it gives such a container a h
   });
 });
 
-describe("from the kubelet's statistics", () => {
+describe("warnings about throttling from the kubelet's statistics", () => {
   const reported = (uid: string, usage: number, workingSet: number, rss: number) => ({
     podRef: { uid },
     containers: [
@@ -249,7 +252,7 @@ describe("from the kubelet's statistics", () => {
     'unread unknown',
   ];
 
-  it('plan judges a saved summary, and says so without one', async () => {
+  it('plan predicts throttling from a saved summary, and without one says that usage is unknown', async () => {
     const node = await BuiltNode.of({ pods: [] });
     const offline = ['plan', '--offline', '--memory-capacity', '16Gi', '--pods', node.list(PODS), ...FACTOR];
     const stats = (summary: unknown) => ['--stats', `summary:${node.json('summary.json', summary)}`];
@@ -260,9 +263,17 @@ describe("from the kubelet's statistics", () => {
   });
 
   it.each([
-    ['has them', `echo '${JSON.stringify(SUMMARY)}'`, EXPECTED],
-    ['is refused them', "echo 'Error from server (Forbidden): no' >&2; exit 1", undefined],
-    ['gets something else', 'echo "<html>"', undefined],
+    [
+      'predicts the outcomes if kubectl returns the statistics',
+      `echo '${JSON.stringify(SUMMARY)}'`,
+      EXPECTED,
+    ],
+    [
+      'reports unknown outcomes if access to the statistics is forbidden',
+      "echo 'Error from server (Forbidden): no' >&2; exit 1",
+      undefined,
+    ],
+    ['reports unknown outcomes if kubectl returns something else', 'echo "<html>"', undefined],
   ])('plan --from-cluster %s', async (_, script, expected) => {
     const node = await BuiltNode.of({ pods: [] });
     chmodSync(node.scratch.write('kubectl', `#!/bin/sh\n${script}\n`), 0o755);

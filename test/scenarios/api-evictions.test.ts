@@ -34,7 +34,7 @@ function nodeWith(answer: (request: string) => ScriptedAnswer): { node: ShortNod
   return { node: new ShortNode(evictor), asked };
 }
 
-describe('a budget that refuses the first candidate', () => {
+describe('when a disruption budget refuses the first candidate, the agent', () => {
   it('evicts the next pod at the next tick, and retries the first when no other is left', async () => {
     const { node } = nodeWith((request) => {
       if (request === 'POST web/eviction') return BUDGET;
@@ -77,7 +77,7 @@ describe('a budget that refuses the first candidate', () => {
   });
 });
 
-describe('an eviction that a former run had begun through the API server', () => {
+describe('an API eviction that an earlier agent run began', () => {
   const left: PendingEviction = {
     ...{ namespace: 'shop', name: 'web', uid: 'uid-web', evictedAtMs: 1000, gracePeriodSeconds: 20 },
     usage: { memoryWorkingSetBytes: 300n * MI },
@@ -102,8 +102,8 @@ describe('an eviction that a former run had begun through the API server', () =>
 
   it.each([
     ['is not requested once the shortage is over', '15Gi', []],
-    ['is decided anew while the shortage lasts', '50Mi', ['POST web/eviction']],
-  ])('that had not reached the server %s', async (_, available, requests) => {
+    ['is decided again while the shortage lasts', '50Mi', ['POST web/eviction']],
+  ])('and that never reached the server %s', async (_, available, requests) => {
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.available = available;
     node.pods = [pod('web')];
@@ -114,7 +114,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(asked).toEqual(requests);
   });
 
-  it('is awaited even if its pod is protected by now, since it cannot be undone', async () => {
+  it('is awaited even if its pod has since become protected, because it cannot be undone', async () => {
     const { node, asked } = nodeWith(() => podNotFound('web'));
     node.pods = [pod('web', { terminating: true, priority: 2_000_000_000 })];
     node.turn.adopt({ pending: [left] });
@@ -124,7 +124,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(asked).toEqual(['GET web']);
   });
 
-  it('of a pod in another cgroup of the name is the same pod to the server, and another to cgroups', async () => {
+  it('is resumed by the API evictor, but not by the cgroup evictor, if the cgroup of its pod has been recreated', async () => {
     const placed = {
       ...left,
       unfinished: { ...left.unfinished, place: { cgroup: 'kubepods/poduid-web', inode: 6n } },
@@ -150,7 +150,7 @@ describe('an eviction that a former run had begun through the API server', () =>
     expect(other.told).toEqual(['gone web']);
   });
 
-  it('is not finished through its cgroup if its pod is protected by now', async () => {
+  it('is not resumed by the cgroup evictor if its pod has since become protected', async () => {
     const node = new ShortNode(() => ({ name: 'cgroup', evict: () => Promise.resolve({ kind: 'gone' }) }));
     node.policy = policyOf([THRESHOLD], { protected: { namespaces: ['shop'], labels: new Map() } });
     node.pods = [pod('web')];
@@ -180,7 +180,7 @@ describe('an eviction that a former run had begun through the API server', () =>
 });
 
 describe('a pod that stays terminating', () => {
-  it('lets no other pod follow it, also when it is told again', async () => {
+  it('causes no eviction of another pod, even when its own eviction is repeated', async () => {
     const { node } = nodeWith(() => TERMINATING);
     node.available = '-1Gi';
     node.pods = [pod('web')];
@@ -194,7 +194,7 @@ describe('a pod that stays terminating', () => {
     expect(node.told.filter((line) => line.startsWith('evicting'))).toEqual(['evicting web', 'evicting web']);
   });
 
-  it('keeps its grace once it is within its request, although it counts by its peak', async () => {
+  it('keeps its grace period once it is within its request, although it is counted with its peak usage', async () => {
     const node = new ShortNode(() => ({ name: 'cgroup', evict: () => new Promise(() => undefined) }));
     node.policy = policyOf([soft('memory.available', '1Gi', 0), THRESHOLD], {
       maxPodGracePeriodSeconds: 600,
@@ -215,7 +215,7 @@ describe('a pod that stays terminating', () => {
 });
 
 describe('an eviction that begins', () => {
-  it('is on disk with its cause also where the tree knows no cgroup of the pod', async () => {
+  it('is saved with its trigger even if the pod has no cgroup', async () => {
     const { node } = nodeWith((request) => (request.startsWith('POST') ? answered({}, 201) : TERMINATING));
     node.inode = undefined;
     node.pods = [pod('web')];

@@ -5,8 +5,8 @@ import { memoryPod } from '../fakes/eviction/ranking.ts';
 
 const BOTH = ['nodeqos', 'kubelet'] as const;
 
-describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
-  it('a soft threshold waits for its grace from its first tick; a hard one does not wait', () => {
+describe.each(BOTH)('node conditions and grace periods under the rules of %s', (compat) => {
+  it('a soft threshold evicts once its grace period has passed since it was first met', () => {
     const thresholds = [hard('memory.available', '100Mi'), soft('memory.available', '200Mi', 60)];
     const story = new Story(policyOf(thresholds, { compat }));
     const pods = [memoryPod('a', 500)];
@@ -22,7 +22,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
       evict: ['a memory.available soft 0'],
     });
   });
-  it('one good tick starts the grace anew', () => {
+  it('one tick above the threshold restarts the grace period', () => {
     const story = new Story(policyOf([soft('memory.available', '200Mi', 60)], { compat }));
     story.look(0, { 'memory.available': '150Mi' });
     story.look(30, { 'memory.available': '200Mi' });
@@ -30,7 +30,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
     expect(story.look(90, { 'memory.available': '150Mi' }).met).toEqual([]);
     expect(story.look(91, { 'memory.available': '150Mi' }).met).toEqual(['memory.available soft 200Mi']);
   });
-  it('a condition outlives its cause for less than the transition period', () => {
+  it('a condition clears once its threshold has not been met for the transition period', () => {
     const long = new Story(
       policyOf([hard('pid.available', '100')], { compat, pressureTransitionPeriodMs: 120_000 }),
     );
@@ -44,7 +44,7 @@ describe.each(BOTH)('conditions and graces, rules of %s', (compat) => {
     short.look(0, { 'pid.available': '99' });
     expect(short.look(60, { 'pid.available': '100' }).conditions).toEqual([]);
   });
-  it('conditions are sorted, each once', () => {
+  it('conditions are sorted and listed once each', () => {
     const thresholds = [
       hard('pid.available', '100'),
       hard('nodefs.available', '1Gi'),
@@ -84,7 +84,7 @@ describe('a transition period of 0', () => {
   const thresholds = [hard('memory.available', '100Mi')];
   const pods = [memoryPod('a', 500), memoryPod('b', 400)];
 
-  it('nodeqos: the condition holds as long as the threshold is met', () => {
+  it('nodeqos: the condition is reported as long as the threshold is met', () => {
     const story = new Story(policyOf(thresholds, { pressureTransitionPeriodMs: 0 }));
     expect(story.look(0, { 'memory.available': '50Mi' }, { pods })).toEqual({
       conditions: ['MemoryPressure'],
@@ -93,7 +93,7 @@ describe('a transition period of 0', () => {
     });
     expect(story.look(1, { 'memory.available': '100Mi' }, { pods }).conditions).toEqual([]);
   });
-  it('kubelet: no condition is ever reported, and pods are evicted all the same', () => {
+  it('kubelet: no condition is ever reported, but pods are still evicted', () => {
     const story = new Story(policyOf(thresholds, { pressureTransitionPeriodMs: 0, compat: 'kubelet' }));
     expect(story.look(0, { 'memory.available': '50Mi' }, { pods })).toEqual({
       conditions: [],
@@ -104,13 +104,13 @@ describe('a transition period of 0', () => {
 });
 
 describe('a signal that is absent', () => {
-  it('nodeqos: its grace period continues from where it began', () => {
+  it('nodeqos: does not restart the grace period of its threshold', () => {
     const story = new Story(policyOf([soft('memory.available', '200Mi', 60)]));
     story.look(0, { 'memory.available': '150Mi' });
     expect(story.look(70, {}).met).toEqual([]);
     expect(story.look(71, { 'memory.available': '150Mi' }).met).toEqual(['memory.available soft 200Mi']);
   });
-  it('kubelet: its grace begins anew', () => {
+  it('kubelet: its grace period starts over', () => {
     const story = new Story(policyOf([soft('memory.available', '200Mi', 60)], { compat: 'kubelet' }));
     story.look(0, { 'memory.available': '150Mi' });
     story.look(70, {});
@@ -118,18 +118,21 @@ describe('a signal that is absent', () => {
     expect(story.look(130.999, { 'memory.available': '150Mi' }).met).toEqual([]);
     expect(story.look(131, { 'memory.available': '150Mi' }).met).toEqual(['memory.available soft 200Mi']);
   });
-  it.each(BOTH)('%s: it is not met and its condition lives by the transition period only', (compat) => {
-    const policy = policyOf([hard('memory.available', '200Mi')], {
-      compat,
-      pressureTransitionPeriodMs: 10_000,
-    });
-    const story = new Story(policy);
-    story.look(0, { 'memory.available': '150Mi' });
-    expect(story.look(9, {})).toEqual({ conditions: ['MemoryPressure'], met: [], evict: [] });
-    expect(story.look(10, {})).toEqual({ conditions: [], met: [], evict: [] });
-    expect(story.look(11, { 'memory.available': '150Mi' }).conditions).toEqual(['MemoryPressure']);
-  });
-  it('nodeqos: its minimum reclaim is still missing when it comes back; the kubelet forgets that', () => {
+  it.each(BOTH)(
+    '%s: its threshold is not met, and its condition lasts only for the transition period',
+    (compat) => {
+      const policy = policyOf([hard('memory.available', '200Mi')], {
+        compat,
+        pressureTransitionPeriodMs: 10_000,
+      });
+      const story = new Story(policy);
+      story.look(0, { 'memory.available': '150Mi' });
+      expect(story.look(9, {})).toEqual({ conditions: ['MemoryPressure'], met: [], evict: [] });
+      expect(story.look(10, {})).toEqual({ conditions: [], met: [], evict: [] });
+      expect(story.look(11, { 'memory.available': '150Mi' }).conditions).toEqual(['MemoryPressure']);
+    },
+  );
+  it('nodeqos: its minimum reclaim still applies when the signal returns; the kubelet forgets it', () => {
     const thresholds = [hard('memory.available', '1Gi', '500Mi')];
     for (const [compat, met] of [
       ['nodeqos', ['memory.available hard 1Gi']],
@@ -141,7 +144,7 @@ describe('a signal that is absent', () => {
       expect(story.look(2, { 'memory.available': '1100Mi' }).met).toEqual(met);
     }
   });
-  it('nodeqos: its last sample is remembered; the kubelet forgets it', () => {
+  it('nodeqos: an old sample evicts no pod when the signal returns; the kubelet treats it as new', () => {
     const thresholds = [hard('memory.available', '1Gi')];
     const pods = [memoryPod('a', 500)];
     for (const [compat, evict] of [

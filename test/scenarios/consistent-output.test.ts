@@ -33,7 +33,7 @@ function podOn(nodeName: string, name: string): string {
 }
 
 describe('the commands and the agent', () => {
-  it.each(['check', ...WRITERS])('warn of the same settings: %s', async (command) => {
+  it.each(['check', ...WRITERS])('give the same warnings about settings: %s', async (command) => {
     configure(
       `${GATE_OFF}\nmemoryThrottlingFactor: 0.9\nkubeReserved: {memory: "2048"}`,
       'eviction: {thresholds: {hard: {memory.available: 90%}}}',
@@ -44,14 +44,14 @@ describe('the commands and the agent', () => {
     expect(text).toContain('did you mean 2048Mi?');
   });
 
-  it.each(WRITERS)('warn of the same plan: %s', async (command) => {
+  it.each(WRITERS)('give the same warnings about a plan: %s', async (command) => {
     configure('memoryReservationPolicy: TieredReservation');
     expect(await said(command)).toContain('memory.min equals the memory limit of default/db');
   });
 
   it('do not warn of a kubelet that has handed Memory QoS over', async () => {
     configure(GATE_OFF, 'profile: protect\nmemoryQos: {throttlingFactor: 0.9}');
-    expect(await said('check')).toMatch(/^The configuration is valid/);
+    expect(await said('check')).toMatch(/^(?:(?!warning:).)+The configuration is valid/);
   });
 });
 
@@ -65,19 +65,19 @@ describe('a hint', () => {
       expect(text).toContain(advice);
   });
 
-  it('does not call Memory QoS off while a rule throttles', async () => {
+  it('does not say that Memory QoS is off while an override rule throttles', async () => {
     configure('', 'overrides: {rules: [{set: {memory-high: 800Mi}}]}');
     expect(await said('plan')).toMatch(/-> 800Mi.* off in this configuration, except for overrides/);
   });
 
-  it('of fake-tree works for one node of several', async () => {
+  it('from fake-tree suggests a command that works when the pods are on several nodes', async () => {
     const pods = node.scratch.write('dump.yaml', `${podOn('a', 'db')}\n---\n${podOn('b', 'web')}`);
     const { stderr } = await run('fake-tree', '--dir', node.root, '--pods', pods, '--node-name', 'a');
     const suggested = /or nodeqos (rank .*)/.exec(stderr)?.[1] ?? '';
     expect((await run(...suggested.split(' '))).stdout).toContain('default/db');
   });
 
-  it('of status names the file to edit if only MemAvailable was lowered', async () => {
+  it('from status names the file to edit if only MemAvailable was lowered', async () => {
     node.edit('proc/meminfo', (text) => text.replace(/MemAvailable: +\d+/, 'MemAvailable: 1000'));
     expect(await said('status')).toContain("raise anon in the root's memory.stat");
   });

@@ -31,7 +31,7 @@ it("the plan throttles in crun's sub-cgroup, protects both levels, and leaves co
   );
 });
 
-it('every pod is measured and ranked', async () => {
+it('under CRI-O, every pod is measured and ranked', async () => {
   const { stdout, warnings } = await run('rank', '--root', CAPTURE);
   expect(stdout.match(/(?<=^ +\S+ +default\/)\w+/gm)).toEqual([
     'best',
@@ -44,7 +44,7 @@ it('every pod is measured and ranked', async () => {
   expect(warnings).toEqual([]);
 });
 
-it('explain counts throttling once, although the scope counts that of both levels', async () => {
+it("explain counts throttling events once, although the scope's counter includes those of its sub-cgroup", async () => {
   const place = new TempFolder();
   onTestFinished(() => {
     place.remove();

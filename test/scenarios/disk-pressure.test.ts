@@ -92,8 +92,8 @@ async function built({ disks, cache, request = '1Mi', settings = {} }: Scene) {
 const HEADER = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
 const COMMANDS = [['status'], ['rank'], ['explain', 'web'], ONCE];
 
-describe.each(['kubelet', 'protect'])('with profile %s, on a short disk', (profile) => {
-  it('of which the pods hold little, every command says how much, and names no victim', async () => {
+describe.each(['kubelet', 'protect'])('with profile %s, under disk pressure', (profile) => {
+  it('if the pods use little of the disk, every command says how much, and names no victim', async () => {
     const { said, node, options } = await built({
       disks: single(25),
       cache: { logs: GI },
@@ -107,7 +107,7 @@ describe.each(['kubelet', 'protect'])('with profile %s, on a short disk', (profi
     expect(await node.eviction(...options)).toBeUndefined();
   });
 
-  it('of which the pods hold much, every command says that a kubelet deletes images first', async () => {
+  it('if the pods use much of the disk, every command says that a kubelet deletes images first', async () => {
     const { said, node, options } = await built({
       disks: single(25),
       cache: { logs: 16 * GI },
@@ -129,7 +129,7 @@ describe('the verdict for a met disk threshold', () => {
       { disks: dedicated(90, 25), cache: { layer: 20 * GI } },
     ],
     ['half of the inodes', 'nodefs.inodesFree', { disks: single(90, 1000), cache: { inodes: 25_000 } }],
-  ])('names a pod if the pods hold %s', async (_, signal, scene) => {
+  ])('names a victim if the pods use %s', async (_, signal, scene) => {
     const { pod, state } = await (await built(scene)).verdict(signal);
     expect([state, typeof pod]).toEqual(['due', 'string']);
   });
@@ -183,13 +183,13 @@ describe('the verdict for a met disk threshold', () => {
       { disks: single(8), cache: { logs: 40 * GI }, request: '50Gi', settings: NEVER },
       /\(10Gi\); default\/cache holds the most of the other pods, but is skipped: eviction.withinRequests is never$/,
     ],
-  ])('names none if the pods hold %s', async (_, signal, scene, why) => {
+  ])('names no victim if the pods use %s', async (_, signal, scene, why) => {
     const verdict = await (await built(scene)).verdict(signal);
     expect(verdict).toMatchObject({ state: 'due', pod: null, reason: 'pods-hold-little' });
     expect(verdict.why).toMatch(why);
   });
 
-  it('does not speak of images on a disk that has none', async () => {
+  it('does not mention images for a disk that has none', async () => {
     const { said } = await built({ disks: dedicated(8, 90), cache: { logs: 40 * GI } });
     for (const command of [['rank', '--signal', 'nodefs.available'], ['status'], ONCE]) {
       const text = await said(...command);
@@ -199,7 +199,7 @@ describe('the verdict for a met disk threshold', () => {
   });
 });
 
-it('a disk threshold that is not met keeps its first pod, however little the pods hold', async () => {
+it('a disk threshold that is not met still names the first pod in line, however little disk the pods use', async () => {
   const { verdict } = await built({ disks: single(90), cache: { logs: GI } });
   expect(await verdict('nodefs.available')).toMatchObject({
     state: 'ahead',
@@ -208,7 +208,7 @@ it('a disk threshold that is not met keeps its first pod, however little the pod
   });
 });
 
-it('replay evicts no pod that holds little, unless it follows the kubelet', async () => {
+it('replay evicts no pod that uses little disk, except with --compat kubelet', async () => {
   const { node, options, said } = await built({ disks: single(25), cache: { logs: GI } });
   expect(await node.replayed(...options)).toMatchObject({
     evict: null,
@@ -220,7 +220,7 @@ it('replay evicts no pod that holds little, unless it follows the kubelet', asyn
   expect(ranking).toMatch(new RegExp(`runs short: default/cache: .*${IMAGES_FIRST}`));
 });
 
-describe("a disk threshold of nodeqos' own beside a kubelet", () => {
+describe('a disk threshold in nodeqos.yaml on a node with a kubelet', () => {
   async function warnings(hard: PlainRecord, alongsideKubelet = 'act'): Promise<string> {
     const node = await BuiltNode.of({ pods: [] });
     const eviction = { alongsideKubelet, thresholds: { hard: { 'memory.available': '1Gi', ...hard } } };
@@ -244,12 +244,12 @@ describe("a disk threshold of nodeqos' own beside a kubelet", () => {
     expect(await warnings(hard)).toContain(warning);
   });
 
-  it('gets none while nodeqos only observes', async () => {
+  it('gets no warning while nodeqos only observes', async () => {
     expect(await warnings({ 'imagefs.available': '25%' }, 'observe')).not.toContain('unused images');
   });
 });
 
-describe('the first lines of an enforcing agent', () => {
+describe('the startup log lines of an enforcing agent', () => {
   it('list disk thresholds only if the statistics have disk usage', async () => {
     const { node, said } = await built({ disks: single(90), cache: {} });
     const enforce = [...ONCE, '--enforce'];

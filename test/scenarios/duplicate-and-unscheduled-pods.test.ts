@@ -8,22 +8,25 @@ describe('a copy of a manifest', () => {
   it.each([
     ['without a UID', {}],
     ['with the same UID', { uid: 'etcd' }],
-  ])('%s is left out with a warning, and a namesake in another namespace is not', async (_, metadata) => {
-    const node = await BuiltNode.of({ pods: [] });
-    const manifest = (memory: string, own = metadata) =>
-      podDocument({ name: 'etcd', metadata: own, spec: { containers: [container('app', { memory })] } });
-    mkdirSync(node.scratch.path('manifests'));
-    node.json('manifests/etcd.yaml.bak', manifest('300Mi'));
-    node.json('manifests/etcd.yaml', manifest('100Mi'));
-    node.json('manifests/other.yaml', manifest('10Mi', { namespace: 'lab' }));
-    const ranking = await answerOf('rank', '--offline', '--pods', `dir:${node.scratch.path('manifests')}`);
-    expect(ranking.order).toMatchObject([{ request: 100 * MI }, { request: 10 * MI }]);
-    expect(ranking.warnings[0]?.message).toContain(
-      'etcd.yaml.bak defines pod default/etcd again, after etcd.yaml;',
-    );
-  });
+  ])(
+    '%s is left out with a warning, but a pod of the same name in another namespace is kept',
+    async (_, metadata) => {
+      const node = await BuiltNode.of({ pods: [] });
+      const manifest = (memory: string, own = metadata) =>
+        podDocument({ name: 'etcd', metadata: own, spec: { containers: [container('app', { memory })] } });
+      mkdirSync(node.scratch.path('manifests'));
+      node.json('manifests/etcd.yaml.bak', manifest('300Mi'));
+      node.json('manifests/etcd.yaml', manifest('100Mi'));
+      node.json('manifests/other.yaml', manifest('10Mi', { namespace: 'lab' }));
+      const ranking = await answerOf('rank', '--offline', '--pods', `dir:${node.scratch.path('manifests')}`);
+      expect(ranking.order).toMatchObject([{ request: 100 * MI }, { request: 10 * MI }]);
+      expect(ranking.warnings[0]?.message).toContain(
+        'etcd.yaml.bak defines pod default/etcd again, after etcd.yaml;',
+      );
+    },
+  );
 
-  it('is left out of a capture that holds both', () => {
+  it('is left out of a capture that contains both copies', () => {
     const first = { ...podOf(), isStatic: true };
     const { pods, warnings } = withoutManifestCopies({
       pods: [first, { ...first, priority: 1 }],
@@ -35,7 +38,7 @@ describe('a copy of a manifest', () => {
 });
 
 describe('a pod that is waiting for a node', () => {
-  it.each(['plan', 'apply', 'rank', 'status'])('is named as left out by %s', async (command) => {
+  it.each(['plan', 'apply', 'rank', 'status'])('is reported as left out by %s', async (command) => {
     const waiting = podDocument({ name: 'late', metadata: { uid: 'late' }, status: { phase: 'Pending' } });
     const node = await BuiltNode.of({ pods: [runningPod('web', '1Gi'), waiting] });
     const { warnings } = await node.ask(command);

@@ -39,31 +39,31 @@ describe('a pod in a long grace period', () => {
     return story;
   };
 
-  it('covers the soft threshold, and not the hard one that another pod leaks through', () => {
+  it('delays further evictions at the soft threshold, but not once another pod leaks past the hard one', () => {
     const story = evictedSoftly(600);
     expect(tick(story, 2, 600, [pod('slow', 2000), pod('leak', 4000)])).toEqual([]);
     expect(tick(story, 3, 499, [pod('slow', 2000), pod('leak', 4101)])).toEqual(['leak 1']);
   });
-  it('has its grace cut if it is first in line, once', () => {
+  it('has its grace period cut once if it ranks first at a hard threshold', () => {
     const story = evictedSoftly(600);
     expect(tick(story, 2, 499, [pod('slow', 2401), DB])).toEqual(['slow 1']);
     expect(tick(story, 2.5, 450, [pod('slow', 2450), DB])).toEqual([]);
   });
-  it('has its grace cut before a pod that ranks earlier is evicted', () => {
+  it('has its grace period cut before a pod that ranks earlier is evicted', () => {
     const story = evictedSoftly(30);
     const pods = [pod('slow', 2000), pod('other', 3000)];
     tick(story, 10, 505, pods);
     expect(tick(story, 23, 499, pods)).toEqual(['slow 1']);
     expect(tick(story, 24, 499, pods)).toEqual([]);
   });
-  it('that only the kubelet can end is waited for if its grace ends soon, until memory keeps falling', () => {
+  it('that only the kubelet can stop is awaited if its grace period ends soon, unless memory keeps falling', () => {
     const story = evictedSoftly(30, { neverKills: true });
     const at = (s: number, takenMib: number) =>
       tick(story, s, 505 - takenMib, [pod('slow', 2000), pod('other', 3000 + takenMib)]);
     expect([...at(2, 0), ...at(22, 0), ...at(23, 6), ...at(24, 100)]).toEqual([]);
     expect(at(25, 200)).toEqual(['other 1']);
   });
-  it('that only the kubelet can end makes no pod within its request pay', () => {
+  it('that only the kubelet can stop causes no eviction of a pod within its request', () => {
     const story = evictedSoftly(600, { neverKills: true });
     expect(tick(story, 2, 499, [pod('slow', 2401), DB])).toEqual([]);
   });
@@ -72,22 +72,22 @@ describe('a pod in a long grace period', () => {
 describe('a pod that somebody else is deleting', () => {
   const pods = [pod('drained', 13_000, { memory: '256Mi', terminating: true }), DB];
 
-  it('has its grace cut at a hard memory threshold', () => {
+  it('has its grace period cut at a hard memory threshold', () => {
     expect(tick(storyOf(), 0, 400, pods)).toEqual(['drained 1']);
   });
-  it('shields pods within their requests where only the kubelet can end it', () => {
+  it('blocks the eviction of pods within their requests if only the kubelet can stop it', () => {
     const story = storyOf({ neverKills: true });
     expect([...tick(story, 0, 400, pods), ...tick(story, 1, 400, pods)]).toEqual([]);
     expect(story.withheld[SIGNAL]).toMatch(/^default\/drained is terminating and still uses more/);
   });
-  it('is waited for at a soft threshold for 30 s, and then the next pod goes', () => {
+  it('is awaited at a soft threshold for 30 s, and then the next pod is evicted', () => {
     const story = storyOf({}, [soft(SIGNAL, '1Gi', 0.5)]);
     const at = (s: number) => tick(story, s, 400, [...pods, pod('batch', 700)]);
     expect([0, 1, 30.9].flatMap(at)).toEqual([]);
     expect(story.withheld[SIGNAL]).toBe('default/drained: terminating, and enough will be freed');
     expect(at(31)).toEqual(['batch 0']);
   });
-  it('is still waited for when it is gone and the signal lags', () => {
+  it('is still awaited after it is gone, while the signal lags', () => {
     const story = storyOf({}, [soft(SIGNAL, '1Gi', 0.5)]);
     const batch = pod('batch', 700);
     expect([0, 1].flatMap((s) => tick(story, s, 400, [...pods, batch]))).toEqual([]);
@@ -131,7 +131,7 @@ describe('a killed pod that keeps its memory', () => {
   });
 });
 
-describe('behind a pod that a budget keeps', () => {
+describe('if a disruption budget refuses the eviction of a leaking pod', () => {
   /** Leaks through the threshold, is refused, and leaks on for a second. */
   function refused(mibPerSecond: number, others: (s: number) => UsedPod[], parts: RankedParts = {}) {
     const story = storyOf();
@@ -146,7 +146,7 @@ describe('behind a pod that a budget keeps', () => {
     return { story, evicted: at(2) };
   }
 
-  it('no pod goes that the leak would make up for within a minute, and none within its request instead', () => {
+  it('no pod is evicted whose memory the leak would use up within a minute, nor any pod within its request', () => {
     const { story, evicted } = refused(100, () => [
       pod('bystander', 60),
       pod('big', 8000, { memory: '8Gi' }),
@@ -163,7 +163,7 @@ describe('behind a pod that a budget keeps', () => {
     expect(refused(100, (s) => (s === 0 ? atFirst : [pod('bystander', 200)])).evicted).toEqual([]);
   });
   it.each<[string, number, (s: number) => UsedPod[], RankedParts]>([
-    ['lasts a minute', 10, () => [pod('next', 610)], {}],
+    ['frees enough memory for a minute of the leak', 10, () => [pod('next', 610)], {}],
     ['ends a shortage that does not grow', 0, () => [pod('next', 60)], {}],
     ['leaks too', 100, (s) => [pod('bystander', 400), pod('next', 100 + s * 50)], {}],
     [
@@ -172,17 +172,17 @@ describe('behind a pod that a budget keeps', () => {
       () => [pod('next', 400)],
       { spec: { containers: [container('main', { memory: '1Mi' }, { memory: '9500Mi' })] } },
     ],
-  ])('a pod goes that %s', (_, rate, others, parts) => {
+  ])('another pod is evicted if it %s', (_, rate, others, parts) => {
     expect(refused(rate, others, parts).evicted).toEqual(['next 1']);
   });
-  it('a leak that was evicted is waited for, which is no failure', () => {
+  it('a leaking pod that was evicted is reported as awaited, not as a failure', () => {
     const hold = { kind: 'too-small', pod: 'default/leak', behind: { kind: 'evicted' } } as const;
     expect(withheldFor(hold)).toMatchObject({
       why: 'waiting for default/leak to terminate; the pods after it are too small to help',
       waitsFor: 'release',
     });
   });
-  it('no pod goes for a deep shortage that all of them together would hardly ease', () => {
+  it('no pod is evicted if all evictable pods together would hardly ease the shortage', () => {
     const story = storyOf();
     const pods = [
       pod('leak', 9000),
@@ -201,8 +201,8 @@ describe('behind a protected pod', () => {
   const protect = { protected: { namespaces: ['vital'], labels: new Map() } };
 
   it.each([
-    ['that leaks, a small pod stays', 100, 0, []],
-    ['that is only large, a pod that leaks goes', 0, 100, ['small 1']],
+    ['that leaks, a small steady pod is not evicted', 100, 0, []],
+    ['that is large but steady, a small pod that leaks is evicted', 0, 100, ['small 1']],
   ])('%s', (_, vitalRate, smallRate, expected) => {
     const story = storyOf(protect);
     const at = (s: number) =>
@@ -212,7 +212,7 @@ describe('behind a protected pod', () => {
       ]);
     expect([0, 1].flatMap(at)).toEqual(expected);
   });
-  it('that leaks, a steady pod stays although its usage was unreadable for a while', () => {
+  it('that leaks, a steady pod is not evicted although its usage was unreadable for a while', () => {
     const story = storyOf(protect);
     const at = (s: number) =>
       tick(story, s, 1299 - s * 100, [
@@ -231,7 +231,7 @@ describe('page cache', () => {
       { pods: [DB] },
     ).evict.length;
 
-  it("costs no pod at a threshold of nodeqos' own, and does at the kubelet's", () => {
+  it("causes no eviction at nodeqos' own threshold, but does at the kubelet's", () => {
     const own = { hasOwnThresholds: true } as const;
     expect([evicted(own, 2100), evicted(own, 500), evicted(own, 499), evicted({}, 2100)]).toEqual([
       0, 0, 1, 1,
@@ -245,7 +245,7 @@ describe('tmpfs that outlives the processes of an evicted pod', () => {
     ['no bystander before the list shows the deletion', true, false, []],
     ['the next pod if nothing will unmount it', false, false, ['bystander 1']],
     ['the next pod if a deletion will not unmount it', false, true, ['bystander 1']],
-  ])('costs %s', (_, awaitsUnmount, terminating, expected) => {
+  ])('leads to the eviction of %s', (_, awaitsUnmount, terminating, expected) => {
     const story = storyOf();
     const bystander = pod('bystander', 48);
     expect(tick(story, 0, 490, [pod('leak', 1000), bystander])).toEqual(['leak 1']);
@@ -275,7 +275,7 @@ describe('tmpfs that outlives the processes of an evicted pod', () => {
 
 describe('a leaker that is restarted in place', () => {
   it.each([
-    ['goes again, and no bystander', 1n, ['leak 1']],
+    ['is evicted again, and no bystander is', 1n, ['leak 1']],
     ['is in backoff while only an old list has it', 0n, ['bystander 1']],
   ])('%s', (_, taskCount, expected) => {
     const story = storyOf();
@@ -286,7 +286,7 @@ describe('a leaker that is restarted in place', () => {
     expect(tick(story, 32, 499, [again, pod('bystander', 60)])).toEqual(expected);
   });
 
-  it('goes again also if it has taken its memory back before the signal showed it free', () => {
+  it('is evicted again even if it has regrown before the signal showed its memory as free', () => {
     const story = storyOf();
     const pods = [pod('leak', 1400), pod('bystander', 60)];
     tick(story, 0, 499, pods);

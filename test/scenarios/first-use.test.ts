@@ -13,7 +13,7 @@ function webNode(kubelet = {}): Promise<BuiltNode> {
 }
 
 describe('plan on a large node', () => {
-  it('shows the throttled pod and the odd one before replicas, and all of them on request', async () => {
+  it('shows the throttled pod and the unusual pod in preference to replicas, and all pods on request', async () => {
     const tight = [container('app', { memory: '100Mi' }, { memory: '200Mi' })];
     const replicas = Array.from({ length: 20 }, (_, index) => runningPod(`replica-${index}`, '100Mi'));
     const node = await BuiltNode.of({
@@ -49,9 +49,9 @@ describe('explain', () => {
   });
 });
 
-describe('what people read', () => {
+describe('human-readable output', () => {
   it.each([['plan'], ['apply'], ['fleet', '--writes'], ['run', '--once', '--listen', 'none']])(
-    'has no amount in bytes: %s',
+    'shows no amount in raw bytes: %s',
     async (command, ...argv) => {
       const node = await webNode();
       const where = command === 'fleet' ? [node.root] : ['--root', node.root];
@@ -63,7 +63,7 @@ describe('what people read', () => {
 });
 
 describe('a node close to its threshold', () => {
-  async function withRoom(roomMiB: number): Promise<BuiltNode> {
+  async function withMakeRoomRecord(roomMiB: number): Promise<BuiltNode> {
     const { signals } = await (await webNode()).ask('status', ...PROTECT);
     const memory = signals.filter(({ signal }) => signal.includes('emory')) as readonly {
       honestBytes?: number;
@@ -77,9 +77,9 @@ describe('a node close to its threshold', () => {
     [600, 'NEAR', false],
     [100, 'NEAR', true],
   ])(
-    "%dMi above the kubelet's is %s in fleet, and within the margin: %s",
+    "with %dMi above the kubelet's threshold, is %s in fleet; reported as below its own threshold: %s",
     async (roomMiB, state, isWithin) => {
-      const node = await withRoom(roomMiB);
+      const node = await withMakeRoomRecord(roomMiB);
       const fleet = (await run('fleet', node.root, ...PROTECT)).stdout;
       const status = (await node.run('status', ...PROTECT)).stdout;
       expect(/^n1 +(\S+)/m.exec(fleet)?.[1]).toBe(state);
@@ -103,7 +103,7 @@ describe('reset with a mistake in nodeqos.yaml', () => {
     return { node, configure };
   }
 
-  it('restores from the journal that a file names even if the rest of it is no YAML', async () => {
+  it('restores from the journal that a file names, even if the rest of the file is invalid YAML', async () => {
     const { node, configure } = await applied();
     configure('loop: {');
     expect([(await node.run('reset')).status, node.cgroupValue('burstable/memory.low')]).toEqual([0, 0]);
@@ -117,7 +117,7 @@ describe('reset with a mistake in nodeqos.yaml', () => {
     expect(warnings.join()).toMatch(/journal in \/var\/lib\/other, despite .* did you mean profile\?/);
   });
 
-  it('reports no success where the file is no YAML and the journal is not found, and --neutral still works', async () => {
+  it('fails if the file is invalid YAML and the journal is not found, but --neutral still works', async () => {
     const { node } = await applied();
     node.write('etc/nodeqos/nodeqos.yaml', '{stateDir: /var/lib/other, loop: {');
     const { status, stderr } = await node.run('reset');
@@ -127,13 +127,13 @@ describe('reset with a mistake in nodeqos.yaml', () => {
   });
 });
 
-describe('a near miss on the command line', () => {
+describe('a likely mistake on the command line', () => {
   it('--node with a name points to --from-cluster', async () => {
     const { status, stderr } = await run('taints', '--node', 'worker-3');
     expect([status, stderr]).toEqual([66, expect.stringContaining('use --from-cluster worker-3')]);
   });
 
-  it('--stats takes a path as --pods does, and no misspelt source', async () => {
+  it('--stats accepts a path as --pods does, but rejects a misspelt source', async () => {
     const node = await webNode();
     expect((await node.run('rank', '--stats', node.scratch.path('summary.json'))).stderr).toContain(
       'summary.json: there is no such file',

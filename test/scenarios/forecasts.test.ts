@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Announcer } from '#agent/decide/forecast/announcer.ts';
+import { ForecastAnnouncer } from '#agent/decide/forecast/announcer.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
 import type { ForecastNotice } from '#agent/model/forecast.ts';
@@ -44,7 +44,7 @@ function run(
   tickSeconds = 2,
   limits: Readonly<Record<string, string>> = {},
 ) {
-  const [forecaster, announcer] = [new Forecaster(RULES), new Announcer()];
+  const [forecaster, announcer] = [new Forecaster(RULES), new ForecastAnnouncer()];
   const pods = Object.keys(loads).flatMap((name) =>
     name === 'system' ? [] : [podNamed(name, limits[name])],
   );
@@ -176,7 +176,7 @@ describe('growth that a limit stops', () => {
     ['one cache', { a: filling(80, 690) }],
     ['a slow one, in noise', { a: filling(40, 690), system: noise(30, 1) }],
     ['two of them', { a: filling(40, 690), b: filling(40, 190) }],
-  ])('is no forecast within the horizon: %s', (_, loads) => {
+  ])('gives no forecast within the horizon: %s', (_, loads) => {
     expect(run(loads, 45).nearest).toBeLessThan(RULES.horizonMs);
     const { notices, nearest } = run(loads, 45, 2, { a: '700Mi', b: '200Mi' });
     expect(notices).toEqual([]);

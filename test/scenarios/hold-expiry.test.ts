@@ -24,8 +24,8 @@ function afterEviction(neverKills?: true) {
   return { story, tick };
 }
 
-describe('a request that failed', () => {
-  it.each([8, 600])('holds nobody back when its pod is deleted %d s later', (seconds) => {
+describe('an eviction request that failed', () => {
+  it.each([8, 600])('blocks no other eviction when its pod is deleted %d s later', (seconds) => {
     const { story, tick } = afterEviction();
     story.end(0.1, { kind: 'unreachable', why: '503' });
     tick(seconds, 2000, pod('first', 1500), pod('second', 100));
@@ -34,19 +34,19 @@ describe('a request that failed', () => {
 });
 
 describe('an evicted pod with a task that cannot exit', () => {
-  it('holds nobody back once its memory is back', () => {
+  it('blocks no other eviction once its memory is freed', () => {
     const { story, tick } = afterEviction();
     story.end(30, STILL_THERE);
     expect(tick(40, 499, pod('first', 50, DELETED), pod('second', 3050))).toEqual(['second']);
   });
 
-  it('is not evicted again for what its sandbox holds', () => {
+  it("is not evicted again for its sandbox's memory", () => {
     const { story, tick } = afterEviction();
     story.end(30, STILL_THERE);
     expect(tick(200, 499, pod('first', 1, DELETED))).toEqual([]);
   });
 
-  it('holds back a pod at rest for ten minutes while it keeps its memory', () => {
+  it('blocks the eviction of an idle pod for ten minutes while it keeps its memory', () => {
     const { story, tick } = afterEviction(true);
     story.end(30, STILL_THERE);
     const at = (seconds: number) => tick(seconds, 499, pod('first', 3000, DELETED), pod('second', 1000));
@@ -55,7 +55,7 @@ describe('an evicted pod with a task that cannot exit', () => {
     expect(at(630)).toEqual(['second']);
   });
 
-  it('does not hold back a pod that leaks', () => {
+  it('does not block the eviction of a leaking pod', () => {
     const { story, tick } = afterEviction(true);
     story.end(30, STILL_THERE);
     const at = (seconds: number) =>
@@ -64,7 +64,7 @@ describe('an evicted pod with a task that cannot exit', () => {
   });
 });
 
-describe('a pod that was killed, and of which the sandbox is left', () => {
+describe('a killed pod of which only the sandbox is left', () => {
   it.each([
     ['lags', {}],
     ['shows it terminating', DELETED],

@@ -62,7 +62,7 @@ describe('honest availability', () => {
         stallUs: 0n,
       }),
     ],
-    ['a full node at rest', 'nobody', (s) => ({ honestBytes: mi(150 + (s % 3)), stallUs: 0n })],
+    ['a full but idle node', 'nobody', (s) => ({ honestBytes: mi(150 + (s % 3)), stallUs: 0n })],
     [
       'stalls of 4 s in every 10',
       'nobody',
@@ -119,13 +119,13 @@ describe('honest availability', () => {
     expect(firstEviction(node)).toBe(expected);
   });
 
-  it('gives a soft threshold its grace period and asks for no stall', () => {
+  it('gives a soft threshold its grace period, and needs no stall as confirmation', () => {
     expect(
       firstEviction(() => ({ honestBytes: mi(150), stallUs: 0n }), HONEST, soft(SIGNAL, '200Mi', 10)),
     ).toBe('leaker at 10 s');
   });
 
-  it('waits for the memory of an evicted pod to show in the honest number', () => {
+  it("waits for an evicted pod's memory to show in the kernel's view of available memory", () => {
     const story = new Story(policyOf([HARD], { accounting: HONEST }));
     story.look(0, { [SIGNAL]: { available: mi(20), honestBytes: mi(50) } }, { pods });
     story.end(0.5, { kind: 'gone' });
@@ -139,7 +139,7 @@ describe('honest availability', () => {
   it.each([
     ['ends the stall', 5, []],
     ['does not end the stall', 99, ['reader memory.available hard 1']],
-  ])('measures again before it follows an eviction that %s', (_name, stallEnd, expected) => {
+  ])('measures the stall again before a second eviction, after one that %s', (_name, stallEnd, expected) => {
     const story = new Story(policyOf([HARD], { accounting: HONEST }));
     const tick = (second: number, honest: number, listed = [reader]) => {
       const stallUs = stalled(Math.min(second, stallEnd));
@@ -173,7 +173,7 @@ describe('honest availability', () => {
     expect(usageWithPending(others, pendingEvictions(story.state))).toEqual(others);
   });
 
-  it('does not take page cache for the memory of unlisted pods during an outage', () => {
+  it('does not mistake page cache for the memory of unlisted pods during an outage', () => {
     const readings = readingsOf({
       [SIGNAL]: { honestBytes: mi(50) },
       'allocatableMemory.available': { capacity: mi(1410) },
@@ -213,7 +213,7 @@ describe('honest availability', () => {
     ]);
   });
 
-  it('is deferred in status until the agent has seen a stall', () => {
+  it('shows a crossed threshold as deferred in status until the agent has seen a stall', () => {
     const readings = countedReadings(readingsOf({ [SIGNAL]: { honestBytes: mi(150), stallUs: 0n } }), HONEST);
     const status = nodeStatus(readings, [HARD], {});
     expect(status).toMatchObject({ conditions: [], thresholds: [{ met: false, deferred: true }] });
@@ -226,7 +226,7 @@ describe('honest availability', () => {
 
 describe('counted swap', () => {
   it.each<[string, string, Node]>([
-    ['room to swap', 'nobody', () => ({ swappableBytes: mi(900), stallUs: 0n })],
+    ['free swap', 'nobody', () => ({ swappableBytes: mi(900), stallUs: 0n })],
     ['thrashing', 'reader at 5 s', (s) => ({ swappableBytes: mi(900), stallUs: stalled(s) })],
     ['swap that fills up', 'reader at 7.25 s', (s) => ({ swappableBytes: mi(900 - 100 * s) })],
     ['no swap', 'reader at 0 s', () => ({ stallUs: 0n })],

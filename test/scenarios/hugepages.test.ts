@@ -54,7 +54,7 @@ describe('memory.available on a node with huge pages', () => {
     expect(await node.ask('plan')).toMatchObject({ node: { statusAllocatableBytes: 6 * GI } });
   });
 
-  it('includes them where HugepageAwareEviction is false, which is a known gate', async () => {
+  it('includes them if the feature gate HugepageAwareEviction is false, and recognises that gate', async () => {
     const node = await nodeWith(EIGHT_GI, { featureGates: { HugepageAwareEviction: false } });
     expect(available(await node.ask('status'))).toBe(9 * GI);
     expect(available(await node.ask('status', ...summary(node, 9 * GI)))).toBe(9 * GI);
@@ -65,7 +65,7 @@ describe('memory.available on a node with huge pages', () => {
   it.each([
     ['has not subtracted them', 9 * GI],
     ['has subtracted them', GI],
-  ])('excludes them once by the summary of a kubelet that %s', async (_, reported) => {
+  ])('excludes them exactly once, given the summary of a kubelet that %s', async (_, reported) => {
     const node = await nodeWith(EIGHT_GI);
     const stats = summary(node, reported);
     const offline = ['--offline', '--node', node.json('node.json', NODE)];
@@ -75,7 +75,7 @@ describe('memory.available on a node with huge pages', () => {
     expect(await node.replayed(...stats)).toMatchObject({ evict: { name: 'web' } });
   });
 
-  it('leaves the summary of another machine alone', async () => {
+  it('is not adjusted in the summary of another machine', async () => {
     const node = await nodeWith(EIGHT_GI);
     expect(available(await node.ask('status', ...summary(node, 11 * GI)))).toBe(11 * GI);
   });
@@ -88,7 +88,7 @@ describe('memory.available on a node with huge pages', () => {
     expect(available(await node.ask('status', '--node', node.json('node.json', NODE)))).toBe(bytes);
   });
 
-  it('follows pools that are resized after the start', async () => {
+  it('tracks huge page pools that are resized after the start', async () => {
     const node = await nodeWith(EIGHT_GI);
     const root = await openRoot({ root: node.root, cgroupRoot: undefined });
     const atStart = observeMachine(root);

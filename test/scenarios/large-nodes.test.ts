@@ -44,7 +44,7 @@ describe('a raised vm.watermark_scale_factor', () => {
         zone('DMA', 16 * MI, GI) + zone('DMA32', 2 * GI, 1008 * MI) + zone('Normal', 254 * GI, 0),
     });
 
-  it('is no shortage, on the node and in a capture', async () => {
+  it('is not treated as a shortage, on the node or in a capture', async () => {
     const node = await widened(2000, 90 * GI);
     expect(await node.eviction(honest(node))).toBeUndefined();
     for (const answer of [await node.ask('status'), await node.askCapture('status')])
@@ -57,7 +57,7 @@ describe('a raised vm.watermark_scale_factor', () => {
     expect(await node.eviction(honest(node))).toMatchObject({ name: 'db', honestBytes: 100 * MI });
   });
 
-  it('is the only reason to doubt a low MemAvailable', async () => {
+  it('is required for a correction: with the default factor, a low MemAvailable is taken as it is', async () => {
     expect(signalOf(await (await widened(10, 90 * GI)).ask('status'))).toMatchObject({ honestBytes: 0 });
   });
 });
@@ -141,7 +141,7 @@ describe('4Gi of reclaimable slab, of which half counts as available', () => {
         expect(signalOf(answer, signal)).toMatchObject({ honestBytes });
   });
 
-  it('is taken off once if memory.min also protects it', async () => {
+  it('is subtracted only once if memory.min also protects it', async () => {
     const node = await withSlab('4000000\t0\t45\n', 0, {
       'sys/fs/cgroup/indexer/memory.min': `${GI}\n`,
       'sys/fs/cgroup/indexer/memory.current': `${GI}\n`,

@@ -69,11 +69,11 @@ describe('memory.high follows the limit in force', () => {
     expect(node.cgroupValue(`${CONTAINER}/memory.high`)).toBe(Number(to));
   });
 
-  it('says nothing of a memory.max where nothing is throttled', async () => {
+  it('gives no warning about memory.max if nothing is throttled', async () => {
     expect(codesOf(await (await nodeWith(pod(), 5 * GI)).ask('plan'))).not.toContain(CGROUP);
   });
 
-  it('at pod level, where a container reports the limit that it inherits', async () => {
+  it('uses the pod-level limit in force if a container reports the limit that it inherits', async () => {
     const listed = runningPod('cache', '', {
       spec: { resources: limited('512Mi'), containers: [container('app', {}, { cpu: 1 })] },
       status: {

@@ -40,7 +40,7 @@ const containerPod = pod(
 const ALL = [emptyDirPod, podLimitPod, containerPod];
 
 describe('local storage limits, with no threshold met', () => {
-  it('kubelet: all that exceed theirs in one tick, in the order of the list, again and again', () => {
+  it('kubelet: all pods over their limits are evicted in one tick, in list order, and again at every tick', () => {
     const story = new Story(policyOf([], { compat: 'kubelet' }));
     for (const atSeconds of [0, 1]) {
       expect(story.look(atSeconds, {}, { pods: ALL })).toEqual({
@@ -54,14 +54,14 @@ describe('local storage limits, with no threshold met', () => {
       });
     }
   });
-  it('nodeqos: one per tick by name, none twice', () => {
+  it('nodeqos: evicts one pod per tick in order of name, and none twice', () => {
     const story = new Story(NO_THRESHOLDS);
     expect(story.look(0, {}, { pods: ALL }).evict).toEqual(['a-total ephemeralpodfs.limit 1']);
     expect(story.look(1, {}, { pods: ALL }).evict).toEqual(['b-container ephemeralcontainerfs.limit 1']);
     expect(story.look(2, {}, { pods: ALL }).evict).toEqual(['c-volume emptydirfs.limit 1']);
     expect(story.look(3, {}, { pods: ALL }).evict).toEqual([]);
   });
-  it('nodeqos: by namespace, name and UID', () => {
+  it('nodeqos: pods are evicted in order of namespace, name and UID', () => {
     const parts = { containers: [limited('c', '1')] };
     const usage = { ephemeralStorageBytes: 2n };
     const pods = [
@@ -77,7 +77,7 @@ describe('local storage limits, with no threshold met', () => {
     });
     expect(uids).toEqual(['u3', 'u4', 'u1', 'u2']);
   });
-  it('the order says it all', () => {
+  it("the eviction has the exceeded limit, the kubelet's message, the usage and a grace period of 1 s", () => {
     const story = new Story(NO_THRESHOLDS);
     story.look(0, {}, { pods: [podLimitPod] });
     const message = 'Pod ephemeral local storage usage exceeds the total limit of containers 1Gi. ';
@@ -92,18 +92,21 @@ describe('local storage limits, with no threshold met', () => {
       },
     ]);
   });
-  it.each(BOTH)('%s: comes before any threshold, which then waits', (compat) => {
-    const story = new Story(policyOf([hard('memory.available', '1Gi')], { compat }));
-    const hog = used('hog', { usage: { memoryWorkingSetBytes: GI } });
-    const pods = [hog, podLimitPod];
-    expect(story.look(0, { 'memory.available': '1Mi' }, { pods })).toEqual({
-      conditions: ['MemoryPressure'],
-      met: ['memory.available hard 1Gi'],
-      evict: ['a-total ephemeralpodfs.limit 1'],
-    });
-    expect(story.withheld).toEqual({});
-  });
-  it('nodeqos: skips critical, protected, terminating, finished pods and those it waits for', () => {
+  it.each(BOTH)(
+    '%s: a pod over its limit is evicted first, and a threshold that is also met waits',
+    (compat) => {
+      const story = new Story(policyOf([hard('memory.available', '1Gi')], { compat }));
+      const hog = used('hog', { usage: { memoryWorkingSetBytes: GI } });
+      const pods = [hog, podLimitPod];
+      expect(story.look(0, { 'memory.available': '1Mi' }, { pods })).toEqual({
+        conditions: ['MemoryPressure'],
+        met: ['memory.available hard 1Gi'],
+        evict: ['a-total ephemeralpodfs.limit 1'],
+      });
+      expect(story.withheld).toEqual({});
+    },
+  );
+  it('nodeqos: skips critical, protected, terminating and finished pods, and those already being evicted', () => {
     const spec = { containers: [limited('c', '1')] };
     const usage = { ephemeralStorageBytes: 2n };
     const over = (name: string, more: RankedParts): UsedPod => pod(name, spec, usage, more);
@@ -125,7 +128,7 @@ describe('local storage limits, with no threshold met', () => {
       'e-goes ephemeralpodfs.limit 1',
     ]);
   });
-  it('no pod without statistics, nor by an outdated list', () => {
+  it('no pod is evicted without statistics, or from an outdated pod list', () => {
     const story = new Story(NO_THRESHOLDS);
     expect(story.look(0, {}, { pods: ALL, hasUsage: false }).evict).toEqual([]);
     expect(story.look(1, {}, { pods: [used('a', { spec: { containers: [] } })] }).evict).toEqual([]);
@@ -144,23 +147,23 @@ const message = (one: UsedPod, layout: 'single' | 'dedicated-imagefs' | 'split' 
 
 describe('the limit of an emptyDir', () => {
   it.each([
-    ['used to the byte', withVolume('a', '100Mi', 100n * MI), ''],
+    ['is not exceeded by usage equal to it', withVolume('a', '100Mi', 100n * MI), ''],
     [
-      'exceeded by a byte',
+      'is exceeded by one byte more',
       withVolume('a', '100Mi', 100n * MI + 1n),
       'Usage of EmptyDir volume "v" exceeds the limit "100Mi". ',
     ],
-    ['of 0 is none', withVolume('a', '0', 5n * GI), ''],
+    ['of 0 means no limit', withVolume('a', '0', 5n * GI), ''],
     [
-      'of half a byte more is exceeded by the next whole one',
+      'of 1.5 bytes is exceeded by 2 bytes',
       withVolume('a', '1500m', 2n),
       'Usage of EmptyDir volume "v" exceeds the limit "1500m". ',
     ],
-    ['of half a byte more holds the one below', withVolume('a', '1500m', 1n), ''],
+    ['of 1.5 bytes is not exceeded by 1 byte', withVolume('a', '1500m', 1n), ''],
   ])('%s', (_, one, expected) => {
     expect(message(one)).toBe(expected);
   });
-  it('counts on tmpfs too, and on no other kind of volume', () => {
+  it('also applies to a memory-backed emptyDir, but to no other kind of volume', () => {
     const usage = { volumeBytes: new Map([['v', 2n]]) };
     const volumes = (volume: PlainRecord): UsedPod =>
       pod('a', { containers: [container('main')], volumes: [{ name: 'v', ...volume }] }, usage);
@@ -194,18 +197,18 @@ describe('the limit of the pod', () => {
       TOTAL('2049Mi'),
     );
   });
-  it('is there where it is stated as 0, without overhead', () => {
+  it('applies even if it is declared as 0, and then excludes the overhead', () => {
     const spec = { overhead: { 'ephemeral-storage': '1Mi' } };
     expect(message(withContainers([limited('c', '0')], { ephemeralStorageBytes: 1n }, spec))).toBe(
       TOTAL('0'),
     );
   });
-  it('is not stated by ephemeral containers, nor by a limit of something else', () => {
+  it("is not set by an ephemeral container's limit, nor by a limit on another resource", () => {
     const usage = { ephemeralStorageBytes: 5n * GI };
     const ephemeral = { ephemeralContainers: [limited('e', '1')] };
     expect(message(withContainers([container('c', {}, { memory: '1' })], usage, ephemeral))).toBe('');
   });
-  it('nodeqos adds up the parts where they are all that is known; the kubelet knows the total only', () => {
+  it('is compared with the sum of the parts if the total usage is unknown, except in kubelet mode', () => {
     const parts = { rootfsBytes: GI, logsBytes: 1n, localVolumesBytes: 0n };
     const one = withContainers([limited('c', '1Gi')], parts);
     expect(message(one)).toBe(TOTAL('1Gi'));
@@ -226,21 +229,41 @@ describe('the limit of a container', () => {
   const BROKEN = 'Container c exceeded its local ephemeral storage limit "1Gi". ';
 
   it.each([
-    ['logs and writable layer to the byte', of({ rootfsBytes: GI - 1n, logsBytes: 1n }), 'single', ''],
-    ['a byte more', of({ rootfsBytes: GI, logsBytes: 1n }), 'single', BROKEN],
-    ['only one part known', of({ rootfsBytes: GI + 1n }), 'single', BROKEN],
     [
-      'the layer does not count beside an image filesystem',
+      'is not exceeded if logs and writable layer add up to exactly the limit',
+      of({ rootfsBytes: GI - 1n, logsBytes: 1n }),
+      'single',
+      '',
+    ],
+    [
+      'is exceeded if logs and writable layer add up to one byte more',
+      of({ rootfsBytes: GI, logsBytes: 1n }),
+      'single',
+      BROKEN,
+    ],
+    [
+      'is exceeded by the writable layer alone if the size of the logs is unknown',
+      of({ rootfsBytes: GI + 1n }),
+      'single',
+      BROKEN,
+    ],
+    [
+      'does not count the writable layer with a dedicated image filesystem',
       of({ rootfsBytes: 2n * GI }),
       'dedicated-imagefs',
       '',
     ],
-    ['nor beside a split one', of({ rootfsBytes: 2n * GI }), 'split', ''],
-    ['logs count there', of({ logsBytes: GI + 1n }), 'split', BROKEN],
+    [
+      'does not count the writable layer with a split image filesystem',
+      of({ rootfsBytes: 2n * GI }),
+      'split',
+      '',
+    ],
+    ['counts logs with a split image filesystem', of({ logsBytes: GI + 1n }), 'split', BROKEN],
   ] as const)('%s', (_, one, layout, expected) => {
     expect(message(one, layout)).toBe(expected);
   });
-  it('is ignored for sidecars and init containers, and 0 is none', () => {
+  it('is ignored for sidecars and init containers, and if it is 0', () => {
     const spec = {
       initContainers: [sidecar('s', {}, { 'ephemeral-storage': '1' }), limited('i', '1')],
       containers: [limited('c', '0')],

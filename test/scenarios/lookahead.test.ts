@@ -168,11 +168,11 @@ describe('eviction.lookahead of 2 s', () => {
     expect(run({ taken: () => 990 }).sampled).toEqual([]);
   });
 
-  it('reads all that a ranking needs only once an eviction can follow', () => {
+  it('reads the full statistics for a ranking only once an eviction is possible', () => {
     expect(run().ranked).toEqual([8, 8.25]);
   });
 
-  it('makes the agent tick for its samples, and soon after a sudden fall', async () => {
+  it('shortens the tick interval to take its samples, and after a sudden drop in memory', async () => {
     const node = new TaintedNode();
     node.pods = [pod('cart', [], { nodeName: 'node' })];
     node.rules = { policy: POLICY };
@@ -193,7 +193,7 @@ describe('eviction.lookahead of 2 s', () => {
     expect([8.5, 9, 9.5].flatMap((second) => tick(second).evict)).toEqual([]);
   });
 
-  it('lets no other growing pod stand in early for one whose eviction was refused', () => {
+  it('does not evict another growing pod early in place of one whose eviction was refused', () => {
     const { story, tick, result } = run({
       taken: (s) => 60 * s,
       batchTaken: (s) => 40 * s,
@@ -224,7 +224,7 @@ describe('eviction.lookahead of 2 s', () => {
   const { order, story } = run();
   if (order === undefined) throw new Error('the leaker was not evicted');
 
-  it('tells the owner and the operator what it expected', () => {
+  it('reports the expected growth in the eviction message and the log', () => {
     expect(order.message).toContain(
       'available: 375Mi. Pods above their requests were about to take another 200Mi.',
     );
@@ -252,7 +252,7 @@ describe('eviction.lookahead of 2 s', () => {
     expect([fallbackOf(), fallbackOf(run({ isCache: true }).order)]).toEqual([undefined, 0]);
   });
 
-  it('gives the last fallback all the time that it needs', () => {
+  it('sets no timeout for the last fallback evictor', () => {
     const outage = run().story;
     outage.end(8.5, { kind: 'unreachable', why: 'it is down' });
     const timeoutAmong = (fallbackCount: number) =>
@@ -260,7 +260,7 @@ describe('eviction.lookahead of 2 s', () => {
     expect([timeoutAmong(1), timeoutAmong(2)]).toEqual([undefined, expect.any(Number)]);
   });
 
-  it('keeps the numbers of its cause across a restart', () => {
+  it('keeps the figures of its trigger across a restart', () => {
     const stored = pendingEvictions(story.state).map(printPending);
     expect(parsePending(JSON.parse(JSON.stringify(stored[0])))?.unfinished?.trigger).toEqual(order.trigger);
   });
@@ -270,7 +270,7 @@ describe('eviction.lookahead of 2 s', () => {
     ['{lookahead: 200ms, availability: honest}', 'three times loop.minInterval'],
     ['{lookahead: 2s, availability: honest}\nstats: {source: "summary:a.json"}', 'stats.source: cgroup'],
     ['{lookahead: 1m, availability: honest}', 'at most 30s'],
-  ])('is rejected as %s', (eviction, message) => {
+  ])('is rejected with the settings %s', (eviction, message) => {
     const { errors } = readNodeQosConfiguration(undefined, [
       { file: 'a.yaml', text: `eviction: ${eviction}` },
     ]);

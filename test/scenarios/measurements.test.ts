@@ -49,7 +49,7 @@ describe('a working set of more than twice the memory', () => {
 
   it.each([
     ['of a pod leaves it unmeasured in every command', 33 * GI, 'web'],
-    ['is where the guard begins', 32 * GI, 'db'],
+    ['is required to discard a reading: a pod at exactly twice the memory is still measured', 32 * GI, 'db'],
   ])('%s', async (_, dbBytes, name) => {
     const { node, sources, trace } = await measured(32 * GI, dbBytes);
     for (const source of sources) {
@@ -93,7 +93,7 @@ describe('the eviction message, with statistics of the cgroup tree', () => {
 });
 
 describe('process IDs', () => {
-  it('are ranked by tasks, and by processes as the kubelet does', async () => {
+  it('are ranked by task count, and by process count in kubelet mode', async () => {
     const node = await BuiltNode.of({ pods: [runningPod('jvm', '1Gi'), runningPod('shell', '1Gi')] });
     const tier = 'sys/fs/cgroup/kubepods/burstable';
     const processes = node.cgroupValue('burstable/podjvm/pids.current');

@@ -20,8 +20,8 @@ const SOFT = 'memory.available soft 2Gi';
 const HARD = 'memory.available hard 1Gi';
 const MINUTE = 60;
 
-describe.each(['nodeqos', 'kubelet'] as const)('a day of memory pressure, rules of %s', (compat) => {
-  it('soft with a grace of its own, hard at once, and quiet after the transition period', () => {
+describe.each(['nodeqos', 'kubelet'] as const)('a day of memory pressure under the rules of %s', (compat) => {
+  it('a soft threshold evicts after its grace period, a hard one at once, and MemoryPressure clears after the transition period', () => {
     const thresholds = [hard('memory.available', '1Gi'), soft('memory.available', '2Gi', 2 * MINUTE)];
     const story = new Story(policyOf(thresholds, { compat, maxPodGracePeriodSeconds: 5 }));
     const look = (minutes: number, available: string, pods = NODE): Told =>
@@ -48,7 +48,7 @@ describe.each(['nodeqos', 'kubelet'] as const)('a day of memory pressure, rules 
 describe('minimum reclaim', () => {
   const thresholds = [hard('memory.available', '1Gi', '500Mi')];
 
-  it('kubelet: the same pod again while it is listed, until threshold and reclaim are there', () => {
+  it('kubelet: evicts the same pod again while it is listed, until the threshold plus the minimum reclaim is available', () => {
     const story = new Story(policyOf(thresholds, { compat: 'kubelet' }));
     const look = (minutes: number, available: string): Told =>
       story.look(minutes * MINUTE, { 'memory.available': available }, { pods: NODE });
@@ -62,7 +62,7 @@ describe('minimum reclaim', () => {
     expect(look(2, '2Gi')).toEqual(PRESSURE);
     expect(look(7, '2Gi')).toEqual(CALM);
   });
-  it('nodeqos: a pod that has gone, and then the next for what is missing of the reclaim', () => {
+  it('nodeqos: evicts a second pod if the first has gone and the minimum reclaim is not reached', () => {
     const story = new Story(policyOf(thresholds));
     const look = (minutes: number, available: string, pods = NODE): Told =>
       story.look(minutes * MINUTE, { 'memory.available': available }, { pods });
@@ -76,7 +76,7 @@ describe('minimum reclaim', () => {
     expect(look(7, '2Gi')).toEqual(CALM);
   });
   it.each(['nodeqos', 'kubelet'] as const)(
-    '%s: ends where available is the threshold and the reclaim',
+    '%s: the threshold stops being met once available memory reaches it plus the minimum reclaim',
     (compat) => {
       const story = new Story(policyOf(thresholds, { compat }));
       story.look(0, { 'memory.available': '500Mi' });
@@ -87,7 +87,7 @@ describe('minimum reclaim', () => {
       expect(story.look(5, { 'memory.available': '1023Mi' }).met).toEqual([HARD]);
     },
   );
-  it('counts from the end of the grace only', () => {
+  it('applies only after the grace period has ended', () => {
     const story = new Story(policyOf([soft('memory.available', '1Gi', 60, '500Mi')]));
     story.look(0, { 'memory.available': '500Mi' });
     story.look(59, { 'memory.available': '1100Mi' });

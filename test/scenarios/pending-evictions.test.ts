@@ -9,8 +9,8 @@ const B = memoryPod('b', 400);
 const C = memoryPod('c', 300);
 const EVICTS = (name: string): readonly string[] => [`${name} memory.available hard 1`];
 
-describe('pending release', () => {
-  it('takes no second pod while the first covers the shortage, and says so', () => {
+describe('the wait for an evicted pod to release its resources', () => {
+  it('blocks a second eviction if the first will free enough, and is reported', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const pods = [A, B, C];
     expect(story.look(0, { 'memory.available': '600Mi' }, { pods }).evict).toEqual(EVICTS('a'));
@@ -23,7 +23,7 @@ describe('pending release', () => {
       'memory.available': 'default/a: evicted and still terminating, and enough will be freed',
     });
   });
-  it('takes the next one where it does not, and counts both from then on', () => {
+  it('allows a second eviction if the first will not free enough, and then counts both pods', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const pods = [A, B, C];
     story.look(0, { 'memory.available': '600Mi' }, { pods });
@@ -38,14 +38,14 @@ describe('pending release', () => {
       'memory.available': 'no pod may be evicted (3 evicted a moment ago)',
     });
   });
-  it('counts what the pod uses now, where that is measured', () => {
+  it("counts the pod's current usage if it is measured", () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A, B] });
     const shrinking = { pods: [memoryPod('a', 200), B] };
     expect(story.look(1, { 'memory.available': '800Mi' }, shrinking).evict).toEqual([]);
     expect(story.look(2, { 'memory.available': '799Mi' }, shrinking).evict).toEqual(EVICTS('b'));
   });
-  it('counts the last that was known of a pod whose statistics are gone', () => {
+  it('counts the last known usage of a pod whose statistics are gone', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A, B] });
     const unseen = { pods: [used('a'), B] };
@@ -58,7 +58,7 @@ describe('pending release', () => {
     expect(story.look(0, { 'memory.available': '999Mi' }, { pods }).evict).toEqual(EVICTS('never'));
     expect(story.look(1, { 'memory.available': '999Mi' }, { pods }).evict).toEqual(EVICTS('b'));
   });
-  it('is measured against the threshold alone: minimum reclaim takes no second pod meanwhile', () => {
+  it('compares the expected release with the threshold alone, so the minimum reclaim evicts no second pod meanwhile', () => {
     const story = new Story(policyOf([hard('memory.available', '1000Mi', '500Mi')]));
     const pods = [memoryPod('a', 1, { priority: -1 }), B];
     story.look(0, { 'memory.available': '999Mi' }, { pods });
@@ -69,13 +69,13 @@ describe('pending release', () => {
     });
     expect(story.look(2, { 'memory.available': '998Mi' }, { pods }).evict).toEqual(EVICTS('b'));
   });
-  it('ends when all that the pod used is back: then minimum reclaim takes the next', () => {
+  it('ends once all of its usage is released, and the next pod is then evicted for the minimum reclaim', () => {
     const story = new Story(policyOf([hard('memory.available', '1000Mi', '500Mi')]));
     story.look(0, { 'memory.available': '999Mi' }, { pods: [A, B] });
     expect(story.look(1, { 'memory.available': '1498Mi' }, { pods: [B] }).evict).toEqual([]);
     expect(story.look(2, { 'memory.available': '1499Mi' }, { pods: [B] }).evict).toEqual(EVICTS('b'));
   });
-  it('settles as of the tick that lists the pod as finished', () => {
+  it('times out 10 s after the tick that lists the pod as finished', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A, B] });
     const finished = memoryPod('a', 500, { status: { phase: 'Failed' } });
@@ -84,20 +84,20 @@ describe('pending release', () => {
     expect(story.look(10.999, { 'memory.available': '600Mi' }, { pods }).evict).toEqual([]);
     expect(story.look(11, { 'memory.available': '600Mi' }, { pods }).evict).toEqual(EVICTS('b'));
   });
-  it('a pod of the same name and another UID is another pod, and may be evicted beside what is still to come back', () => {
+  it('a pod with the same name but another UID is a different pod, and may be evicted while the release is pending', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A] });
     const pods = [memoryPod('a', 500, { uid: 'another' })];
     expect(story.look(1, { 'memory.available': '500Mi' }, { pods }).evict).toEqual([]);
     expect(story.look(2, { 'memory.available': '499Mi' }, { pods }).evict).toEqual(EVICTS('a'));
   });
-  it('an evicted UID that is listed again after it was gone is a new pod', () => {
+  it('an evicted UID that is listed again after it was gone is treated as a new pod', () => {
     const story = new Story(policyOf(THRESHOLDS));
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A] });
     story.look(1, { 'memory.available': '1100Mi' }, { pods: [] });
     expect(story.look(2, { 'memory.available': '600Mi' }, { pods: [A] }).evict).toEqual(EVICTS('a'));
   });
-  it('covers a hard threshold while a soft one above it still takes a pod', () => {
+  it('can cover a hard threshold while a higher soft threshold still evicts a pod', () => {
     const thresholds = [...THRESHOLDS, soft('memory.available', '1500Mi', 1)];
     const story = new Story(policyOf(thresholds));
     story.look(0, { 'memory.available': '1100Mi' }, { pods: [] });
@@ -107,7 +107,7 @@ describe('pending release', () => {
     ]);
     expect(story.withheld).toEqual({});
   });
-  it('is of the resource that is short: memory that comes back is no disk', () => {
+  it('counts only for its own resource, so pending memory does not cover a disk shortage', () => {
     const thresholds = [hard('memory.available', '1000Mi'), hard('nodefs.available', '10Gi')];
     const story = new Story(policyOf(thresholds));
     const disk = { memoryWorkingSetBytes: 500n * MI, ephemeralStorageBytes: 3n * MI };
@@ -132,7 +132,7 @@ describe('pending release', () => {
     expect(story.look(15.999, low, { pods: [A] }).evict).toEqual([]);
     expect(story.look(16, low, { pods: [A] }).evict).toEqual(EVICTS('a'));
   });
-  it('kubelet: there is none, the same pod is evicted again', () => {
+  it('kubelet: no release is pending, so the same pod is evicted again', () => {
     const story = new Story(policyOf(THRESHOLDS, { compat: 'kubelet' }));
     for (const atSeconds of [0, 1, 2]) {
       const told = story.look(atSeconds, { 'memory.available': '600Mi' }, { pods: [A, B] });
@@ -142,7 +142,7 @@ describe('pending release', () => {
 });
 
 describe('an eviction that fails', () => {
-  it('by its time: at the end of grace and 30 s the next pod is taken and the first one skipped', () => {
+  it('by timing out 30 s after its grace period lets the next pod be evicted, and the first be skipped', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const pods = [A, B, C];
     const low = { 'memory.available': '600Mi' } as const;
@@ -160,7 +160,7 @@ describe('an eviction that fails', () => {
     );
     expect(story.look(91, low, { pods: [A] }).evict).toEqual(EVICTS('a'));
   });
-  it('a soft one has the grace that it was given', () => {
+  it('at a soft threshold times out only 30 s after its longer grace period', () => {
     const policy = policyOf([soft('memory.available', '1000Mi', 1)], { maxPodGracePeriodSeconds: 20 });
     const story = new Story(policy);
     story.look(0, { 'memory.available': '600Mi' }, { pods: [A, B] });
@@ -174,7 +174,7 @@ describe('an eviction that fails', () => {
     ['refused', { kind: 'refused', why: 'another inode' }, 6, 'eviction refused'],
     ['still there', { kind: 'still-there', why: 'a process does not die' }, 11, 'evicted, but still running'],
   ] as const)(
-    '%s: the next pod at the next look, and the first again after its pause',
+    '%s: the next pod is evicted at the next tick, and the first again after its backoff',
     (_, outcome, againAt, label) => {
       const story = new Story(policyOf(THRESHOLDS, { backOffMs: 10_000 }));
       const low = { 'memory.available': '600Mi' } as const;
@@ -197,7 +197,7 @@ describe('an eviction that fails', () => {
       expect(story.look(againAt, lower, { pods: [A] }).evict).toEqual(EVICTS('a'));
     },
   );
-  it('a back-off ends with the pod: one that is listed anew is a new pod', () => {
+  it('has its backoff dropped when the pod leaves the list, so a pod that is listed again counts as new', () => {
     const story = new Story(policyOf(THRESHOLDS));
     const low = { 'memory.available': '600Mi' } as const;
     story.look(0, low, { pods: [A] });
@@ -217,7 +217,7 @@ describe('a pod whose processes are gone', () => {
     return story;
   };
 
-  it('keeps counting until its usage is freed, as the root total lags: no other pod is evicted', () => {
+  it("counts as pending while the root's total lags, so no other pod is evicted", () => {
     const story = gone();
     expect(story.look(2, low, { pods: [A, B] }).evict).toEqual([]);
     expect(story.withheld).toEqual({
@@ -225,27 +225,27 @@ describe('a pod whose processes are gone', () => {
     });
     expect(story.look(10.999, low, { pods: [A, B] }).evict).toEqual([]);
   });
-  it('counts for ten seconds at most: then the next one is evicted', () => {
+  it('counts as pending for at most ten seconds, and then the next pod is evicted', () => {
     const story = gone();
     expect(story.look(11, low, { pods: [A, B] }).evict).toEqual(EVICTS('a'));
   });
-  it('counts for what is still to come: a new shortage on top of it takes the next one', () => {
+  it('counts only with the memory still to be freed, so a larger shortage evicts the next pod', () => {
     const story = gone();
     expect(story.look(2, { 'memory.available': '500Mi' }, { pods: [A, B] }).evict).toEqual([]);
     expect(story.look(3, { 'memory.available': '499Mi' }, { pods: [A, B] }).evict).toEqual(EVICTS('b'));
   });
-  it('does not count any more once all was seen to be back, whatever others take then', () => {
+  it('stops counting once all its memory was seen to be freed, even if other pods then take it', () => {
     const story = gone();
     expect(story.look(2, { 'memory.available': '1100Mi' }, { pods: [A, B] }).evict).toEqual([]);
     expect(story.look(3, { 'memory.available': '999Mi' }, { pods: [A, B] }).evict).toEqual(EVICTS('a'));
   });
-  it('counts what came back at its best: others took it since, and that is a shortage of its own', () => {
+  it('counts the highest recovery as freed, so memory that other pods take afterwards is a new shortage', () => {
     const story = gone();
     story.look(2, { 'memory.available': '1000Mi' }, { pods: [A, B] });
     expect(story.look(3, { 'memory.available': '900Mi' }, { pods: [A, B] }).evict).toEqual([]);
     expect(story.look(4, { 'memory.available': '899Mi' }, { pods: [A, B] }).evict).toEqual(EVICTS('b'));
   });
-  it('counts although it is on no list any more', () => {
+  it('counts as pending even after it has left the pod list', () => {
     const story = gone();
     expect(story.look(2, low, { pods: [B] }).evict).toEqual([]);
   });

@@ -108,7 +108,7 @@ describe('a node with pending resizes', () => {
     kubelet: { memoryReservationPolicy: 'TieredReservation', evictionHard: { 'memory.available': '14Gi' } },
   };
 
-  it('protects what is allocated', async () => {
+  it('protects the allocated requests, not those that the resizes ask for', async () => {
     const node = await BuiltNode.of(recipe);
     expect(await node.tick()).toContainEqual(
       expect.objectContaining({ cgroup: 'kubepods', file: 'memory.min', to: `${3 * GI + 100 * MI}` }),
@@ -118,7 +118,7 @@ describe('a node with pending resizes', () => {
     expect(node.cgroupValue('podgreedy/memory.min')).toBe(GI);
   });
 
-  it('evicts the pod that exceeds its allocation, also by a trace that holds the desired resources', async () => {
+  it('evicts the pod that exceeds its allocation, also in a trace that contains the desired resources', async () => {
     const node = await BuiltNode.of(recipe);
     expect((await node.ask('rank')).order[0]?.name).toBe('small');
     expect(await node.eviction()).toMatchObject({ name: 'small' });

@@ -26,8 +26,8 @@ function looksOf(story: Story): (minutes: number, taken: number, pods?: typeof N
     );
 }
 
-describe('process IDs run short', () => {
-  it('kubelet: soft with its grace, then hard, the same pod as long as it is listed', () => {
+describe('a shortage of process IDs', () => {
+  it('kubelet: evicts the same pod while it is listed, first for the soft threshold after its grace period, then for the hard one', () => {
     const look = looksOf(new Story(policyOf(THRESHOLDS, { compat: 'kubelet', maxPodGracePeriodSeconds: 5 })));
     expect(look(0, 300)).toEqual({ conditions: [], met: [], evict: [] });
     expect(look(1, 700)).toEqual({ conditions: ['PIDPressure'], met: [], evict: [] });
@@ -42,7 +42,7 @@ describe('process IDs run short', () => {
       evict: ['low-many pid.available hard 1'],
     });
   });
-  it('nodeqos: the next pod once the first eviction has failed, and for hard before soft', () => {
+  it('nodeqos: evicts the next pod once the first eviction has failed, for the hard threshold rather than the soft one', () => {
     const story = new Story(policyOf(THRESHOLDS, { maxPodGracePeriodSeconds: 5 }));
     const look = looksOf(story);
     expect(look(0, 300).evict).toEqual([]);

@@ -41,7 +41,7 @@ function waitingNode(): { readonly node: ShortNode; readonly end: (outcome: Evic
 }
 
 describe('an evicted pod that leaves the list before its evictor says that it is gone', () => {
-  it('takes no second one in that gap, nor while what it used is on its way back', async () => {
+  it('causes no second eviction in that gap, nor while its memory is still being freed', async () => {
     const { node, end } = waitingNode();
     await node.look(0);
     node.pods = [DB];
@@ -61,7 +61,7 @@ describe('an evicted pod that leaves the list before its evictor says that it is
     { kind: 'still-there', why: 'nobody answers' },
     { kind: 'refused', why: 'nobody answers' },
   ])(
-    'is waited for ten seconds from when it left the list, although its evictor says $kind later',
+    'is awaited for ten seconds after it left the list, although its evictor later reports $kind',
     async (outcome) => {
       const { node, end } = waitingNode();
       await node.look(0);
@@ -76,7 +76,7 @@ describe('an evicted pod that leaves the list before its evictor says that it is
     },
   );
 
-  it('is not counted anew when its evictor says so after all of it was back', async () => {
+  it('is not counted as pending again if its evictor returns after all its memory was freed', async () => {
     const { node, end } = waitingNode();
     await node.look(0);
     node.pods = [DB];
@@ -90,33 +90,36 @@ describe('an evicted pod that leaves the list before its evictor says that it is
   });
 });
 
-describe('a list that has less for a while', () => {
+describe('a pod list that omits an evicted pod for a while', () => {
   it.each([
     ['a moment', [1]],
-    ['longer than what it used is waited for', [1, 5, 12]],
-  ])('%s: a running eviction counts for its full time once its pod is listed again', async (_, blanks) => {
-    const { node, end } = waitingNode();
-    await node.look(0);
-    node.pods = [];
-    for (const atSeconds of blanks) await node.look(atSeconds);
-    node.pods = [WEB, DB];
-    for (const atSeconds of [13, 20, 30.9]) await node.look(atSeconds);
-    expect(node.told).toEqual(['evicting web']);
-    expect(node.turn.pending).toMatchObject([{ name: 'web', evictedAtMs: 1000 }]);
-    end({ kind: 'still-there', why: 'it hangs' });
-    await node.look(31);
-    expect(node.told).toEqual(['evicting web', 'still-there web: it hangs', 'evicting db']);
-  });
+    ['longer than the wait for its memory to be freed', [1, 5, 12]],
+  ])(
+    'for %s: the running eviction stays pending until its timeout once its pod is listed again',
+    async (_, blanks) => {
+      const { node, end } = waitingNode();
+      await node.look(0);
+      node.pods = [];
+      for (const atSeconds of blanks) await node.look(atSeconds);
+      node.pods = [WEB, DB];
+      for (const atSeconds of [13, 20, 30.9]) await node.look(atSeconds);
+      expect(node.told).toEqual(['evicting web']);
+      expect(node.turn.pending).toMatchObject([{ name: 'web', evictedAtMs: 1000 }]);
+      end({ kind: 'still-there', why: 'it hangs' });
+      await node.look(31);
+      expect(node.told).toEqual(['evicting web', 'still-there web: it hangs', 'evicting db']);
+    },
+  );
 });
 
-describe('an eviction of a former run whose pod is on no list', () => {
+describe('an eviction from a previous run whose pod is no longer listed', () => {
   const left: PendingEviction = {
     ...{ namespace: 'shop', name: 'web', uid: 'uid-web', evictedAtMs: 1000, gracePeriodSeconds: 1 },
     usage: { memoryWorkingSetBytes: 300n * MI },
     shortage: { signal: 'memory.available', available: 50n * MI, back: 0n },
   };
 
-  it('counts for ten seconds, since the pod may only just have exited', async () => {
+  it('counts as pending for ten seconds, since the pod may only just have exited', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt({ pending: [left] });
@@ -125,14 +128,14 @@ describe('an eviction of a former run whose pod is on no list', () => {
     await node.look(15);
     expect(node.told).toEqual(['evicting db']);
   });
-  it('counts no more once its deadline is ten seconds past', async () => {
+  it('stops counting ten seconds after its deadline', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt({ pending: [left] });
     await node.look(42);
     expect(node.told).toEqual(['evicting db']);
   });
-  it('counts ten seconds from when the previous run saw it exit', async () => {
+  it('counts as pending for ten seconds from when the previous run saw the pod exit', async () => {
     const { node } = waitingNode();
     node.pods = [DB];
     node.turn.adopt({ pending: [{ ...left, goneAtMs: 2000 }] });
@@ -143,7 +146,7 @@ describe('an eviction of a former run whose pod is on no list', () => {
   });
 });
 
-it('whenever list and evictor report it, no other pod is evicted until it is back or ten seconds have passed', () => {
+it('in any order of reports from the pod list and the evictor, no other pod is evicted until the memory is freed or ten seconds have passed', () => {
   const step = fc.record({
     afterMs: fc.integer({ min: 1, max: 4000 }),
     isListed: fc.boolean(),

@@ -30,7 +30,7 @@ describe('a pod without processes', () => {
     ['a memory emptyDir', [MEMORY_DIRECTORY]],
     ['shared memory', []],
     ['a memory emptyDir beside a hostPath', [MEMORY_DIRECTORY, HOST_DIRECTORY]],
-  ])('counts with %s, for commands, the agent, captures and traces', async (_, volumes) => {
+  ])('is charged for %s in commands, the agent, captures and traces', async (_, volumes) => {
     const node = await nodeWith(10 * GI, volumes);
     expect(usageIn(await node.ask('rank'))).toBe(10 * GI);
     expect(usageIn(await node.askCapture('rank'))).toBe(10 * GI);
@@ -50,12 +50,12 @@ describe('a pod without processes', () => {
     expect((await node.eviction()) ?? {}).not.toMatchObject({ name: 'loader' });
   });
 
-  it('is no victim for process IDs', async () => {
+  it('is not evicted for a shortage of process IDs', async () => {
     const node = await nodeWith(10 * GI);
     expect(usageIn(await node.ask('rank', '--signal', 'pid.available'))).toBeNull();
   });
 
-  it('has its whole working set for the kubelet', async () => {
+  it('is ranked by its whole working set in kubelet mode', async () => {
     const node = await nodeWith(0);
     expect(usageIn(await node.ask('rank', '--compat', 'kubelet'))).toBeGreaterThanOrEqual(13 * GI);
   });
@@ -99,7 +99,7 @@ describe('processes outside the cgroups of their pods', () => {
     expect((await node.run('doctor', '-o', 'json')).stdout).toContain(remedy);
   });
 
-  it('are not inferred from an empty leftover', async () => {
+  it('are not inferred from an empty leftover cgroup', async () => {
     const node = await nodeWithCgroup('kata_overhead', 0);
     expect(codesOf(await node.ask('rank'))).toEqual(['empty-cgroup']);
   });

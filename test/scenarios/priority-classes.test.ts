@@ -36,7 +36,7 @@ async function answersTo(spec: PlainRecord, there: PlainRecord): Promise<readonl
 describe.each([
   ['system-node-critical', 2_000_001_000],
   ['system-cluster-critical', 2_000_000_000],
-])('%s without a number or a PriorityClass object', (priorityClassName, priority) => {
+])('the class %s, without a priority value or a PriorityClass object,', (priorityClassName, priority) => {
   it('makes a pod critical', async () => {
     const pods = [runningPod('agent', '1Mi', { spec: { priorityClassName } }), runningPod('web', '1Mi')];
     const node = await BuiltNode.of({
@@ -64,7 +64,7 @@ describe.each([
   });
 });
 
-describe('a class that no input resolves', () => {
+describe('a PriorityClass that is missing from the input', () => {
   const spec = { priorityClassName: 'gold' };
 
   it('ranks a pod after those of known priority, but before any within its request if it exceeds its own', async () => {
@@ -130,7 +130,7 @@ describe("the kubelet's preemption for a critical pod, unlike the scheduler's,",
   it.each([
     ['0', [0, 1, 1]],
     ['1Mi', [0, 0, 0]],
-  ])('counts overhead as freed only beside a request: %s', async (request, statuses) => {
+  ])('counts overhead as freed only if the pod has a request above 0: %s', async (request, statuses) => {
     const answers = await answersTo(
       { priorityClassName },
       runningPod('vm', request, { spec: { overhead: { memory: '600Mi' } } }),
@@ -138,7 +138,7 @@ describe("the kubelet's preemption for a critical pod, unlike the scheduler's,",
     expect(answers.map(({ status }) => status)).toEqual(statuses);
   });
 
-  it('counts only what pod-level resources name', async () => {
+  it("counts only the resources that a pod's pod-level resources declare", async () => {
     const containers = [container('app', { 'ephemeral-storage': '1Gi' })];
     const there = runningPod('web', '', { spec: { resources: { requests: { memory: '1Mi' } }, containers } });
     expect((await answersTo({ priorityClassName, containers }, there)).map(({ status }) => status)).toEqual([

@@ -71,7 +71,7 @@ it('the agent, dry-run and replay choose the same pods for two leaks', async () 
   );
 });
 
-it('dry-run does not take a shortage that it leaves standing for a second one', async () => {
+it('dry-run does not mistake a shortage that it leaves unresolved for a second one', async () => {
   const dry = agent('dry');
   for (let at = 0; at < 1600; at += 4)
     await dry.see(

@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 
 describe('fake-tree', () => {
-  it('says where its copies are', () => {
+  it('says where it has copied the pods and the configuration', () => {
     expect(built.stderr).toContain(
       `Copied the pods to ${node.path('pods.json')}, and examples/kubelet.yaml to ${node.path(KUBELET)}.`,
     );
@@ -32,7 +32,7 @@ describe('fake-tree', () => {
     ['default/web', 'did you mean default/web/app?'],
     ['default/web-0/app', 'did you mean default/web/app?'],
     ['zzzzzzzz', 'write namespace/pod/container, as in default/batch/job, '],
-  ])('warns of the usage of %s, and takes the rest', async (key, remedy) => {
+  ])('warns of usage given for the unknown container %s, and applies the rest', async (key, remedy) => {
     const usage = node.scratch.write(
       'usage.yaml',
       `${key}: {current: 1Mi}\ndefault/batch/job: {current: 1Gi}`,
@@ -44,7 +44,7 @@ describe('fake-tree', () => {
     );
   });
 
-  it('names only the file that holds an object which is left out', async () => {
+  it('names only the file that contains the skipped object in its warning', async () => {
     const file = node.scratch.write('service.yaml', '{apiVersion: v1, kind: Service, metadata: {name: web}}');
     expect((await build(file)).warnings).toContain(
       `${file}: 1 object that is not a pod was left out (Service)`,
@@ -66,7 +66,7 @@ describe('the agent', () => {
     ['mode: dry-run', 'this run leaves no cgroup value changed'],
     ['mode: enforce', 'some cgroup values stay changed, and nodeqos reset restores the originals'],
     ['mode: enforce\nmemoryQos: {onStop: reset}', 'the original cgroup values are restored'],
-  ])('says at its stop what becomes of the values, with %j', async (settings, text) => {
+  ])('says at its stop what happens to the values that it wrote, with %j', async (settings, text) => {
     node.write(
       'etc/nodeqos/nodeqos.yaml',
       `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n${settings}`,
@@ -76,7 +76,7 @@ describe('the agent', () => {
 });
 
 it.each([['plan'], ['apply'], TICK])(
-  '%s names the assumed release only where it decides the values',
+  '%s warns of the assumed kubelet version only if the values depend on it',
   async (...argv) => {
     const warnings = async (...more: readonly string[]): Promise<string> =>
       (await run(...argv, '--root', node.root, ...more)).warnings.join('\n');

@@ -46,7 +46,7 @@ describe('a limit on local storage', () => {
     [['--kubelet-version', '1.37'], 'Container log exceeded its local ephemeral storage limit "1Gi". '],
     [['--kubelet-version', '1.36'], undefined],
     [[], undefined],
-  ])('of a sidecar, with %j', async (argv, message) => {
+  ])('of a sidecar is enforced or ignored as expected, with %j', async (argv, message) => {
     const node = await built();
     expect((await node.eviction(stats(node, FULL_SIDECAR), ...argv))?.['message']).toBe(message);
   });
@@ -104,7 +104,7 @@ describe.each(['kubelet', 'protect'])('with profile %s, status, rank and explain
     }
   });
 
-  it('say why such a pod stays', async () => {
+  it('say why a pod over its storage limit is not evicted', async () => {
     const node = await built();
     node.write('var/lib/nodeqos/stop-evictions', '');
     const { said, eviction } = await answers(node, FULL_VOLUME);

@@ -15,7 +15,7 @@ describe('a dry run', () => {
     return node;
   };
 
-  it('reports each pod once that would be evicted, one per tick, and touches no pod', async () => {
+  it('reports each pod that would be evicted once, one per tick, and touches no pod', async () => {
     const node = dry();
     const record = await node.look(0);
     expect(record.taints?.evictions).toBe('dry');
@@ -36,7 +36,7 @@ describe('a dry run', () => {
     expect([node.targets, node.saved]).toEqual([[], []]);
   });
 
-  it('reports it again for another taint, and when it was not due in between', async () => {
+  it('reports a pod again for another taint, or if it was not due in between', async () => {
     const node = dry();
     node.pods = [pod('a')];
     await node.look(0);
@@ -49,7 +49,7 @@ describe('a dry run', () => {
     expect(node.told).toEqual(['dry-run a', 'dry-run a', 'dry-run a']);
   });
 
-  it('is dry-run only for taints while evictions for shortages are real, and reports both', async () => {
+  it('applies only to taints while evictions for shortages are real, and both modes are reported', async () => {
     const node = dry();
     node.pods = [pod('a'), pod('b')];
     node.rules = { policy: policyOf([hard('memory.available', '100Mi')]) };
@@ -64,8 +64,8 @@ describe('a dry run', () => {
   });
 });
 
-describe('an agent that does not see all', () => {
-  it('forgets no time while there is no list, and evicts no pod by one that is too old', async () => {
+describe('an agent with a missing pod list or unknown taints', () => {
+  it('keeps toleration deadlines while there is no pod list, and evicts no pod from a stale list', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];

@@ -15,8 +15,8 @@ function tainted(name: string, ...pods: TaintedNode['pods'] & object): TaintedNo
   return node;
 }
 
-describe("a Node's file that cannot be read", () => {
-  it('is reported after it was that of another Node, with every new fault, and what is over is the last one', async () => {
+describe('an unreadable Node file', () => {
+  it('is reported at every change of the error, and the recovery names the last error', async () => {
     const node = tainted('other', pod('web', [], { nodeName: 'n1' }));
     await node.look(0);
     node.whyUnavailable = 'node.json: broken';
@@ -37,7 +37,7 @@ describe("a Node's file that cannot be read", () => {
     ]);
   });
 
-  it('leaves the last known taints in force for pods.maxAge, and then evicts no pod; each is said once', async () => {
+  it('leaves the last known taints in force for pods.maxAge, and then evicts no pod; each is logged once', async () => {
     const node = tainted('n1', pod('web', [tolerates(50)], { nodeName: 'n1' }));
     await node.look(0);
     node.whyUnavailable = 'node.json: broken';
@@ -63,7 +63,7 @@ describe("a Node's file that cannot be read", () => {
     expect(node.evicted).toEqual(['web', 'late']);
   });
 
-  it('does not tick sooner when a pod is due but the Node is another', async () => {
+  it("does not shorten the tick interval for a due pod if the file is another Node's", async () => {
     const node = tainted('n1', pod('web', [tolerates(2)], { nodeName: 'n1' }));
     expect((await node.look(0)).nextInMs).toBe(1000);
     node.taintsOf = { name: 'other', file: 'node.json' };

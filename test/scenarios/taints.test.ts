@@ -7,7 +7,7 @@ import { GONE, pod, TaintedNode, tolerates } from '../fakes/eviction/tainted-nod
 const SOFT: Taint = { ...GONE, effect: 'NoSchedule' };
 
 describe('an agent on a node with a NoExecute taint', () => {
-  it('evicts a pod that does not tolerate it at once, with the grace of the pod, on record and on disk first', async () => {
+  it("at once evicts a pod that does not tolerate it, with the pod's own grace period, after recording and storing the eviction", async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     await node.look(0);
@@ -40,7 +40,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     ]);
   });
 
-  it('keeps an eviction on disk while it runs, with the taint, and nothing when it has ended', async () => {
+  it('keeps an eviction and its taint on disk while it runs, and removes it when it has ended', async () => {
     const node = new TaintedNode();
     const pending: unknown[] = [];
     node.pods = [pod('web')];
@@ -61,7 +61,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.told).toEqual(['still-there web']);
   });
 
-  it('lets a pod stay for its time, from the tick that first sees it, and ticks again when that expires', async () => {
+  it('lets a pod stay for its tolerationSeconds, from the tick that first sees it, and ticks again when they expire', async () => {
     const node = new TaintedNode(5000);
     node.pods = [pod('web', [tolerates(3)])];
     node.taints = [GONE];
@@ -96,7 +96,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('evicts at the time that was set although the toleration was made longer since', async () => {
+  it('keeps the original deadline although the toleration was extended since', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(1)])];
     node.taints = [GONE];
@@ -123,7 +123,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('lets those stay that tolerate it for ever, and all in spite of a NoSchedule taint', async () => {
+  it('keeps pods that tolerate it indefinitely, and evicts no pod for a NoSchedule taint', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates()])];
     node.taints = [GONE, SOFT];
@@ -137,7 +137,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(node.evicted).toEqual([]);
   });
 
-  it('a reload keeps the time that runs, and a new process grants all of it', async () => {
+  it("keeps a toleration's deadline across a reload, but restarts it in a new process", async () => {
     const before = new TaintedNode();
     before.pods = [pod('web', [tolerates(2)])];
     before.taints = [GONE];
@@ -157,7 +157,7 @@ describe('an agent on a node with a NoExecute taint', () => {
     expect(after.evicted).toEqual(['web']);
   });
 
-  it('forgets all when it is not asked for any more', async () => {
+  it('forgets all deadlines when taint evictions are turned off', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(2)])];
     node.taints = [GONE];
@@ -178,8 +178,8 @@ describe('an agent on a node with a NoExecute taint', () => {
   });
 });
 
-describe('taint evictions, one per tick', () => {
-  it('is the longest overdue, then by name; the next one after the shortest wait', async () => {
+describe('the one pod that a tick evicts for a taint', () => {
+  it('is the longest overdue, then first by name, and the next follows after the minimum interval', async () => {
     const node = new TaintedNode();
     node.pods = [pod('c'), pod('b'), pod('a', [tolerates(1)])];
     node.taints = [GONE];
@@ -230,7 +230,7 @@ describe('taint evictions, one per tick', () => {
     expect(node.evicted).toEqual(['web']);
   });
 
-  it('is a pod without statistics too', async () => {
+  it('can be a pod without statistics', async () => {
     const node = new TaintedNode();
     node.pods = [pod('unseen')];
     node.taints = [GONE];
@@ -249,7 +249,7 @@ describe('taint evictions, one per tick', () => {
     expect(node.told).toEqual(['gone web']);
   });
 
-  it('waits for the back-off after an eviction that failed', async () => {
+  it('waits for the backoff after an eviction that failed', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = [GONE];
@@ -271,56 +271,56 @@ describe('taint evictions, one per tick', () => {
 describe('the recheck right before a taint eviction', () => {
   it.each<[string, (node: TaintedNode) => void, string]>([
     [
-      'taints that let it stay',
+      'the taint has been removed',
       (node) => {
         node.taints = [];
       },
       'no taint evicts it on recheck',
     ],
     [
-      'a pod that has come to tolerate them',
+      'the pod now tolerates the taint',
       (node) => {
         node.pods = [pod('web', [tolerates()])];
       },
       'no taint evicts it on recheck',
     ],
     [
-      'a pod that is gone',
+      'the pod is gone',
       (node) => {
         node.pods = [];
       },
       'it was gone on recheck',
     ],
     [
-      'a pod that was made anew',
+      'the pod was recreated',
       (node) => {
         node.pods = [pod('web', [], { uid: 'new' })];
       },
       'it was gone on recheck',
     ],
     [
-      'a pod that has ended',
+      'the pod has ended',
       (node) => {
         node.pods = [pod('web', [], { phase: 'Succeeded' })];
       },
       'it was gone on recheck',
     ],
     [
-      'a pod that goes by itself',
+      'the pod is already terminating',
       (node) => {
         node.pods = [pod('web', [], { terminating: true })];
       },
       'it was already terminating on recheck',
     ],
     [
-      'a list that is not known any more',
+      'the pod list can no longer be read',
       (node) => {
         node.pods = undefined;
       },
       'taints and pods could not be read again',
     ],
     [
-      'a list that has come to be of another node',
+      'the pod list is now from another node',
       (node) => {
         node.taintsOf = { name: 'n1', file: 'node.yaml' };
         node.pods = [pod('web', [], { nodeName: 'n2' })];
@@ -328,13 +328,13 @@ describe('the recheck right before a taint eviction', () => {
       'taints and pods could not be read again',
     ],
     [
-      'taints that are not known any more',
+      'the taints can no longer be read',
       (node) => {
         node.taints = undefined;
       },
       'taints and pods could not be read again',
     ],
-  ])('%s', async (_what, change, why) => {
+  ])('cancels the eviction if %s', async (_what, change, why) => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = [GONE];
@@ -348,7 +348,7 @@ describe('the recheck right before a taint eviction', () => {
     expect(node.told).toEqual([`stays web: ${why}`]);
   });
 
-  it('and nothing of it keeps one that has come to tolerate the taint for longer', async () => {
+  it('still evicts a pod that has just gained a toleration with a time limit', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web')];
     node.taints = [GONE];
@@ -362,11 +362,11 @@ describe('the recheck right before a taint eviction', () => {
   });
 });
 
-describe('taints of a Node that the pods here are not on', () => {
+describe("the taints of a Node other than the pods' node", () => {
   const whyUnavailable =
     'node.yaml: it is the Node n2, and the pods here are on n1, so no pod is evicted for its taints; taints.node names the file of this node';
 
-  it('evict no pod, which is a trouble until the file is that of this node', async () => {
+  it('evict no pod, and are reported as trouble until the file describes this node', async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [], { nodeName: 'n1' }), pod('from-a-manifest')];
     node.taints = [GONE];
@@ -380,7 +380,7 @@ describe('taints of a Node that the pods here are not on', () => {
     expect(node.told.slice(1)).toEqual([`over ${whyUnavailable}`]);
   });
 
-  it('leave the time of a toleration that runs as it is', async () => {
+  it("leave a running toleration's deadline unchanged", async () => {
     const node = new TaintedNode();
     node.pods = [pod('web', [tolerates(5)], { nodeName: 'n1' })];
     node.taints = [GONE];

@@ -19,7 +19,7 @@ describe('an unchanged sample', () => {
     [1000, true],
     [1001, true],
   ];
-  it.each(BOTH)('%s: takes no pod; one without a time, or later than the last, does', (compat) => {
+  it.each(BOTH)('%s: evicts no pod, whereas a newer sample or one without a timestamp does', (compat) => {
     const story = new Story(policyOf([MEMORY], { compat }));
     samples.forEach(([atMs, isServed], index) => {
       const reading = atMs === undefined ? UNTIMED : { available: 50n * MI, atMs };
@@ -36,7 +36,7 @@ describe('an unchanged sample', () => {
       );
     });
   });
-  it('of one signal does not hold up another', () => {
+  it('of one signal does not delay an eviction for another signal', () => {
     for (const compat of BOTH) {
       const story = new Story(policyOf([MEMORY, hard('pid.available', '100')], { compat }));
       const old = { 'memory.available': { available: 50n * MI, atMs: 1 } };
@@ -52,7 +52,7 @@ describe('an unchanged sample', () => {
   });
 });
 
-describe('which threshold is served', () => {
+describe('the order in which met thresholds are handled', () => {
   const everything = {
     memoryWorkingSetBytes: 500n * MI,
     processCount: 10n,
@@ -80,7 +80,7 @@ describe('which threshold is served', () => {
     ]);
   });
   it.each(BOTH)(
-    '%s: of several of memory a hard one, by signal, whatever the order of the policy',
+    '%s: among memory thresholds, hard comes first, then by signal, whatever the order of the policy',
     (compat) => {
       const thresholds = [
         soft('memory.available', '200Mi', 0.001),
@@ -97,7 +97,7 @@ describe('which threshold is served', () => {
       expect(story.look(60, LOW, { pods }).evict).toEqual(['a memory.available hard 1']);
     },
   );
-  it('nodeqos serves a hard threshold of disk before a soft one of memory; the kubelet memory first', () => {
+  it('nodeqos handles a hard disk threshold before a soft memory one; the kubelet handles memory first', () => {
     const thresholds = [soft('memory.available', '100Mi', 0.001), hard('nodefs.available', '1Gi')];
     for (const [compat, evict] of [
       ['nodeqos', 'a nodefs.available hard 1'],
@@ -108,7 +108,7 @@ describe('which threshold is served', () => {
       expect(story.look(60, LOW, { pods }).evict).toEqual([evict]);
     }
   });
-  it('within disk by signal, then by value', () => {
+  it('among disk thresholds, is by signal, then by value', () => {
     const thresholds = [
       hard('nodefs.inodesFree', '100'),
       hard('nodefs.available', '2Gi'),
@@ -145,8 +145,8 @@ describe('which threshold is served', () => {
   });
 });
 
-describe('excluded pods', () => {
-  it('says how many of which kind there are', () => {
+describe('pods that are excluded from eviction', () => {
+  it('are counted by reason in the message', () => {
     const story = new Story(
       policyOf([MEMORY], { protected: { namespaces: ['vital'], labels: new Map() }, neverKills: true }),
     );
@@ -179,7 +179,7 @@ describe('excluded pods', () => {
       expect(story.withheld).toEqual({ 'memory.available': 'no pod may be evicted (1 protected)' });
     },
   );
-  it('pods without statistics: skipped unless the policy says otherwise; evictable for the kubelet', () => {
+  it('pods without statistics are skipped unless the policy allows evicting them, but are evictable in kubelet mode', () => {
     const pods = [used('unseen', { priority: 1_000_000 }), memoryPod('seen', 5)];
     const evicted = (parts: Parameters<typeof policyOf>[1]): readonly string[] =>
       new Story(policyOf([MEMORY], parts)).look(0, LOW_MEMORY, { pods }).evict;
@@ -187,7 +187,7 @@ describe('excluded pods', () => {
     expect(evicted({ unmeasured: 'evict' })).toEqual(['unseen memory.available hard 1']);
     expect(evicted({ compat: 'kubelet' })).toEqual(['unseen memory.available hard 1']);
   });
-  it('statistics without a memory part are none for nodeqos and 0 for the kubelet', () => {
+  it('a pod with statistics but no memory figure is unmeasured for nodeqos, and counts as 0 for the kubelet', () => {
     const pods = [used('part', { usage: { processCount: 5n } }), memoryPod('seen', 5)];
     const story = new Story(policyOf([MEMORY], { unmeasured: 'evict' }));
     expect(story.look(0, LOW_MEMORY, { pods }).evict).toEqual(['part memory.available hard 1']);
@@ -202,7 +202,7 @@ describe('excluded pods', () => {
     ]);
   });
   it.each(BOTH)(
-    '%s: nobody before the first statistics, though conditions and thresholds are told',
+    '%s: no pod is evicted before the first statistics, but conditions and thresholds are reported',
     (compat) => {
       const story = new Story(policyOf([MEMORY], { compat }));
       const pods = [memoryPod('a', 500)];
@@ -215,7 +215,7 @@ describe('excluded pods', () => {
       expect(story.look(1, LOW_MEMORY, { pods }).evict).toEqual(['a memory.available hard 1']);
     },
   );
-  it('no pod by a list of pods that is older than the policy allows', () => {
+  it('no pod is evicted if the pod list is older than the policy allows', () => {
     const story = new Story(policyOf([MEMORY], { maxPodListAgeMs: 90_000 }));
     const pods = [memoryPod('a', 500)];
     expect(story.look(0, LOW_MEMORY, { pods, podsAgeMs: 90_001 }).evict).toEqual([]);
@@ -226,10 +226,10 @@ describe('excluded pods', () => {
   });
 });
 
-describe('the filesystems', () => {
+describe('evictions for filesystem thresholds', () => {
   const disk = [hard('nodefs.available', '1Gi')];
 
-  it('a pod that holds half of the threshold is evicted at once, in every layout', () => {
+  it("a pod that uses half of the threshold's amount is evicted at once, in every layout", () => {
     for (const compat of BOTH) {
       for (const layout of ['single', 'dedicated-imagefs', 'split'] as const) {
         const pods = [used('a', { usage: { logsBytes: 512n * MI } })];
@@ -240,7 +240,7 @@ describe('the filesystems', () => {
       }
     }
   });
-  it('the pod with most inodes is evicted; the kubelet picks one with a smaller request of bytes', () => {
+  it('the pod with the most inodes is evicted; the kubelet picks one with a smaller storage request instead', () => {
     const pods = [
       used('hog', { storage: '1Gi', usage: { inodes: 5_000_000n } }),
       used('tiny', { usage: { inodes: 10n } }),
@@ -265,7 +265,7 @@ describe('the filesystems', () => {
     expect(look('nodeqos')).toEqual([]);
     expect(look('kubelet')).toEqual(['none imagefs.available hard 1']);
   });
-  it('resources of the whole pod do not hide a request of storage; the kubelet does not see it', () => {
+  it("pod-level resources do not hide a container's storage request, except in kubelet mode", () => {
     const pods = [
       used('hidden', {
         storage: '10Gi',

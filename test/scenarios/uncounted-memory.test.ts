@@ -15,7 +15,7 @@ function honest(node: BuiltNode): string {
   return `--config=${node.json('honest.json', { ...head, eviction: { availability: 'honest' } })}`;
 }
 
-describe('the cache of ZFS', () => {
+describe('the ZFS ARC', () => {
   /** MemAvailable is 1Gi, a third of the threshold. */
   async function nodeWith(arcstats: string): Promise<BuiltNode> {
     const node = await BuiltNode.of({
@@ -32,7 +32,7 @@ describe('the cache of ZFS', () => {
     `c_min      4    ${GI}\nl2_size    4    ${99 * GI}\nsize       4    ${sizeBytes}\n`;
   const memoryIn = ({ signals }: Answer) => signals.find(({ signal }) => signal === 'memory.available');
 
-  it('is available above its minimum, on the node and in a capture', async () => {
+  it('counts as available above its minimum size, on the node and in a capture', async () => {
     const node = await nodeWith(stats(11 * GI));
     expect(await node.eviction(honest(node))).toBeUndefined();
     for (const answer of [await node.ask('status'), await node.askCapture('status')])
@@ -43,12 +43,12 @@ describe('the cache of ZFS', () => {
   it.each([
     ['below its minimum', stats(GI / 2)],
     ['without a minimum', `size 4 ${11 * GI}\n`],
-  ])('adds nothing %s', async (_, arcstats) => {
+  ])('adds nothing to available memory %s', async (_, arcstats) => {
     const node = await nodeWith(arcstats);
     expect(await node.eviction(honest(node))).toMatchObject({ name: 'db', honestBytes: GI });
   });
 
-  it('is part of what is polled, and of what that is compared with', async () => {
+  it('is included both in the polled amount and in the baseline that it is compared with', async () => {
     const root = await openRoot({ root: (await nodeWith(stats(11 * GI))).root });
     const pods = { read: () => ({ pods: [], ageMs: 0 }) };
     const reader = nodeReader({
@@ -92,7 +92,7 @@ describe.each([
     return node;
   }
 
-  it('does not count in an honest ranking', async () => {
+  it('does not count in the ranking with eviction.availability: honest', async () => {
     const node = await built();
     const { order } = await node.ask('rank', honest(node));
     expect(order.map(({ name }) => name)).toEqual(['leak', 'other']);
@@ -109,7 +109,7 @@ describe.each([
     expect(await first(honest(node))).toBe('leak');
   });
 
-  it("counts in the kubelet's", async () => {
+  it("counts in the kubelet's ranking", async () => {
     const node = await built();
     const { order } = await node.ask('rank');
     expect(order.map(({ name }) => name)).toEqual(['other', 'leak']);
@@ -118,7 +118,7 @@ describe.each([
   });
 });
 
-it("the services' code does not let the kubelet act first", async () => {
+it("the services' mapped code counts as page cache in use, so that nodeqos still acts before the kubelet", async () => {
   const node = await BuiltNode.of({
     pods: [runningPod('db', '1Gi')],
     usage: { 'db/app': '2Gi' },

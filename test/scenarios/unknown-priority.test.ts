@@ -33,7 +33,7 @@ describe('a pod from the runtime that may be critical', () => {
     expect(victimInReplay([FROM_RUNTIME, SMALL])).toBe('small');
   });
 
-  it('is an ordinary pod in a trace without the mark, as older versions wrote them', () => {
+  it('is an ordinary pod in a trace from an older version, which lacks that mark', () => {
     expect(victimInReplay([LARGE, SMALL])).toBe('large');
   });
 
@@ -44,7 +44,7 @@ describe('a pod from the runtime that may be critical', () => {
 });
 
 it.each([
-  ['states 0', {}, ['member', 'high']],
+  ['declares priority 0', {}, ['member', 'high']],
   ['lacks its class too', { missingClass: 'gold' }, ['high', 'member']],
 ])('a pod whose class is missing ranks by a group that %s', (_, ofGroup, order) => {
   const group = { name: 'default/g', root: 'default/g', priority: 0, ...ofGroup };

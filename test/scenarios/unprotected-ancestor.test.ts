@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
-import { shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import { ancestorShortfalls } from '#cgroup/memory-qos/ancestors.ts';
 import { container } from '../fakes/cluster/pods.ts';
 import { type Answer, BuiltNode, GI, runningPod } from '../fakes/node/built-node.ts';
 
@@ -33,20 +33,23 @@ describe('an ancestor without protection', () => {
       'system.slice has memory.min 0 and needs 1Gi',
       { 'system.slice/memory.min': GI },
     ],
-  ])('%s is named by plan, run, apply and doctor until it has enough', async (_, kubelet, found, remedy) => {
-    const node = await BuiltNode.of({ pods, kubelet });
-    const everywhere = async () => [
-      told(await node.ask('plan')).join(),
-      told(await node.askCapture('plan')).join(),
-      JSON.stringify(await node.tick()),
-      told(await node.ask('apply')).join(),
-      JSON.stringify(await node.ask('doctor')),
-    ];
-    for (const said of await everywhere()) expect(said).toContain(found);
-    for (const [file, value] of Object.entries(remedy))
-      node.edit(`sys/fs/cgroup/${file}`, () => `${value}\n`);
-    for (const said of await everywhere()) expect(said).not.toContain('and needs');
-  });
+  ])(
+    '%s is reported by plan, run, apply and doctor until its protection is high enough',
+    async (_, kubelet, found, remedy) => {
+      const node = await BuiltNode.of({ pods, kubelet });
+      const everywhere = async () => [
+        told(await node.ask('plan')).join(),
+        told(await node.askCapture('plan')).join(),
+        JSON.stringify(await node.tick()),
+        told(await node.ask('apply')).join(),
+        JSON.stringify(await node.ask('doctor')),
+      ];
+      for (const said of await everywhere()) expect(said).toContain(found);
+      for (const [file, value] of Object.entries(remedy))
+        node.edit(`sys/fs/cgroup/${file}`, () => `${value}\n`);
+      for (const said of await everywhere()) expect(said).not.toContain('and needs');
+    },
+  );
 
   it('is named by doctor before anything is written', async () => {
     const node = await BuiltNode.of({ pods, kubelet: NESTED });
@@ -55,43 +58,43 @@ describe('an ancestor without protection', () => {
     );
   });
 
-  it('needs what the pods may come to use, where kubepods follows their usage', async () => {
+  it("is told to cover the pods' possible usage if the protection of kubepods tracks usage", async () => {
     const node = await BuiltNode.of({ pods, kubelet: NESTED, usage: { 'db/app': '100Mi' } });
     expect(told(await node.ask('plan', '--protection', 'safe'))).toEqual([
       expect.stringContaining('needs 1843Mi'),
     ]);
   });
 
-  it('does not matter without protection', async () => {
+  it('is not reported if nodeqos protects nothing', async () => {
     const node = await BuiltNode.of({ pods, kubelet: { cgroupRoot: '/kubelet' } });
     expect(told(await node.ask('plan'))).toEqual([]);
     expect(JSON.stringify(await node.ask('doctor'))).not.toContain('and needs');
   });
 });
 
-describe('several claims below one ancestor', () => {
+describe('several protected cgroups below one ancestor', () => {
   const warningsOf = (claims: Record<string, bigint>, text?: string) =>
     ancestorWarnings(
-      shortfalls(
+      ancestorShortfalls(
         Object.entries(claims).map(([cgroup, bytes]) => ({ cgroup, file: 'memory.min', bytes })),
         { readFile: () => (text === undefined ? { kind: 'missing' } : { kind: 'read', text }) },
       ),
     ).map(({ message }) => message);
 
-  it('add up, and systemd is told the sum', () => {
+  it('add up, and the advice for systemd gives the sum', () => {
     expect(warningsOf({ 'a.slice/b': 300n, 'a.slice/c': 400n }, '500\n')).toEqual([
       'a.slice has memory.min 500 bytes and needs 700 bytes, so that protection of a.slice/b and a.slice/c holds only in part against node-wide reclaim; nodeqos does not write there: run systemctl set-property a.slice MemoryMin=700',
     ]);
   });
 
-  it('count once where one holds the other, whose planned value counts', () => {
+  it('count once if one contains the other, and a planned ancestor is checked by its planned value', () => {
     expect(warningsOf({ 'a/b': 400n, 'a/b/c': 300n }, '400\n')).toEqual([]);
     expect(warningsOf({ a: 200n, 'a/b': 300n }, 'max\n')).toEqual([
       expect.stringMatching(/^a has memory.min 200 bytes and needs 300 bytes.*raise its reservation/),
     ]);
   });
 
-  it('are not held against a file that cannot be read', () => {
+  it("give no warning if the ancestor's file cannot be read", () => {
     expect(warningsOf({ 'a/b': 400n })).toEqual([]);
   });
 });

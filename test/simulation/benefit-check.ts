@@ -216,7 +216,7 @@ export class BenefitCheck {
     const headroomBytes = truth.obtainable - amountIn(value, truth.capacity);
     const roomBytes = node.cgroups
       .filter((one) => this.#hasGrownWithin(one, 2 * (settings.policy.lookaheadMs ?? 0)))
-      .reduce((sum, one) => sum + (kernel?.roomOf(one) ?? truth.capacity), 0n);
+      .reduce((sum, one) => sum + (kernel?.makeRoomRecordOf(one) ?? truth.capacity), 0n);
     return roomBytes < headroomBytes ? 'limits stop all growth short of the threshold' : undefined;
   }
 
@@ -244,7 +244,7 @@ export class BenefitCheck {
       const isNoticed = time.nowMs - Math.max(leak.sinceMs, this.#watchesSinceMs) >= NOTICED_MS;
       const isFar =
         victim.heldBytes + victim.cacheBytes < soonBytes &&
-        soonBytes < (kernel?.roomOf(cgroup) ?? 2n * soonBytes);
+        soonBytes < (kernel?.makeRoomRecordOf(cgroup) ?? 2n * soonBytes);
       if (toldIn === cgroup && api.hasRefused(pod) && isNoticed && isFar)
         return `${nameOf(pod)}, whose budget refuses, takes as much within a second`;
     }

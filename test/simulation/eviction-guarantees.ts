@@ -1,5 +1,10 @@
 import type { AgentEvent } from '#agent/model/agent-event.ts';
-import type { EvictionOrder, EvictionOutcome, PendingEviction, Withheld } from '#agent/model/eviction.ts';
+import type {
+  EvictionOrder,
+  EvictionOutcome,
+  PendingEviction,
+  WithheldEviction,
+} from '#agent/model/eviction.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
 import type { EvictionTarget, Evictor } from '#agent/ports.ts';
 import type { EvictionRules } from '#agent/run/eviction/rules.ts';
@@ -297,7 +302,7 @@ export class EvictionGuarantees {
   }
 }
 
-function topicOf({ signal, waitsFor, pod }: Withheld): string {
+function topicOf({ signal, waitsFor, pod }: WithheldEviction): string {
   return `${signal} ${waitsFor ?? pod ?? ''}`;
 }
 

@@ -113,7 +113,7 @@ export class MemoryEvents {
     const leftBytes = this.#thresholdBytes('hard') + BigInt(random.whole(30, 200)) * MI;
     kernel.systemBytes += greatest(
       0n,
-      kernel.correctedMemAvailableBytes - (kernel.roomOf(cgroup) ?? 0n) - leftBytes,
+      kernel.correctedMemAvailableBytes - (kernel.makeRoomRecordOf(cgroup) ?? 0n) - leftBytes,
     );
     cgroup.leak = { bytesPerMs: random.whole(100, 300) * 1000, sinceMs: time.nowMs, stopsAtLimit: true };
   }
@@ -155,7 +155,7 @@ export class MemoryEvents {
     const cgroup = this.#somePod();
     if (cgroup === undefined) return;
     const bytes = greatest(0n, this.#kernel.freeBytes - 20n * MI);
-    cgroup.cacheBytes += least(bytes, this.#kernel.roomOf(cgroup) ?? bytes);
+    cgroup.cacheBytes += least(bytes, this.#kernel.makeRoomRecordOf(cgroup) ?? bytes);
   }
 
   /** The node rests on protected page cache, and then it stalls: as a whole, or in one throttled container. */
@@ -195,7 +195,8 @@ export class MemoryEvents {
   #take(cgroup: SimCgroup | undefined, leftBytes: bigint): void {
     if (cgroup === undefined) return;
     const bytes = greatest(0n, this.#kernel.correctedMemAvailableBytes - leftBytes);
-    cgroup.taken.memoryBytes += (least(bytes, this.#kernel.roomOf(cgroup) ?? bytes) / 4096n) * 4096n;
+    cgroup.taken.memoryBytes +=
+      (least(bytes, this.#kernel.makeRoomRecordOf(cgroup) ?? bytes) / 4096n) * 4096n;
   }
 
   #nearThreshold(): bigint {

@@ -6,7 +6,7 @@ import { thawLeftBehind } from '#agent/act/eviction/terminate.ts';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
 import type { PendingEviction, RecentEviction } from '#agent/model/eviction.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
-import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
+import { withKernelAvailableMemory } from '#agent/observe/node/kernel-availability.ts';
 import { observeMachine } from '#agent/observe/node/machine.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
@@ -182,7 +182,7 @@ export class SimulatedAgent {
     };
     const reader = nodeReader({ ...place, pods: { read: (nowMs) => this.#reader.pods(nowMs) } });
     return withReclaimCounts(
-      withHonestMemory(reader, place, { ...policy, isTraced: false }),
+      withKernelAvailableMemory(reader, place, { ...policy, isTraced: false }),
       root,
       node.layout,
     );

@@ -115,8 +115,8 @@ export class SimulatedMemoryQos {
         limitGuarantees.wants(desired.values);
         return {
           ...desired,
-          followUsage: (...later) => {
-            const values = desired.followUsage?.(...later);
+          updateForUsage: (...later) => {
+            const values = desired.updateForUsage?.(...later);
             if (values !== undefined) limitGuarantees.wants(values);
             return values;
           },
@@ -150,9 +150,9 @@ export class SimulatedMemoryQos {
         memory: () => ({ freeBytes: freeBytes(), cleanCacheBytes: cacheBytes, hasSwap: false }),
         cgroups: () => [{ cgroup: kubepods, ...cache }],
         lowEvents: () => undefined,
-        doubt: () => undefined,
+        invalidate: () => undefined,
       },
-      workloads: { workloads: () => [], holding: () => undefined },
+      workloads: { workloads: () => [], memoryOf: () => undefined },
       reclaim: ({ bytes }) =>
         lifeline.later('reclaiming', () => {
           count('reclaims');

@@ -36,7 +36,7 @@ function wanted(pods: readonly ReturnType<typeof podOf>[], policy: 'None' | 'Tie
 
 /** What is commonly said of QoS classes and of Memory QoS. */
 describe('QoS classes', () => {
-  it('Guaranteed has cpu and memory limits that equal the requests in each container, Burstable anything less, BestEffort nothing', () => {
+  it('Guaranteed has cpu and memory limits equal to the requests in each container, BestEffort has neither, and the rest is Burstable', () => {
     expect(classOf(container('c', BOTH, BOTH))).toBe('Guaranteed');
     expect(classOf(container('c', {}, BOTH))).toBe('Guaranteed');
     expect(classOf(container('c', BOTH, BOTH), container('d'))).toBe('Burstable');

@@ -154,12 +154,15 @@ describe('taints and tolerations', () => {
     ).toBe(1);
   });
 
-  it('dedicated nodes and special hardware use ordinary taints', () => {
+  it('taints for dedicated nodes and special hardware are parsed and tolerated like any other', () => {
     const dedicated = taint('dedicated=groupName:NoSchedule');
     expect(tolerates(tol({ key: 'dedicated', value: 'groupName', effect: 'NoSchedule' }), dedicated)).toBe(
       true,
     );
-    expect([taint('special=true:NoSchedule'), taint('special=true:PreferNoSchedule')]).toHaveLength(2);
+    for (const special of [taint('special=true:NoSchedule'), taint('special=true:PreferNoSchedule')]) {
+      expect(tolerates(tol({ key: 'special', value: 'true' }), special)).toBe(true);
+      expect(tolerates(tol({ key: 'dedicated', value: 'groupName' }), special)).toBe(false);
+    }
   });
 });
 

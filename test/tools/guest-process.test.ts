@@ -49,7 +49,7 @@ describe('a test machine', () => {
     ]);
   });
 
-  it('is replaced twice at most', async () => {
+  it('is replaced at most twice', async () => {
     vi.spyOn(console, 'warn').mockReturnValue();
     await expect(askInTurn([PANICS, PANICS, PANICS, ANSWERS])).rejects.toThrow(KernelFailure);
   });
@@ -60,7 +60,7 @@ describe('a test machine', () => {
     );
   });
 
-  it('is not hung as long as it is heard from', async () => {
+  it('does not count as hung as long as it responds', async () => {
     const guest = await boot(ANSWERS);
     for (const id of ['1', '2', '3']) {
       vi.advanceTimersByTime(60_000);
@@ -69,7 +69,7 @@ describe('a test machine', () => {
     await guest.stop();
   });
 
-  it('takes all its processes with it when it is stopped', async () => {
+  it('ends all its processes when it is stopped', async () => {
     vi.useRealTimers();
     const guest = await boot('sleep 1000 3>&- & read -r _ <&3; echo "1 $!" >&3; wait');
     const pid = await guest.ask('run', '1', HOUR_MS);

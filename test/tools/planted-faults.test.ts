@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import faults from './planted-faults.json' with { type: 'json' };
 
-it('there are faults enough to plant', () => {
+it('there are at least 20 faults to plant', () => {
   expect(faults.length).toBeGreaterThanOrEqual(20);
 });
 

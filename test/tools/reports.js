@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 export const OWN_RUNS = ['kernel', 'cluster', 'kubelet'];
 export const OWN_RUN = OWN_RUNS.find((name) => process.env[`NODEQOS_${name.toUpperCase()}`] !== undefined);
 
-/** Of the other tests, `quick` are those of `npm test`; vitest.config.ts names the other parts. A plain `vitest` has all. */
+/** Of the other tests, `quick` are those of `npm test`; a file's name gives its part. A plain `vitest` has all. */
 export const PART = process.env.NODEQOS_PART;
 
 /** The suites of `npm run check`. Each is the script `test:NAME`. */

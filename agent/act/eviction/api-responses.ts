@@ -2,7 +2,7 @@ import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 import {
   forbiddenText,
   isAuthFailure,
-  isDone,
+  isSuccessStatus,
   missingKind,
   type RbacRequest,
   retryAfter,
@@ -14,17 +14,20 @@ import {
 import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
 
 /** The API server's response to an eviction or deletion, classified. */
-export type Verdict =
-  /** That is no proof of a deletion. `isLeftToNamespace`: the pod goes with its namespace, which is being deleted. */
+export type ApiVerdict =
+  /**
+   * Acceptance does not prove that the pod was deleted. `isLeftToNamespace` means that the pod's namespace is being deleted, and
+   * will take the pod with it.
+   */
   | { readonly kind: 'accepted'; readonly isLeftToNamespace?: true }
   | { readonly kind: 'gone'; readonly wasAlreadyDeleted?: true }
-  /** The UID differs, or a concurrent update won: reading the pod shows which. */
+  /** Either the pod's UID differs, or a concurrent update won. Reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
   | BudgetRefusal
   | { readonly kind: 'refused'; readonly why: string; readonly isWithdrawn?: true }
   /** A 429 or 5xx that is not a refusal: the same request may succeed in a moment. */
   | { readonly kind: 'busy'; readonly why: string; readonly retryAfterMs?: number }
-  /** About the server, the credentials or the role; it says nothing about the pod. */
+  /** A problem with the server, the credentials or the role, which says nothing about this pod. */
   | { readonly kind: 'unreachable'; readonly why: string };
 
 export interface BudgetRefusal {
@@ -40,14 +43,14 @@ export interface BudgetRefusal {
  * cause DisruptionBudget, with 403 if it has too many pending evictions, or with 500 if several budgets cover the pod.
  * A 429 without that cause is throttling.
  */
-export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
-  if (isDone(answer)) return { kind: 'accepted' };
+export function classifyEvictionResponse(answer: ApiAnswer, asked: RbacRequest): ApiVerdict {
+  if (isSuccessStatus(answer)) return { kind: 'accepted' };
   const why = statusText(answer);
-  // A webhook chooses its own status, 429 and 500 among them.
+  // Recognise an admission webhook's denial by its text, because a webhook can choose any status, even 429 or 500.
   if (/^admission webhook .* denied the request/.test(why)) {
     return { kind: 'refused', why: `${asked.client.name} denied the request: ${why}` };
   }
-  // A webhook that is down may be this pod's alone, and the server has answered.
+  // Treat a webhook that is down as a refusal: it may apply only to this pod, and the API server itself has answered.
   if (answer.status === 500 && why.includes('failed calling webhook')) {
     return { kind: 'refused', why: `${asked.client.name} cannot admit it: ${why}` };
   }
@@ -64,30 +67,30 @@ export function readVerdict(answer: ApiAnswer, asked: RbacRequest): Verdict {
       return tooMany(answer);
   }
   if (answer.status >= 500) return serverProblem(answer);
-  // Validation and admission policies answer 400 or 422; any other status is about the way to the server.
+  // Validation and admission policies answer 400 or 422. Any other status points to a problem in reaching the server.
   return answer.status === 400 || answer.status === 422
     ? { kind: 'refused', why: `the API server rejects it: ${why}` }
     : { kind: 'unreachable', why };
 }
 
-/** Whether a 404 is about the pod or its namespace, and not about the path, or from something that is not an API server. */
+/** Whether a 404 means that the pod or its namespace is missing. A wrong path, or a server that is not an API server, gives 404 too. */
 function isPodMissing(answer: ApiAnswer): boolean {
   const kind = missingKind(answer);
-  // NodeRestriction looks the pod up first, and uses the singular.
+  // The NodeRestriction admission plugin looks the pod up first, and its 404 names the kind in the singular.
   return kind === 'pods' || kind === 'pod' || kind === 'namespaces';
 }
 
-function forbidden(answer: ApiAnswer, asked: RbacRequest): Verdict {
+function forbidden(answer: ApiAnswer, asked: RbacRequest): ApiVerdict {
   if (statusKind(answer) === 'poddisruptionbudget') return { kind: 'budget', why: statusText(answer) };
   // A terminating namespace accepts no new objects, and deletes its pods anyway.
   if (statusCauses(answer).some(({ reason }) => reason === 'NamespaceTerminating'))
     return { kind: 'accepted', isLeftToNamespace: true };
-  // A role that may not delete can still evict the pods that no budget protects.
+  // A missing permission affects all pods, except that a role without `delete` can still evict the pods that no budget protects.
   const concernsAllPods = isAuthFailure(answer) && asked.verb !== 'delete';
   return { kind: concernsAllPods ? 'unreachable' : 'refused', why: forbiddenText(answer, asked) };
 }
 
-function tooMany(answer: ApiAnswer): Verdict {
+function tooMany(answer: ApiAnswer): ApiVerdict {
   const cause = statusCauses(answer).find(({ reason }) => reason === 'DisruptionBudget');
   const retry = retryAfter(answer);
   if (cause === undefined) return { kind: 'busy', why: statusText(answer), ...retry };
@@ -95,10 +98,10 @@ function tooMany(answer: ApiAnswer): Verdict {
   return { kind: 'budget', why, ...retry };
 }
 
-function serverProblem(answer: ApiAnswer): Verdict {
+function serverProblem(answer: ApiAnswer): ApiVerdict {
   const why = statusText(answer);
-  const isOfBudgets = answer.status === 500 && why.includes('more than one PodDisruptionBudget');
-  return isOfBudgets ? { kind: 'budget', why } : { kind: 'busy', why, ...retryAfter(answer) };
+  const hasSeveralBudgets = answer.status === 500 && why.includes('more than one PodDisruptionBudget');
+  return hasSeveralBudgets ? { kind: 'budget', why } : { kind: 'busy', why, ...retryAfter(answer) };
 }
 
 /** The status of a pod after its eviction was requested. */
@@ -106,15 +109,15 @@ export type EvictedPodStatus =
   | { readonly kind: 'gone' }
   | {
       readonly kind: 'there';
-      /** metadata.deletionTimestamp: the end of its grace period. Absent: it is not terminating. */
+      /** metadata.deletionTimestamp, which is the end of the pod's grace period. Absent if the pod is not terminating. */
       readonly endsBy?: string;
       readonly finalizers: readonly string[];
     }
   | { readonly kind: 'unknown'; readonly why: string };
 
 /**
- * Reads the response to GET pods/NAME. The pod is gone if the name now has another UID. For the node it is also gone once
- * its phase is terminal, even if a finalizer keeps the object.
+ * Reads the response to GET pods/NAME. The pod is gone if the name now has another UID. It also counts as gone once its phase is
+ * terminal, since it has then left the node, even if a finalizer keeps the object.
  */
 export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacRequest): EvictedPodStatus {
   if (isPodMissing(answer)) return { kind: 'gone' };
@@ -132,7 +135,7 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
   return { kind: 'there', finalizers, endsBy };
 }
 
-/** The node whose own credentials a 403 has turned down; undefined for any other response or user. */
+/** The node's name, if the response is a 403 for a node's own credentials (`system:node:NAME`); otherwise undefined. */
 export function forbiddenNode({ status, body }: ApiAnswer): string | undefined {
   const message = asString(asRecord(body)?.['message']) ?? '';
   return status === 403 ? /User "system:node:([a-z0-9.-]+)"/.exec(message)?.[1] : undefined;
@@ -140,13 +143,13 @@ export function forbiddenNode({ status, body }: ApiAnswer): string | undefined {
 
 /** Like `readEvictedPod`, for a list that selects the pod by its name. */
 export function readListedPod(answer: ApiAnswer, uid: string, asked: RbacRequest): EvictedPodStatus {
-  const items = isDone(answer) ? asList(asRecord(answer.body)?.['items']) : undefined;
+  const items = isSuccessStatus(answer) ? asList(asRecord(answer.body)?.['items']) : undefined;
   if (items?.length === 0) return { kind: 'gone' };
   return readEvictedPod({ ...answer, body: items?.[0] ?? answer.body }, uid, asked);
 }
 
 /** Why an evicted pod is still there, as the end of a message. */
-export function waitsFor(status: EvictedPodStatus, waitedMs: number): string {
+export function stillThereReason(status: EvictedPodStatus, waitedMs: number): string {
   const seconds = Math.round(waitedMs / 1000);
   if (status.kind === 'unknown') {
     return `its eviction was accepted, but its status is unknown: ${status.why}`;

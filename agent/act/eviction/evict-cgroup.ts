@@ -17,13 +17,13 @@ export interface CgroupEvictorOptions {
   /** Tried before SIGTERM, to send each image's own stop signal. Returns whether the containers have exited. */
   readonly stopContainers?: (target: EvictionTarget, signal: AbortSignal) => Promise<boolean>;
   /** Overrides TERMINATION_TIMEOUT_MS for a run of a single tick. */
-  readonly longestDyingMs?: number;
+  readonly terminationTimeoutMs?: number;
 }
 
 /**
- * Evicts through cgroup files: SIGTERM to each container's main process, then cgroup.kill after the grace period. The pod
- * is the cgroup with the target's inode and the pod's UID in its name. It stays open throughout, so a cgroup recreated
- * under that name is never touched. Nothing is killed once the agent is stopping.
+ * Evicts through cgroup files: SIGTERM to each container's main process, then cgroup.kill after the grace period. The pod's
+ * cgroup must have the target's inode, and the pod's UID in its name. Its directory is kept open throughout, so a cgroup
+ * recreated under that name is never touched. Nothing is killed once the agent is stopping.
  */
 export function createCgroupEvictor(options: CgroupEvictorOptions): Evictor {
   return {
@@ -98,7 +98,7 @@ async function grantGrace(
     graceMs -= clock.nowMs() - startMs;
   }
   if (isOver() || terminateContainers(podCgroup, processes) === 0) return 'over';
-  // The sandbox gets no SIGTERM and stays to the end: once the containers have exited there is nothing to wait for.
+  // The sandbox gets no SIGTERM and will not exit by itself, so stop waiting as soon as the containers have exited.
   const hasEnded = (): boolean => isEmpty(podCgroup.whole) || endedContainers(podCgroup);
   const waited = await untilEither(signal, graceCut, (inGrace) =>
     waitUntil(clock, hasEnded, graceMs, inGrace),
@@ -115,7 +115,7 @@ async function killAndWait(
   podCgroup: PodCgroup,
   signal: AbortSignal,
 ): Promise<EvictionOutcome> {
-  const { longestDyingMs: longestMs = TERMINATION_TIMEOUT_MS } = options;
+  const { terminationTimeoutMs: longestMs = TERMINATION_TIMEOUT_MS } = options;
   const isGone = (): boolean => isEmpty(podCgroup.whole);
   if (isGone()) {
     return { kind: 'gone' };

@@ -18,7 +18,7 @@ const MS_PER_SECOND = 1000;
 export interface CriEvictorOptions {
   readonly client: CriClient;
   readonly control: ControlFiles;
-  /** In the PID namespace of nodeqos. */
+  /** The PID of nodeqos, in its own PID namespace. */
   readonly ownPid: number;
   readonly clock: Clock;
   /** Whether to remove stopped sandboxes: needed if no kubelet does it. */
@@ -43,9 +43,9 @@ interface Eviction {
   readonly target: EvictionTarget;
   /** undefined: the pod has no cgroup. */
   readonly cgroup: CgroupHandle | undefined;
-  /** The end of the grace period, monotonic. */
+  /** The end of the grace period, on the monotonic clock. */
   readonly graceEndsMs: number;
-  /** When the runtime counts as unreachable if it has not answered. */
+  /** The time at which a runtime that has not answered counts as unreachable. */
   readonly answerByMs: number;
   /** Aborts at agent shutdown or on timeout. */
   readonly over: AbortSignal;
@@ -97,7 +97,8 @@ async function evictOpened(eviction: Eviction): Promise<EvictionOutcome> {
       ? { kind: 'gone' }
       : refused(`${options.client.name} has no pod with its UID, and its cgroup is not empty`);
   }
-  // StopContainer answers only after the grace period, and a long one must not hold up a more urgent eviction.
+  // Report the answer early: StopContainer returns only after the grace period, and a long one must not delay a more urgent
+  // eviction.
   if (target.gracePeriodSeconds > IMMEDIATE_GRACE_SECONDS) target.onAnswer?.();
   const container = await untilEither(eviction.over, target.graceCut, (inGrace) =>
     stopContainers(eviction, victim, inGrace),
@@ -146,7 +147,7 @@ async function stopSandboxes(
   return stopped.find((one) => one instanceof Failure);
 }
 
-/** The outcome according to the pod's cgroup, or to the runtime if it has none. */
+/** Determines the outcome from the pod's cgroup, or from the runtime's answers if the pod has no cgroup. */
 async function ended(
   eviction: Eviction,
   victim: RuntimeVictim,
@@ -169,7 +170,10 @@ async function ended(
   return stillThere(`it is still there ${after}${because === undefined ? '' : `: ${because}`}`);
 }
 
-/** While the pod may still exit, no other needs to be evicted. A sandbox that failed to stop is not waited for. */
+/**
+ * Waits for the cgroup to become empty, unless its sandbox failed to stop. While this pod may still exit, no other pod needs to
+ * be evicted.
+ */
 async function isEmptied(
   { options, over }: Eviction,
   cgroup: CgroupHandle,
@@ -179,17 +183,17 @@ async function isEmptied(
   return (await waitUntil(options.clock, () => isEmpty(cgroup), Number.POSITIVE_INFINITY, over)) === 'met';
 }
 
-/** Failures are ignored: a leftover sandbox costs only a list entry and some disk space. */
+/** Removes the sandboxes and ignores failures: a leftover sandbox costs only a list entry and some disk space. */
 async function removeSandboxes({ options, over }: Eviction, { sandboxIds }: RuntimeVictim): Promise<void> {
   await Promise.all(sandboxIds.map((id) => orFailure(() => options.client.removeSandbox(id, over))));
 }
 
-/** Whether the pod's cgroup is empty or removed; false if it never had one. */
+/** Whether the pod's cgroup is empty or removed; false if the pod never had a cgroup. */
 function isGone({ cgroup, target }: Eviction): boolean {
   return cgroup === undefined ? target.place !== undefined : isEmpty(cgroup);
 }
 
-/** One call to the runtime, which is unreachable if it takes longer than the eviction can wait. */
+/** Makes one call to the runtime. The runtime counts as unreachable if the call takes longer than the eviction can wait. */
 async function call<T>(
   { options: { client, clock }, answerByMs, over }: Eviction,
   graceSeconds: number,

@@ -7,12 +7,12 @@ import type { EvictionOutcome } from '#agent/model/eviction.ts';
  */
 export const TERMINATION_TIMEOUT_MS = 29_000;
 
-/** Nothing was done to the pod. */
+/** The outcome of an eviction that did nothing to the pod. */
 export function refused(why: string): EvictionOutcome {
   return { kind: 'refused', why };
 }
 
-/** The pod was not seen to disappear. */
+/** The outcome of an eviction whose pod was not seen to disappear. */
 export function stillThere(why: string): EvictionOutcome {
   return { kind: 'still-there', why };
 }

@@ -6,7 +6,7 @@ import { parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { parseCgroupEvents, parseProcs } from '#cgroup/tree/parse.ts';
 import { isMonitor } from '#cgroup/tree/runtimes.ts';
 
-/** A container may have nested cgroups (an init system does), but no real one nests deeper. */
+/** How deep to search below a container. It may have nested cgroups, as an init system does, but no real container nests deeper. */
 const MAX_CONTAINER_DEPTH = 8;
 
 /** Open handles on a pod's cgroup and those of its containers. */
@@ -47,7 +47,7 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
   }
   const others = children.names.filter((name) => !isMonitor(name));
   const knowsAny = others.some((name) => hasContainerId(name, pod));
-  // The sandbox's ID is not in the pod status, and neither is that of a container that has just been restarted.
+  // Also take large cgroups with an unknown ID: like the sandbox, a container that has just restarted is not in the pod status.
   const containers = others.flatMap((name) => {
     const child = whole.child(name);
     if (child.kind !== 'opened') return [];
@@ -63,7 +63,7 @@ export function openPodCgroup(control: ControlFiles, pod: Pod, place: CgroupIden
   return { kind: 'opened', podCgroup: { whole, containers, release } };
 }
 
-/** Whether the monitor of one of these containers still runs in the pod. Its cgroup is named after the container's. */
+/** Whether the monitor (conmon) of one of these containers still runs in the pod. A monitor's cgroup is named after its container's. */
 export function isMonitored(whole: CgroupHandle, containers: readonly CgroupHandle[]): boolean {
   const children = whole.children();
   const ids = containers.map(({ cgroup }) => baseName(cgroup).replace(/^.*-/, ''));
@@ -86,8 +86,8 @@ function hasContainerId(name: string, { containers }: Pod): boolean {
 const MAX_SANDBOX_BYTES = 16 * 1024 * 1024;
 
 /**
- * Opens the children that have processes and hold the pod's memory: the containers that its status names, and whatever
- * else is too large for a sandbox, such as a container that has just been restarted. The caller releases them.
+ * Opens the child cgroups that have processes and account for the pod's memory: the containers that its status names, and any
+ * other child that is too large for a sandbox, such as a container that has just been restarted. The caller releases them.
  */
 export function containersToKill(whole: CgroupHandle, pod: Pod): readonly CgroupHandle[] {
   const children = whole.children();
@@ -100,8 +100,8 @@ export function containersToKill(whole: CgroupHandle, pod: Pod): readonly Cgroup
   });
 }
 
-/** Whether processes are in the pod's cgroup itself and in none of its children, as those of gVisor are under cgroupfs. */
-export function holdsProcesses(whole: CgroupHandle): boolean {
+/** Whether any process runs directly in the pod's cgroup rather than in a child, as gVisor's processes do under cgroupfs. */
+export function hasDirectProcesses(whole: CgroupHandle): boolean {
   const procs = whole.read('cgroup.procs');
   return procs.kind === 'read' && procs.text.trim() !== '';
 }

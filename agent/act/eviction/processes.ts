@@ -16,7 +16,7 @@ export interface ProcessHandle {
   release(): void;
 }
 
-/** What distinguishes a container's main process from its others. */
+/** The facts that distinguish a container's main process from its other processes. */
 export interface ProcessFacts {
   readonly parentPid: number;
   /** Field 22 of /proc/PID/stat: clock ticks from boot to its start. */
@@ -26,13 +26,13 @@ export interface ProcessFacts {
 /** The processes of this machine, in the PID namespace of nodeqos. */
 export interface Processes {
   readonly ownPid: number;
-  /** undefined: no such process is seen. */
+  /** Returns undefined if no such process is visible. */
   facts(pid: number): ProcessFacts | undefined;
-  /** undefined: it is gone. */
+  /** Opens a handle on the process; undefined if it is gone. */
   hold(pid: number): ProcessHandle | undefined;
 }
 
-/** Positions after the command in /proc/PID/stat, which is in parentheses and may hold spaces itself (proc(5)). */
+/** Field positions in /proc/PID/stat, counted after the command, which is in parentheses and may contain spaces (proc(5)). */
 const STATE = 0;
 const PARENT = 1;
 const START = 19;
@@ -50,7 +50,7 @@ export function hostProcesses(native: Native | NativeUnavailable): Processes {
       if (opened.ok) {
         return byPidfd(native, pid, opened.value);
       }
-      // Other errors come from a kernel without pidfds (before 5.3) or a seccomp filter.
+      // Fall back to the PID on any other error, which comes from a kernel without pidfds (before 5.3) or from a seccomp filter.
       return opened.code === 'ESRCH' ? undefined : byPid(pid);
     },
   };
@@ -96,7 +96,7 @@ function notSent(code: string): SignalResult {
   return code === 'ESRCH' ? { kind: 'gone' } : { kind: 'failed', code };
 }
 
-/** A zombie counts as gone. */
+/** Reads /proc/PID/stat. A zombie counts as gone. */
 function facts(pid: number): ProcessFacts | undefined {
   let stat: string;
   try {

@@ -11,7 +11,7 @@ const MS_PER_SECOND = 1000;
 export interface RuntimeVictim {
   readonly kind: 'found';
   readonly sandboxIds: readonly string[];
-  /** Without exited containers. */
+  /** The containers that have not exited. */
   readonly containerIds: readonly string[];
 }
 
@@ -49,9 +49,9 @@ export async function runtimeVictim(
 }
 
 /**
- * Has the runtime stop a pod's containers, since only it knows the stop signal of each image. Returns whether they exited
- * within the grace period. It returns early if the runtime fails or does not know the pod, and the lookup may take only half
- * of the period, so that there is time left for a SIGTERM.
+ * Asks the runtime to stop a pod's containers, since only the runtime knows each image's stop signal. Returns whether they exited
+ * within the grace period. Returns early if the runtime fails or does not know the pod. The lookup may take only half of the
+ * period, so that there is time left for a SIGTERM.
  */
 export async function stopThroughRuntime(
   { client, clock }: { readonly client: CriClient; readonly clock: Clock },

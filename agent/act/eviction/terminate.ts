@@ -59,10 +59,16 @@ function isBefore(a: Candidate, b: Candidate): boolean {
   return a.startTicks === b.startTicks ? a.pid < b.pid : a.startTicks < b.startTicks;
 }
 
-/** Without cgroup.kill, a process may fork meanwhile. The next round catches the child, unless it has died with its PID namespace. */
+/**
+ * Without cgroup.kill, processes are killed in several rounds, because one may fork during a round. The next round catches the
+ * child, unless it has died with its PID namespace.
+ */
 const ROUNDS = 5;
 const ROUND_MS = 200;
-/** CRI-O's conmon may run in the pod. If it is killed before it has recorded a container's exit, the pod stays Running. */
+/**
+ * How long to wait for CRI-O's conmon, which may run in the pod. If conmon is killed before it has recorded a container's exit,
+ * the pod stays Running.
+ */
 const MONITOR_EXIT_MS = 1000;
 
 /**
@@ -77,11 +83,11 @@ export async function killPod(
   for (const container of containers) {
     await container.write('cgroup.kill', '1');
   }
-  // Without containers nothing is awaited, so that a frozen victim is killed before it is thawed.
+  // Do not await anything if there are no containers, so that a frozen victim is killed before it is thawed.
   const hasRecorded = (): boolean => !isMonitored(whole, containers);
   if (containers.length > 0)
     await waitUntil(clock, hasRecorded, MONITOR_EXIT_MS, new AbortController().signal);
-  // The pod's own kill reaches everything below it, so it alone decides whether this worked.
+  // The write to the pod's cgroup.kill reaches all cgroups below it, so only its result decides whether the kill worked.
   const killed = await whole.write('cgroup.kill', '1');
   if (killed.kind === 'missing' && processes !== undefined) {
     return await killEach(whole, processes, clock);
@@ -127,7 +133,10 @@ function signalEach(whole: CgroupHandle, processes: Processes): string | undefin
   return sent > 0 ? undefined : failure;
 }
 
-/** A thaw can fail while the kernel is out of memory, as it may be just after the agent was killed. */
+/**
+ * The delays between attempts to thaw. A thaw can fail while the kernel is out of memory, as it may be just after the agent was
+ * killed.
+ */
 const THAW_RETRY_DELAYS_MS = [100, 300, 1000] as const;
 
 /**

@@ -5,7 +5,7 @@ const MIN_DELAY_MS = 5;
 const MAX_DELAY_MS = 100;
 const GROWTH = 1.5;
 
-export type Waited = 'met' | 'timed-out' | 'aborted';
+export type WaitResult = 'met' | 'timed-out' | 'aborted';
 
 /** Polls with a growing interval until `isMet`, `ms` have passed, or the signal aborts. */
 export async function waitUntil(
@@ -13,7 +13,7 @@ export async function waitUntil(
   isMet: () => boolean,
   ms: number,
   signal: AbortSignal,
-): Promise<Waited> {
+): Promise<WaitResult> {
   const endMs = clock.nowMs() + ms;
   let delayMs = MIN_DELAY_MS;
   for (;;) {

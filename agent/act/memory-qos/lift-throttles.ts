@@ -10,11 +10,11 @@ import { isOutgrown } from '#cgroup/write/originals.ts';
 import { isOwnThrottle } from '#cgroup/write/temporary.ts';
 import type { LimitWritePorts, RequestedWrite } from './limit-writes.ts';
 
-/** How long a stalled container waits for the disk. */
+/** The longest that the writes wait for the journal to reach the disk, since a container may be stalled meanwhile. */
 export const JOURNAL_WAIT_MS = 200;
 
-/** Every memory.high of nodeqos, or only those that were written for a smaller limit. */
-export type Lifted = 'all' | 'outgrown';
+/** Which memory.high values to lift: all that nodeqos wrote, or only those computed for a limit that has since been raised. */
+export type LiftScope = 'all' | 'outgrown';
 
 interface LiftPorts {
   readonly files: LimitWritePorts['files'];
@@ -23,19 +23,20 @@ interface LiftPorts {
 
 interface LiftResult {
   readonly results: readonly WriteResult<RequestedWrite>[];
-  /** Resolves once the journal is on disk, which the writes have not waited for. */
+  /** Resolves once the journal is on disk. The writes may have gone ahead before that. */
   readonly recorded?: Promise<unknown>;
 }
 
 /**
- * Writes `max` in place of nodeqos' values of memory.high. A relieved cgroup stays on record as such, so that the next run does not
- * throttle it again. The journal has each file's first value already, so the values go even if it cannot be written, or not in time.
+ * Writes `max` in place of the memory.high values that nodeqos wrote. A relieved cgroup stays marked as relieved in the journal,
+ * so that the next run does not throttle it again. The journal already has each file's original value, so the writes go ahead
+ * even if the journal cannot be written, or is slow.
  */
 export async function liftThrottles(
   limits: LiftPorts,
   reason: string,
   clock: Clock,
-  which: Lifted = 'all',
+  which: LiftScope = 'all',
 ): Promise<LiftResult> {
   const { files, journal } = limits;
   const { records: earlier } = journal.journal;
@@ -49,7 +50,7 @@ export async function liftThrottles(
   };
   const preparation = await prepareWrites(writes, { files, journal: { record } });
   const prepared = preparation.kind === 'prepared' ? preparation.writes : [];
-  const routed = prepared.map((one) => byItsEarlierRoute(one, earlier));
+  const routed = prepared.map((one) => withOriginalWriter(one, earlier));
   return { results: await writeInOrder(routed, { files, interrupted: () => false }), recorded };
 }
 
@@ -58,7 +59,7 @@ export async function liftWrites(
   { records }: Journal,
   files: LiftPorts['files'],
   reason: string,
-  which: Lifted = 'all',
+  which: LiftScope = 'all',
 ): Promise<readonly RequestedWrite[]> {
   const writes: RequestedWrite[] = [];
   for (const record of records.values()) {
@@ -67,15 +68,18 @@ export async function liftWrites(
     if (which === 'outgrown' && !isOutgrown(record, files.readMemoryMax?.(cgroup))) continue;
     const read = await files.read(record);
     const from = read.kind === 'read' ? limitText(read.text) : null;
-    // At `max`, the value may still be on its way, or stored in systemd.
+    // Write even if the file reads `max`: the journalled value may still be in flight, or stored in systemd.
     if (from === 'max' ? written !== 'max' : isOwnThrottle(record, from))
       writes.push({ ...namesOf(owner), owner, cgroup, file, inode, from, desired: 'max', reason });
   }
   return writes;
 }
 
-/** systemd writes what it has stored again at its next reload, even if `memoryQos.writer` has changed since. */
-function byItsEarlierRoute<W>(prepared: Prepared<W>, records: Journal['records']): Prepared<W> {
+/**
+ * Lifts a value through systemd if it was written that way, even if `memoryQos.writer` has changed since. Otherwise systemd would
+ * write its stored value again at its next reload.
+ */
+function withOriginalWriter<W>(prepared: Prepared<W>, records: Journal['records']): Prepared<W> {
   return prepared.kind === 'ready' && records.get(targetKey(prepared.target))?.writer === 'systemd'
     ? { ...prepared, target: { ...prepared.target, writer: 'systemd' } }
     : prepared;

@@ -13,28 +13,37 @@ import { isRefusal } from '#cgroup/write/backoff.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
 import { isOutgrown } from '#cgroup/write/originals.ts';
 
-/** Lowering memory.high reclaims inside the write, which can take long and blocks a thread of the pool. */
+/**
+ * The limit on concurrent memory.high writes. Lowering the value reclaims inside the write, which can take long and blocks a
+ * thread of the pool.
+ */
 const HIGH_WRITES_AT_ONCE = 2;
-/** How long lowerings of min and low wait for earlier memory.high writes; that order is not needed for safety. */
+/**
+ * The longest that writes which lower memory.min or memory.low wait for earlier memory.high writes. That order is not needed for
+ * safety.
+ */
 const HIGH_WAIT_MS = 1000;
 
-/** One write of the loop, with the details for its audit record. */
+/** A write that the loop has requested, with the details for its audit record. */
 export interface RequestedWrite extends LimitWrite, LimitOwner {
   /** The file's value at planning time; null if unknown. */
   readonly from: string | null;
   readonly reason: string;
-  /** The write only undoes a reset for which no report is due. */
+  /** Whether the write only repairs an external reset that does not need to be reported. */
   readonly isRoutine?: boolean;
-  /** The write only adjusts a value that follows usage and was already in force. */
+  /** Set if the write only adjusts a usage-based value that was already in effect. */
   readonly isAdjustment?: true;
-  /** For a memory.high, the cgroup's limit when the write was requested. The write is dropped if that has been raised since. */
+  /**
+   * For a memory.high write, the cgroup's memory.max when the write was requested. The write is dropped if that limit has been
+   * raised since.
+   */
   readonly memoryMax?: string;
 }
 
 /** The writes that have finished since the last `take`. */
 export interface FinishedWrites {
   readonly results: readonly WriteResult<RequestedWrite>[];
-  /** Possibly journalled, but not written: the batch ended first. */
+  /** The writes that never started because their batch ended first. They may have been journalled. */
   readonly notBegun: readonly RequestedWrite[];
   /** Whether the old values were journalled; undefined if there were none. */
   readonly journal: 'kept' | JournalFailure | undefined;
@@ -45,16 +54,16 @@ export interface LimitWritePorts {
   readonly journal: JournalPort;
 }
 
-/** What writing limits needs: their files and the journal. */
+/** The limit files and the journal, including the journal's current content. */
 export interface WritableLimits extends LimitWritePorts {
   readonly journal: JournalPort & { readonly journal: Journal };
 }
 
 /**
- * Writes limits in the background: the loop starts a batch and collects the results in later ticks. The whole batch is
- * journalled first. min and low are then written strictly in order. memory.high is handed, at its place in the order, to a
- * queue of concurrency two, so at most two writes block and min and low never wait long. A refused write ends the batch:
- * the next would be refused too, and a later plan finds the rest again.
+ * Writes limits in the background: the loop starts a batch and collects the results in later ticks. The whole batch is journalled
+ * first. memory.min and memory.low are then written strictly in order. Each memory.high write is handed, at its place in the
+ * order, to a queue of concurrency two, so at most two writes block and the others never wait long. A refused write ends the
+ * batch: the next one would be refused too, and a later plan picks up the remaining writes.
  */
 export class LimitWrites {
   readonly #ports: LimitWritePorts;
@@ -75,8 +84,8 @@ export class LimitWrites {
   }
 
   /**
-   * Starts a batch, which must be in write order with nothing in flight. Returns false and drops it while the previous
-   * batch has more than memory.high left to write; the next tick plans it again.
+   * Starts a batch. Its writes must be in write order, and none of them may be in flight. While the previous batch still has
+   * writes other than memory.high left, this returns false and drops the batch; the next tick plans it again.
    */
   start(writes: readonly RequestedWrite[]): boolean {
     if (this.#batch !== undefined) {
@@ -114,8 +123,8 @@ export class LimitWrites {
   }
 
   /**
-   * The `targetKey`s of queued and running writes, and of those whose result has not been taken: until a result is
-   * processed, the file's content proves nothing.
+   * The `targetKey`s of queued and running writes, and of finished ones whose result has not been taken. Until a result is
+   * processed, no conclusion may be drawn from the file's content.
    */
   inFlight(): ReadonlySet<string> {
     const ended = [...this.#results.map(({ write }) => write), ...this.#notBegun];
@@ -183,7 +192,10 @@ export class LimitWrites {
     }
   }
 
-  /** A pod can be resized while its write waits for the journal or in the queue. */
+  /**
+   * Whether memory.max has been raised since the request. A pod can be resized while its write waits for the journal or in the
+   * queue.
+   */
   #isOutgrown(write: RequestedWrite): boolean {
     return isOutgrown(write, this.#ports.files.readMemoryMax?.(write.cgroup));
   }
@@ -206,7 +218,6 @@ export class LimitWrites {
     this.#results.push(result);
   }
 
-  /** Abandons the writes that have not started. */
   #abandonUnstarted(): void {
     for (const [key, write] of this.#open) {
       if (!this.#started.has(key)) this.#abandon(write);
@@ -241,7 +252,7 @@ class TaskQueue {
     this.#notifyIdle();
   }
 
-  /** Resolves when no task is left, or after `timeoutMs`. A task can hang for good, so a wait that has ended leaves nothing behind. */
+  /** Resolves when no task is left, or after `timeoutMs`. A task can hang forever, so a waiter that times out removes itself. */
   idle(timeoutMs?: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {

@@ -7,7 +7,7 @@ import { type Journal } from '#cgroup/write/journal.ts';
 import { type ResetWrite, type Restorations, restorations } from '#cgroup/write/reset.ts';
 
 /** The result of restoring the journalled values. */
-export interface Restored extends Pick<Restorations, 'unchanged' | 'changedByOthers' | 'lifted'> {
+export interface RestoreResult extends Pick<Restorations, 'unchanged' | 'changedByOthers' | 'lifted'> {
   readonly results: readonly WriteResult<ResetWrite>[];
   /** Why the restored records could not be removed from the journal. */
   readonly notForgotten: StateFailure | undefined;
@@ -23,16 +23,17 @@ interface RestorePorts extends Pick<ApplyPorts, 'files' | 'interrupted'> {
 export async function restoreJournal(
   ports: RestorePorts,
   records: Journal = ports.journal.journal,
-): Promise<Restored> {
+): Promise<RestoreResult> {
   const { files, journal } = ports;
   const found = restorations(records, await readLimits([...records.records.values()], files), files);
-  const results: Restored['results'][number][] = [];
+  const results: RestoreResult['results'][number][] = [];
   ports.onProgress?.(0, found.writes.length);
   for (const write of found.writes) {
     results.push(...(await writeInOrder([write], ports)));
     ports.onProgress?.(results.length, found.writes.length);
   }
-  // systemd cannot be used for a unit while one of its optional files differs, and those are restored last.
+  // Retry the units whose optional files were just restored. Those files come last, and until then their unit cannot be set through
+  // systemd.
   const unblocked = new Set(
     results.filter(({ write }) => isOptionalFile(write.file)).map(({ write }) => write.cgroup),
   );
@@ -42,7 +43,8 @@ export async function restoreJournal(
     };
     if (write.kind !== 'ready') continue;
     if (unblocked.has(write.target.cgroup)) await retry(write);
-    // After a resize the unit has the runtime's properties, so a unit that cannot be set must not fail every later reset.
+    // After a resize, the unit already has the runtime's properties. So write the file directly if the unit still cannot be set,
+    // rather than fail every later reset.
     if (write.text !== records.records.get(targetKey(write.target))?.before)
       await retry({ ...write, target: { ...write.target, writer: 'cgroupfs' } });
   }
@@ -52,7 +54,7 @@ export async function restoreJournal(
   return { results, unchanged, changedByOthers, lifted, notForgotten };
 }
 
-/** What each of these files reads, by `targetKey`. */
+/** Reads these files, and returns their contents by `targetKey`. */
 export async function readLimits(
   places: readonly LimitTarget[],
   files: LimitFiles,

@@ -16,36 +16,36 @@ export type BusReply =
   | { readonly kind: 'reply'; readonly body: readonly unknown[] }
   /** A D-Bus error from the peer or the bus. */
   | { readonly kind: 'error'; readonly name: string; readonly text: string }
-  /** Unreachable; `why` is part of a message. */
+  /** The bus is unreachable. `why` is a phrase for an error message. */
   | { readonly kind: 'away'; readonly why: string };
 
-export interface BusTimes {
+export interface BusTimeouts {
   /** The timeout of a call; systemd does not respond during daemon-reload. */
   readonly answerMs: number;
   /** The backoff after a failure, so that consecutive writes do not each run into the timeout. */
   readonly tryAgainMs: number;
 }
 
-const BUS_TIMES: BusTimes = { answerMs: 15_000, tryAgainMs: 10_000 };
+const BUS_TIMEOUTS: BusTimeouts = { answerMs: 15_000, tryAgainMs: 10_000 };
 
 interface Connection {
   readonly bus: MessageBus;
   readonly library: typeof Dbus;
-  /** Aborted with the reason why it cannot be used any more. */
+  /** Aborted, with a reason, when the connection can no longer be used. */
   readonly lost: AbortSignal;
 }
 
 /**
- * A connection to a message bus by its socket, opened when it is first used, and again after it was lost. The library is
- * loaded only then.
+ * A connection to the message bus at a socket path. It is opened on first use, and reopened after it was lost. The D-Bus library
+ * is loaded on first use too.
  */
 export class SystemBus {
   readonly #path: string;
-  readonly #times: BusTimes;
+  readonly #times: BusTimeouts;
   #connection: Promise<Connection | string> | undefined;
   #failedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(path: string, times: BusTimes = BUS_TIMES) {
+  constructor(path: string, times: BusTimeouts = BUS_TIMEOUTS) {
     this.#path = path;
     this.#times = times;
   }
@@ -94,9 +94,9 @@ export class SystemBus {
 /** Returns the connection after the Hello handshake, or an error message. */
 async function connect(path: string, timeoutMs: number): Promise<Connection | string> {
   const library = await import('@jellybrick/dbus-next');
-  // Only sessionBus() takes an address; given one, it uses nothing of a session.
+  // Use sessionBus(), because only it accepts an address. With an address, it does not depend on a session.
   const bus = library.sessionBus({ busAddress: `unix:path=${path}` });
-  // The library's types leave this event out, and without a listener it would end the process.
+  // Listen for 'error', which would otherwise end the process. The library's types leave this event out.
   const emitter: NodeJS.EventEmitter = bus;
   const loss = new AbortController();
   const lost = loss.signal;
@@ -104,7 +104,7 @@ async function connect(path: string, timeoutMs: number): Promise<Connection | st
   emitter.on('error', (error: unknown) => {
     loss.abort(`${path}: ${messageOf(error)}`);
   });
-  // Nor does it report that the peer closed the socket, which would leave a call hanging until its timeout.
+  // The library does not report that the peer closed the socket, so watch for that here, or a call would hang until its timeout.
   const connection: unknown = Reflect.get(bus, '_connection');
   if (connection instanceof EventEmitter) {
     connection.once('end', () => {
@@ -139,8 +139,8 @@ function messageOf(error: unknown): string {
 }
 
 /**
- * Waits for `wanted`, or returns why it will not come. The loss is a signal and not a promise, because a race against a
- * promise keeps each result for as long as that promise is pending.
+ * Waits for `wanted`, or returns an error message on timeout or when the connection is lost. `lost` is a signal rather than a
+ * promise, because racing against a pending promise would keep every result in memory until that promise settles.
  */
 function within<T>(ms: number, wanted: Promise<T>, late: string, lost: AbortSignal): Promise<T | string> {
   return new Promise((resolve) => {

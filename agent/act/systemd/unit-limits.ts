@@ -24,22 +24,25 @@ import {
   unitNameOf,
 } from '#cgroup/write/systemd-unit.ts';
 
-/** systemd writes the files after it has answered. */
+/** How long to wait for a file to show its new value. systemd answers first, and writes the files afterwards. */
 const READ_BACK_TIMEOUT_MS = 5000;
 const POLL_MS = 20;
-/** These waits are too short to need cancelling. */
+/** A signal that never aborts, since the read-back waits are too short to need cancelling. */
 const NEVER = new AbortController().signal;
 /** The backoff for a unit after access to it was denied. polkit decides for each unit separately. */
 const DENIED_FOR_MS = 60_000;
 
 export interface UnitLimitsOptions {
-  /** The files themselves. */
+  /** Reads and writes the cgroup files directly. */
   readonly direct: LimitFiles;
   readonly units: UnitManager;
   readonly tree: FileTree;
   readonly pageSizeBytes: number;
   readonly clock: Clock;
-  /** The setting that is in force: with `systemd`, what cannot be set through it fails; with `auto`, it is written directly. */
+  /**
+   * The current `memoryQos.writer`. A value that cannot be set through systemd fails under `systemd`, and is written directly
+   * under `auto`.
+   */
   readonly writer: () => LimitWriter | 'auto';
   /** Called with the reason when systemd becomes unavailable or denies a unit, and with undefined when it works again. */
   readonly onAvailability?: (whyUnavailable: string | undefined) => void;
@@ -53,7 +56,7 @@ export class UnitLimits implements LimitFiles {
   readonly #options: UnitLimitsOptions;
   /** The last write to each unit. Writes are serialised per unit, since each also sets its other files' current values. */
   readonly #lastWrites = new Map<string, Promise<unknown>>();
-  /** By cgroup. An entry outlives its backoff: it is reported until a call succeeds or the cgroup is removed. */
+  /** The denied units, by cgroup. An entry outlives its backoff: it is reported until a call succeeds or the cgroup is removed. */
   readonly #denials = new Map<string, { readonly because: string; readonly untilMs: number }>();
   #prunedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -169,8 +172,8 @@ export class UnitLimits implements LimitFiles {
   }
 
   /**
-   * Lowers memory.high in the file before systemd does: the kernel reclaims inside that write, which would block the
-   * single-threaded systemd. Returns an undo function. Without write permission, systemd has to do it.
+   * Lowers memory.high in the file before systemd does, because the kernel reclaims inside that write, which would block the
+   * single-threaded systemd. Returns an undo function. If nodeqos may not write the file, the write is left to systemd.
    */
   async #reclaimFirst(
     target: PinnedLimitTarget,
@@ -191,7 +194,7 @@ export class UnitLimits implements LimitFiles {
     return done.kind === 'written' ? { kind: 'written' } : done;
   }
 
-  /** Waits until the file of this very cgroup reads back the value; systemd may take a moment. */
+  /** Waits until the file in the same cgroup (by inode) shows the new value, since systemd may take a moment to write it. */
   async #readBack(target: PinnedLimitTarget, limit: Limit): Promise<Attempt> {
     const { direct, clock } = this.#options;
     const deadlineMs = clock.nowMs() + READ_BACK_TIMEOUT_MS;
@@ -237,7 +240,7 @@ export class UnitLimits implements LimitFiles {
     return refusalOf(failure);
   }
 
-  /** Names only the first denied unit, so that the message does not change with every pod. */
+  /** Reports the denials. Only the first denied unit is named, so that the message does not change with every pod. */
   #reportDenials(): void {
     this.#pruneDenials();
     const [first] = this.#denials;
@@ -249,7 +252,7 @@ export class UnitLimits implements LimitFiles {
     this.#options.onAvailability?.(`${cgroup}${this.#denials.size > 1 ? ' and others' : ''}: ${because}`);
   }
 
-  /** Drops the denials of removed cgroups, at most once per backoff: without a polkit rule every unit has one. */
+  /** Drops the denials of removed cgroups, at most once per backoff period, because without a polkit rule every unit has a denial. */
   #pruneDenials(): void {
     const { clock, tree } = this.#options;
     if (clock.nowMs() - this.#prunedAtMs < DENIED_FOR_MS) return;
@@ -276,7 +279,7 @@ const NO_PROPERTY: SystemdRefusal = {
 /** The result of setting a value through systemd. */
 type Attempt = { readonly kind: 'written' } | LimitVanished | LimitFailure | SystemdRefusal;
 
-/** systemd or the bus failed the request. */
+/** Converts an error from systemd or the bus to a refusal. */
 function refusalOf({ why, error }: UnitFailure): SystemdRefusal {
   return { kind: 'refusal', code: CODES[why], because: error };
 }
@@ -288,7 +291,7 @@ const CODES: Readonly<Record<UnitFailure['why'], string>> = {
   'no-unit': 'ENOENT',
 };
 
-/** The unit's cgroup is not the target of the write. */
+/** The refusal for a unit whose cgroup is not the target of the write. */
 function elsewhere(unit: string, { cgroup }: UnitState): SystemdRefusal {
   const where = cgroup === '' ? 'has no cgroup' : `has the cgroup ${cgroup}`;
   return {
@@ -298,7 +301,7 @@ function elsewhere(unit: string, { cgroup }: UnitState): SystemdRefusal {
   };
 }
 
-/** The cgroup was removed or recreated. */
+/** The result for a cgroup that was removed or recreated. */
 function vanished(target: PinnedLimitTarget): LimitVanished {
   return { kind: 'vanished', error: `${target.cgroup} was removed or recreated` };
 }

@@ -91,7 +91,7 @@ async function readUnit(
   };
 }
 
-/** The interface of a unit's kind, which has the properties of its cgroup: `kubepods.slice` has `...systemd1.Slice`. */
+/** The D-Bus interface that has a unit's cgroup properties, named after its kind: `...systemd1.Slice` for `kubepods.slice`. */
 function interfaceOf(unit: string): string {
   const kind = unit.slice(unit.lastIndexOf('.') + 1);
   return `${SYSTEMD}.${kind.charAt(0).toUpperCase()}${kind.slice(1)}`;
@@ -116,7 +116,7 @@ function toManager(member: string, signature: string, body: unknown[]): BusCall 
   };
 }
 
-/** ALLOW_INTERACTIVE_AUTHORIZATION is not set, so polkit never prompts for a password. */
+/** Builds the SetUnitProperties call. ALLOW_INTERACTIVE_AUTHORIZATION is not set, so polkit never prompts for a password. */
 function setProperties(unit: string, properties: readonly UnitProperty[]): BusCall {
   return {
     ...toManager('SetUnitProperties', 'sba(sv)', []),

@@ -1,4 +1,4 @@
-// What the agent catches up on before each tick: its node, its configuration, and its eviction mode.
+// Before each tick, the agent applies any changes to its node, its configuration and its eviction mode.
 
 import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts';
 import { interruptibly, reportWarnings } from '#agent/io.ts';
@@ -8,14 +8,14 @@ import type { Evictor } from '#agent/ports.ts';
 import { counted } from '#agent/text/human.ts';
 import { readJournalFile } from '#cgroup/disk/journal-file.ts';
 import { throttlesInForce } from '#cgroup/write/temporary.ts';
-import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
+import { hasPreEvictionReclaim } from '#config/nodeqos/mitigation-settings.ts';
 import { warningsInForce } from '../agent-warnings.ts';
 import { thawLeftFrozen } from '../limits/thaw.ts';
 import { writablePaths } from '../limits/write-session.ts';
 import type { Daemon } from './daemon.ts';
-import { evictionModeFollower } from './eviction/follow-eviction-mode.ts';
-import { nodeFollower } from './node/follow-node.ts';
+import { evictionModeUpdater } from './eviction/update-eviction-mode.ts';
 import type { AgentEnvironment, AgentInputs } from './node/inputs.ts';
+import { nodeChangeChecker } from './node/node-changes.ts';
 import { mitigationRules } from './setup.ts';
 
 const NEEDS_CGROUP_STATS =
@@ -24,16 +24,16 @@ const NEEDS_CGROUP_STATS =
 /** Returns the step before each tick, which resolves with whether the configuration was reloaded. */
 export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
   const { agent, reload, evictions, modeReporter, access, stopping } = daemon;
-  const followNode = nodeFollower(daemon);
-  const followEvictionMode = evictionModeFollower(daemon);
+  const checkNodeForChanges = nodeChangeChecker(daemon);
+  const refreshEvictionMode = evictionModeUpdater(daemon);
   const updateMitigations = mitigationUpdate(daemon);
   let prepared: Evictor | undefined;
   return async () => {
-    await followCapacity(daemon);
-    const hasReadNode = await followNode();
+    await refreshCapacity(daemon);
+    const hasReadNode = await checkNodeForChanges();
     const modeBefore = agent.config.mode;
     const isReloaded = await reload.applyIfRequested();
-    // Dry-run has only named the pods that it found frozen.
+    // Thaw the pods that an earlier run left frozen. Dry-run only reported them.
     if (modeBefore === 'dry-run' && agent.config.mode === 'enforce')
       await thawLeftFrozen(daemon.env, daemon.inputs.settings);
     if (isReloaded) await daemon.reportConfiguration();
@@ -41,19 +41,19 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
     await readChangedFiles(daemon);
     if (isReloaded && reload.status.configurationValid)
       reportWarnings(daemon.env.io, warningsInForce(daemon));
-    followEvictionMode(hasReadNode);
+    refreshEvictionMode(hasReadNode);
     const { evictor } = agent.config.eviction;
     if (evictor !== prepared) void evictor.prepare?.(stopping.signal);
     prepared = evictor;
     await modeReporter.report(agent.config);
     await access.ensure(agent.config.mode);
-    if (daemon.env.kubelet.sighting.hasRun) access.noteKubelet();
+    if (daemon.env.kubelet.detection.hasRun) access.noteKubelet();
     await updateMitigations();
     return isReloaded;
   };
 }
 
-/** Reads ahead of a tick what it would read itself, so that a large file or a pipe does not delay a signal. */
+/** Reads the pod, taint and summary files before the tick needs them, so that a large file or a pipe does not delay a stop signal. */
 export async function readChangedFiles(daemon: Daemon): Promise<void> {
   const { env, inputs, agent } = daemon;
   const { io, clock } = env;
@@ -63,16 +63,19 @@ export async function readChangedFiles(daemon: Daemon): Promise<void> {
     if (settings.taints.evict) taints.read(clock.nowMs());
     return node.stats.kind === 'cgroup' ? undefined : agent.config.reader.signals(clock.nowMs()).readings;
   };
-  // During a slow read no timer ends a freeze, and a signal ends the agent without cleaning up.
+  // Thaw frozen pods if the read is slow: no timer can fire meanwhile, and a signal would end the agent without cleaning up.
   const readings = await interruptibly(io, read, () => {
     daemon.evictions.thaw();
   });
-  // A summary can show a disk that the agent cannot see, and its first one may come late.
+  // Update the capacities from the summary: it may cover a disk that the agent cannot see, and the first summary may arrive late.
   if (readings !== undefined) await daemon.useCapacities(withReadings(daemon.capacities, readings));
 }
 
-/** This cannot wait for the next reading of the node: a threshold that it has shrunk below would evict at the next tick. */
-async function followCapacity(daemon: Daemon): Promise<void> {
+/**
+ * Applies a change in memory capacity before every tick. It cannot wait for the periodic reading of the node: if the capacity has
+ * shrunk below a threshold, the next tick would evict.
+ */
+async function refreshCapacity(daemon: Daemon): Promise<void> {
   const { node } = daemon.inputs;
   if (node.stats.kind !== 'cgroup') return;
   const bytes = memoryCapacityOf(readMeminfo(daemon.env.root.files), node.machine);
@@ -90,13 +93,14 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
     const mayHaveThrottles = before === undefined || (before.mode === 'enforce' && !before.liftsThrottles);
     if (inputs.settings.mode === 'dry-run' && mayHaveThrottles) warnOfThrottles(inputs, env);
     seen = inputs;
-    const isLadderBlind = hasLadder(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
-    await reporter.reportFailure('reclaim', isLadderBlind ? NEEDS_CGROUP_STATS : undefined);
+    const lacksStatsForReclaim =
+      hasPreEvictionReclaim(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
+    await reporter.reportFailure('reclaim', lacksStatsForReclaim ? NEEDS_CGROUP_STATS : undefined);
     mitigations.use(mitigationRules(inputs, env));
   };
 }
 
-/** An earlier run or `apply` may have left values of memory.high, which dry-run cannot raise. */
+/** Warns of memory.high values left by an earlier run or by `apply`, since dry-run cannot raise them if a container stalls. */
 function warnOfThrottles({ settings }: AgentInputs, { root, io }: AgentEnvironment): void {
   const read = readJournalFile(writablePaths(root, settings.stateDir).stateDirectory, liveCgroups(root));
   if (read.kind !== 'read') return;

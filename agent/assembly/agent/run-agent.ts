@@ -31,7 +31,7 @@ import { createDaemon, reportStart } from './startup.ts';
 export async function runAgent(params: RunParams, io: Io): Promise<ExitStatus> {
   io.neverWait?.();
   io.dateWarnings?.();
-  // With --once too: there is nothing to reload, but a hangup would end it without a thaw.
+  // Catch SIGHUP even with --once: there is nothing to reload, but the signal would end the process without thawing frozen pods.
   const hangups = io.signals === undefined ? undefined : catchHangups();
   const daemon = await createDaemon(params, io);
   return await runDaemon(daemon, () => (params.once ? runOnce(daemon) : runUntilStopped(daemon, hangups)));
@@ -53,7 +53,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
   };
   io.signal.addEventListener('abort', stop, { once: true });
   if (io.signal.aborted) stop();
-  // It thaws frozen pods, which a crash or a second signal must not skip.
+  // Stopping thaws frozen pods, so it must also happen on a crash or a second signal.
   process.once('exit', stop);
   io.signals?.waiveDeadlineWhile(() => resetsOnStop(daemon));
   io.signals?.catch();
@@ -75,7 +75,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
     process.off('exit', stop);
     daemon.memoryQos.halt();
     const clusterDeadline = startClusterDeadline(io);
-    await Promise.all([drain(daemon), daemon.history?.close()]);
+    await Promise.all([drain(daemon), daemon.history?.close(), daemon.protection.close()]);
     const restored = resetsOnStop(daemon) ? await restoreLimits(daemon) : undefined;
     await reporter.event(stopEvent(daemon, restored));
 
@@ -126,7 +126,10 @@ function lockProgramInPod({ env: { root, io, native } }: Daemon): void {
 
 const TRIM_INTERVAL_MS = 15_000;
 
-/** glibc would keep the megabytes that V8 needs for a moment to compile or to collect. */
+/**
+ * Periodically returns free heap to the kernel. glibc would otherwise keep the megabytes that V8 briefly needs to compile code or
+ * collect garbage.
+ */
 function keepHeapTrimmed({ env: { native }, stopping }: Daemon): void {
   if (!isNative(native) || native.trimHeap === undefined) return;
   const timer = setInterval(native.trimHeap, TRIM_INTERVAL_MS).unref();

@@ -1,6 +1,6 @@
 // The steps of a shutdown that take time. Their order is in run-agent.ts.
 
-import { type Restored, restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { type RestoreResult, restoreJournal } from '#agent/act/memory-qos/restore.ts';
 import { writeEvent } from '#agent/act/memory-qos/write-event.ts';
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Io } from '#agent/io.ts';
@@ -12,7 +12,7 @@ const LAST_WRITES_MS = 5000;
 /** After a signal the agent exits within a second. These are the deadlines within it for writes and for the API server. */
 const WRITES_AFTER_SIGNAL_MS = 400;
 const CLUSTER_AFTER_SIGNAL_MS = 750;
-/** The time that replaces those deadlines while the Node is tainted. It covers the last writes and the last patch. */
+/** The shutdown deadline while the Node is tainted, in place of one second. It covers the last writes and the last patch. */
 const WHILE_TAINTED_MS = 11_000;
 const RESET_PROGRESS_MS = 1000;
 
@@ -27,16 +27,18 @@ export async function drain(daemon: Daemon): Promise<void> {
   const { io, clock } = daemon.env;
   if (resetsOnStop(daemon))
     io.err('onStop is reset: restoring limits; a second signal ends nodeqos at once\n');
-  // A throttle that stays behind can hang its container, so lifting it may take longer than a signal allows.
+  // Waive the signal's deadline while memory.high is being lifted, since a throttle left behind can hang its container.
   let isDraining = true;
-  // So may removing a taint, which would otherwise keep the node closed for good.
-  const patientUntilMs = clock.nowMs() + (daemon.nodeMarker?.mustUntaint === true ? WHILE_TAINTED_MS : 0);
+  // Also extend the deadline to remove a taint, which would otherwise keep pods off the node forever.
+  const extendedDeadlineMs = clock.nowMs() + (daemon.nodeMarker?.mustUntaint === true ? WHILE_TAINTED_MS : 0);
   io.signals?.waiveDeadlineWhile(
     () =>
-      resetsOnStop(daemon) || clock.nowMs() < patientUntilMs || (isDraining && daemon.mitigations.isLifting),
+      resetsOnStop(daemon) ||
+      clock.nowMs() < extendedDeadlineMs ||
+      (isDraining && daemon.mitigations.isLifting),
   );
   const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]).then(async () => {
-    // A reset at the stop works from memory, but a later one needs the file.
+    // Make sure that the journal is on disk for a later `reset`. A reset during this shutdown uses the copy in memory.
     if (!resetsOnStop(daemon)) await daemon.access.secureJournal();
   });
   const drained = Promise.race([finished, afterSignal(io, WRITES_AFTER_SIGNAL_MS)]);
@@ -49,7 +51,7 @@ export async function restoreLimits({
   access: { limitsForReset: limits },
   reporter,
   env,
-}: Daemon): Promise<Restored | undefined> {
+}: Daemon): Promise<RestoreResult | undefined> {
   if (limits === undefined) return undefined;
   let progress = `checking ${limits.journal.journal.records.size} limits`;
   const report = (): void => {
@@ -78,20 +80,23 @@ export async function restoreLimits({
 type StopEvent = Extract<AgentEvent, { kind: 'stop' }>;
 
 /** The last event. `restored` is the result of `restoreLimits`, if that has run. */
-export function stopEvent(daemon: Daemon, restored: Restored | undefined): StopEvent {
+export function stopEvent(daemon: Daemon, restored: RestoreResult | undefined): StopEvent {
   const { signal } = daemon.env.io;
   const values = restored === undefined ? valuesLeft(daemon) : valuesAfterReset(restored);
   return { kind: 'stop', reason: signal.aborted ? String(signal.reason) : 'done', values };
 }
 
-/** Without its journal, an agent that has written cannot promise that `reset` will find the originals. */
+/**
+ * The state of the limits after a stop without a reset. If the agent has written values but has no journal, it cannot promise that
+ * `reset` will find the originals.
+ */
 function valuesLeft({ access, memoryQos }: Daemon): StopEvent['values'] {
   if (access.limits === undefined) return memoryQos.totals.hasWritten ? 'unrecorded' : 'none';
   return access.limits.journal.journal.records.size > 0 ? 'kept' : 'none';
 }
 
 /** A memory.high that was lifted because its original is not known does not count as restored. */
-function valuesAfterReset({ results, unchanged, lifted }: Restored): StopEvent['values'] {
+function valuesAfterReset({ results, unchanged, lifted }: RestoreResult): StopEvent['values'] {
   if (results.some(({ outcome }) => outcome === 'failed')) return 'kept';
   if (results.length + unchanged === 0) return 'none';
   return lifted.length === 0 ? 'restored' : undefined;

@@ -13,7 +13,7 @@ import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, amendLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
-import { closeMount, failed, type Mount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, limitFailure } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
 import { isPermission } from '#cgroup/disk/system-error.ts';
 import type { ControlFiles, ReclaimResult } from '#cgroup/tree/control-port.ts';
@@ -31,23 +31,22 @@ interface LockedLimits extends WritableLimits {
 export interface WriteAccessDependencies {
   readonly root: NodeRoot;
   readonly paths: WritablePaths;
-  /** Recorded in the lock, where `status` reads them. */
+  /** Recorded in the lock file, where `status` reads them. */
   readonly options?: AgentOptions;
   readonly clock: Clock;
   readonly reporter: EventReporter;
-  /** `memoryQos.writer` as it is in force. */
+  /** The current value of `memoryQos.writer`. */
   readonly limitWriter: () => WriterSetting;
 }
 
 /**
- * What the agent needs in order to change a node: the state directory's lock, the cgroup mount and the journal. Each can
- * fail separately and is retried. On a full disk there is no lock and no journal, so no limit is written, but pods can
- * still be evicted.
+ * The resources that the agent needs to change a node: the state directory's lock, the cgroup mount and the journal. Each can fail
+ * separately and is retried. On a full disk there is no lock and no journal, so no limit is written, but pods can still be evicted.
  */
 export class NodeWriteAccess {
   readonly #deps: WriteAccessDependencies;
   #lock: Extract<Lock, { kind: 'taken' }> | undefined;
-  #mount: Mount | undefined;
+  #mount: CgroupMount | undefined;
   #control: ControlFiles | undefined;
   #limits: LockedLimits | undefined;
   /** Outlives the lock, since it may hold the only copy of the original values. */
@@ -72,7 +71,7 @@ export class NodeWriteAccess {
 
   /** One write to memory.reclaim. It changes no value, so it needs neither the lock nor the journal. */
   async reclaim(place: CgroupIdentity, bytes: bigint, isFileOnly = false): Promise<ReclaimResult> {
-    if (this.#mount === undefined) return failed('ENODEV', 'the cgroup mount is unavailable');
+    if (this.#mount === undefined) return limitFailure('ENODEV', 'the cgroup mount is unavailable');
     return await writeReclaim(this.#mount, place, bytes, isFileOnly);
   }
 
@@ -81,7 +80,9 @@ export class NodeWriteAccess {
     return this.#limits;
   }
 
-  /** A reset works from the journal in memory, so it needs no state directory. It only yields to another run that has the lock. */
+  /**
+   * The limits for a reset, which uses the journal in memory and so needs no state directory. undefined if another run has the lock.
+   */
   get limitsForReset(): LockedLimits | undefined {
     if (this.#journal === undefined || this.#nodeLimits === undefined || this.#isLockedByOther)
       return undefined;
@@ -122,7 +123,7 @@ export class NodeWriteAccess {
     if (needsLimits && this.#lock !== undefined) await this.#openLimits();
   }
 
-  /** Tells other commands, through the lock, that the node is a kubelet's for as long as this agent runs. */
+  /** Records in the lock file that a kubelet manages this node. Other commands rely on that for as long as this agent runs. */
   noteKubelet(): void {
     if (this.#options.hasSeenKubelet === true) return;
     this.#options = { ...this.#options, hasSeenKubelet: true };
@@ -151,7 +152,9 @@ export class NodeWriteAccess {
     this.#lock = undefined;
   }
 
-  /** Notices that the journal or the lock was removed, perhaps with its directory. Such a lock excludes no other run. */
+  /**
+   * Detects that the journal or the lock file was removed, perhaps with its directory. A removed lock no longer excludes other runs.
+   */
   async #checkFiles(): Promise<void> {
     const nowMs = this.#deps.clock.nowMs();
     if (this.#lock === undefined || nowMs - this.#checkedAtMs < RETRY_MS) return;
@@ -168,7 +171,10 @@ export class NodeWriteAccess {
     );
   }
 
-  /** Relief keeps the journal that it has had (mitigation/temporary-limits.ts), since a stalled container cannot wait for the lock. */
+  /**
+   * Describes the effect of having no lock. Relief goes on with the journal that it already has (mitigation/temporary-limits.ts),
+   * since a stalled container cannot wait for the lock.
+   */
   #withoutLock(): string {
     const exception = this.#nodeLimits === undefined ? '' : ', except to relieve or restore a memory.high';
     return `no limit is written without the lock${exception}`;
@@ -234,7 +240,7 @@ export class NodeWriteAccess {
     return this.#journal;
   }
 
-  #limitsOf(mount: Mount): Promise<NodeLimits> {
+  #limitsOf(mount: CgroupMount): Promise<NodeLimits> {
     const { root, reporter, limitWriter } = this.#deps;
     const onAvailability = (whyUnavailable: string | undefined): void => {
       const how =
@@ -257,7 +263,10 @@ function isStillOurs(lock: { isOurs(): boolean }): boolean {
   }
 }
 
-/** The options that change the agent's settings, for the lock. In a pod, every command is told where the kubelet's files are. */
+/**
+ * The command-line options that change the agent's settings, to be recorded in the lock file. The kubelet's paths are omitted in a
+ * pod, where every command is already given them.
+ */
 export function settingOptions({ files, policy }: NodeParams): AgentOptions {
   const absolute = (path: string | undefined): string | undefined => path && resolve(path);
   const ofKubelet = { kubelet: absolute(files.kubelet), kubeletDropIns: absolute(files.kubeletDropIns) };

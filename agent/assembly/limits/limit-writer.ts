@@ -2,7 +2,7 @@ import { observeMachine } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
-import type { Mount } from '#cgroup/disk/mount.ts';
+import type { CgroupMount } from '#cgroup/disk/mount.ts';
 import type { LimitFiles, LimitWriter } from '#cgroup/tree/limit-port.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 
@@ -18,7 +18,7 @@ export interface NodeLimits {
 
 export interface NodeLimitsOptions {
   readonly root: NodeRoot;
-  readonly mount: Mount;
+  readonly mount: CgroupMount;
   /** The setting that is in force now. */
   readonly writer: () => WriterSetting;
   /** Called with the reason when systemd becomes unavailable, and with undefined when it recovers. */

@@ -6,7 +6,7 @@ import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { isInCgroupFilesystem } from '#cgroup/disk/directories.ts';
 import { type JournalFile, openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { isFullOrReadOnly, isPermission } from '#cgroup/disk/system-error.ts';
 import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
 import { nodeLimits, type WriterSetting } from './limit-writer.ts';
@@ -26,7 +26,7 @@ export interface WriteSession {
 }
 
 /** The command that writes. */
-export interface Writer {
+export interface WritingCommand {
   readonly command: string;
   readonly io: Pick<Io, 'signal' | 'signals'>;
   /** `memoryQos.writer`. */
@@ -84,7 +84,7 @@ export function openJournal(root: NodeRoot, paths: WritablePaths): JournalFile {
 export async function withWriteSession<T>(
   root: NodeRoot,
   paths: WritablePaths,
-  writer: Writer,
+  writer: WritingCommand,
   act: (session: WriteSession) => Promise<T>,
 ): Promise<T> {
   rejectStateInMount(root, paths);
@@ -111,7 +111,7 @@ export async function withWriteSession<T>(
 }
 
 /** Returns the function that releases the lock. Throws Failure if it was not acquired and the writer requires it. */
-function lockFor({ withoutLock }: Writer, lock: Lock): () => void {
+function lockFor({ withoutLock }: WritingCommand, lock: Lock): () => void {
   switch (lock.kind) {
     case 'taken':
       return () => {
@@ -129,7 +129,7 @@ function lockFor({ withoutLock }: Writer, lock: Lock): () => void {
 }
 
 /** Opens the cgroup mount without taking the lock. The caller closes it. Throws Failure 69. */
-export function mountOf(root: NodeRoot, paths: WritablePaths): Mount {
+export function mountOf(root: NodeRoot, paths: WritablePaths): CgroupMount {
   const mount = openMount(paths.cgroupMountPath, root.kind !== 'host' || root.isFake);
   if (!mount.ok) {
     throw new Failure(EXIT.unavailable, mount.message);

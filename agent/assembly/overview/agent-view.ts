@@ -2,21 +2,22 @@ import type { OverviewInputs } from '#agent/decide/overview/overview.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
 import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import type { Clock, NodeReader } from '#agent/ports.ts';
+import { componentFailureText } from '#agent/text/component-failure.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import { OverviewSeries } from './series.ts';
 
-/** Work goes on for this long, then rests for as long. */
+/** The work runs for this long, and then sleeps for the same time. */
 const SLICE_MS = 2;
 const BUSY_POLL_MS = 10;
-/** A result is reused for this many times what it cost, within the bounds below. */
+/** A result is reused for this multiple of the time that it took to compute, within the bounds below. */
 const REUSE_FACTOR = 10;
 const MIN_REUSE_MS = 400;
 const MAX_REUSE_MS = 5000;
 
-/** undefined: before the first tick. */
+/** Resolves with undefined before the first tick. */
 export type OverviewReader = () => Promise<NodeOverview | undefined>;
 
-/** Recording and starting an eviction takes many turns of the event loop, none of which a viewer may lengthen. */
+/** Work for viewers pauses this long after an eviction begins: recording and starting it takes many turns of the event loop. */
 const EVICTION_START_MS = 250;
 /** After this long without a viewer, the samples and the last overview are dropped. */
 const FORGET_AFTER_MS = 120_000;
@@ -43,7 +44,7 @@ export function agentOverviews(daemon: Daemon): OverviewReader {
   };
 }
 
-/** `inSpareTime`, standing back while an eviction starts. */
+/** Like `inSpareTime`, and pauses while an eviction is starting. */
 export function inAgentSpareTime<T>(
   daemon: Daemon,
   work: (pause: () => Promise<void>) => Promise<T>,
@@ -87,7 +88,7 @@ export async function measuredInputs(
     psi: last.psi,
     containers: daemon.containers.all,
     forecasts: last.forecasts ?? [],
-    warnings: [...failures, ...rejected],
+    warnings: [...failures.map(componentFailureText), ...rejected],
   };
 }
 
@@ -105,8 +106,8 @@ async function usageInSteps(
 }
 
 /**
- * Runs work for viewers on the agent's thread without getting in its way: in short slices, not at all while `isBusy`, and
- * once for all who ask at about the same time. The work awaits `pause` between small steps.
+ * Runs work for viewers on the agent's thread without delaying the agent: in short slices, never while `isBusy`, and only once for
+ * requests that arrive at about the same time. The work awaits `pause` between small steps.
  */
 export function inSpareTime<T>(
   work: (pause: () => Promise<void>) => Promise<T>,

@@ -1,7 +1,7 @@
 import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
 import { nodeOverview, type OverviewInputs, overviewSample } from '#agent/decide/overview/overview.ts';
 import { countedObservation } from '#agent/decide/overview/queue.ts';
-import { type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { type OverviewSample, withOverviewSample } from '#agent/decide/overview/rates.ts';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { Forecast } from '#agent/model/forecast.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
@@ -14,7 +14,7 @@ import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
 const FORECAST_WINDOW_MS = 18_000;
-/** One late sample breaks a steady fall, and the screen should not flicker for that. */
+/** A forecast stays on screen for this long, so that it does not flicker when one late sample interrupts a steady decline. */
 const FORECAST_HOLD_MS = 5000;
 
 interface OverviewFiles {
@@ -27,9 +27,9 @@ export class OverviewSeries {
   readonly #audit = new AuditTail();
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
   #lastForecast: { readonly own: readonly Forecast[]; readonly atMs: number } = { own: [], atMs: 0 };
-  /** For a viewer that is not the agent, which has its own. */
+  /** Used only by a viewer outside the agent. The agent passes in the containers that it already watches. */
   readonly #containers = new ContainerWatch();
-  #samples: readonly Sample[] = [];
+  #samples: readonly OverviewSample[] = [];
 
   /** `pause` is awaited between small steps. */
   async next(

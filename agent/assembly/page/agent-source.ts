@@ -1,13 +1,14 @@
 import type { RequestListener } from 'node:http';
 import { isContinuedBy } from '#agent/decide/explain/eviction-outcome.ts';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
-import type { NodeOverview } from '#agent/model/overview.ts';
+import type { NodeOverview, OverviewEviction } from '#agent/model/overview.ts';
 import type { MemorySample, PageDecision, PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
 import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
-import type { History } from '#agent/report/page/history.ts';
+import type { MemorySampleHistory } from '#agent/report/page/history.ts';
 import type { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { pageRoutes } from '#agent/report/page/routes.ts';
 import type { Daemon } from '../agent/daemon.ts';
@@ -19,7 +20,7 @@ import { shortageOutcome } from './what-if.ts';
 export function agentRoutes(
   daemon: Daemon,
   readOverview: OverviewReader,
-  history: History,
+  history: MemorySampleHistory,
   recorder: DecisionRecorder,
 ): RequestListener {
   const { agent } = daemon;
@@ -33,7 +34,7 @@ export function agentRoutes(
         overview,
         memoryQos: memoryQosOf(daemon, agent.last, overview),
         memory: memoryUntil(overview, history, agent.last),
-        decisions: decisions(recorder, overview, agent.last.agent.startedAtMs),
+        decisions: decisions(recorder, overview, agent.last),
         plan: plan(daemon),
       };
     },
@@ -64,10 +65,10 @@ function memoryQosOf(daemon: Daemon, tick: TickRecord, { protected: covered }: N
   return pageMemoryQos(summary, tick.agent.mode === 'dry-run');
 }
 
-/** The history on the wall clock. It ends with the overview's own reading, and not with the lowest of the last step. */
+/** The memory history in wall-clock time. Its last point is the overview's own reading, not the minimum of the last interval. */
 function memoryUntil(
   { atMs, signals }: NodeOverview,
-  history: History,
+  history: MemorySampleHistory,
   tick: TickRecord,
 ): readonly MemorySample[] {
   const earlier = history.samples
@@ -81,18 +82,21 @@ function memoryUntil(
   ];
 }
 
-/** Evictions from before a restart are known from the audit log. */
+/** The decisions to list on the page, newest first. Evictions from before a restart come from the audit log. */
 function decisions(
   { evictions, others }: DecisionRecorder,
   { recent }: NodeOverview,
-  startedAtMs: number,
+  { agent: { startedAtMs }, pending }: TickRecord,
 ): readonly PageDecision[] {
   const earlier = (recent?.evictions ?? []).filter(
     (one) => one.atMs < startedAtMs && ![...evictions.values()].some((later) => isContinuedBy(one, later)),
   );
+  // If pending.json was lost, nothing will ever record the outcome.
+  const isAbandoned = ({ outcome, pod, uid }: OverviewEviction): boolean =>
+    outcome === 'evicting' && !pending.some((one) => podName(one) === pod && (one.uid ?? null) === uid);
   return [
     ...others,
-    ...earlier.map((eviction) => evictionDecision(eviction)),
+    ...earlier.map((one) => evictionDecision(isAbandoned(one) ? { ...one, outcome: 'unknown' } : one)),
     ...[...evictions].map(([key, eviction]) => evictionDecision(eviction, key)),
   ]
     .reverse()

@@ -1,17 +1,17 @@
 import type { RequestListener } from 'node:http';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import { type HttpEndpoint, type Server, startListener } from '#agent/report/http/server.ts';
-import { CHART_SAMPLES, History, memorySample } from '#agent/report/page/history.ts';
+import { CHART_SAMPLES, MemorySampleHistory, memorySample } from '#agent/report/page/history.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import type { OverviewReader } from '../overview/agent-view.ts';
 
-/** With CHART_SAMPLES, a little over six hours. */
+/** The longest interval between two points of the chart. CHART_SAMPLES of them cover a little over six hours. */
 const MAX_STEP_MS = 16_000;
 
 /** The agent's page at `listen`. Until the first request it only records, and the rest of its code is not loaded. */
 export function attachPage(listen: string, daemon: Daemon, readOverview: OverviewReader): HttpEndpoint {
-  const history = new History(CHART_SAMPLES, MAX_STEP_MS);
+  const history = new MemorySampleHistory(CHART_SAMPLES, MAX_STEP_MS);
   const recorder = new DecisionRecorder();
   let routes: RequestListener | undefined;
   let server: Server | undefined;
@@ -21,7 +21,7 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
         routes ??= agentRoutes(daemon, readOverview, history, recorder);
         routes(request, response);
       })
-      // As when an upgrade has removed the chunk.
+      // The import can fail, for example when an upgrade has removed the chunk.
       .catch(() => response.destroy());
   };
   daemon.reporter.add({
@@ -30,9 +30,9 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
       recorder.add(event);
     },
     tick: ({ atMs, wallMs, readings, decision }) => {
-      const { observation } = daemon.evictions;
+      const { observation, state } = daemon.evictions;
       const isShort = decision.thresholds.some(({ met }) => met === true);
-      if (observation !== undefined) recorder.followPods(observation, wallMs, isShort);
+      if (observation !== undefined) recorder.trackEndedPods(observation, wallMs, isShort, state);
       const { accounting } = daemon.agent.config.eviction.policy;
       history.add(memorySample(atMs, countedReadings(readings, accounting)));
     },

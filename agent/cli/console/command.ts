@@ -9,7 +9,7 @@ type CamelCase<Name extends string> = Name extends `${infer Head}-${infer Tail}`
   ? `${Head}${Capitalize<CamelCase<Tail>>}`
   : Name;
 
-/** What a command's `run` gets: each option and positional under its camel-case name. */
+/** The arguments of a command's `run`: each option and positional under its camel-case name. */
 export type Arguments<O extends OptionTable> = {
   [Name in keyof InferredOptionTypes<O> as CamelCase<Name & string>]: InferredOptionTypes<O>[Name];
 } & {
@@ -29,7 +29,7 @@ export interface Command<O extends OptionTable = OptionTable, P extends OptionTa
   readonly run: (args: Arguments<O & P>, io: Io) => Promise<ExitStatus>;
 }
 
-/** A command whose own options the parser has checked already. */
+/** A command with any options. The types of its arguments are erased, since the parser has already checked them. */
 export type AnyCommand = Omit<Command, 'run'> & {
   readonly run: (args: never, io: Io) => Promise<ExitStatus>;
 };

@@ -1,7 +1,7 @@
-/** What the help adds to the commands' own descriptions: groups, examples and where to start. */
+/** Names of commands or options, by their heading in the help. */
 import { recommendedOptions } from '#config/nodeqos/recommended.ts';
 import { type AnyCommand, commandName } from './command.ts';
-import { fold } from './wrap.ts';
+import { wrapLines } from './wrap.ts';
 
 type Groups = Readonly<Record<string, readonly string[]>>;
 
@@ -41,11 +41,12 @@ const OPTION_GROUPS: Groups = {
 };
 
 const START = `Start here:
-  nodeqos demo                        A tour on a fake node; no cluster needed
-  nodeqos advise --from-cluster NODE  Whose requests are wrong? Needs kubectl
-  nodeqos plan --from-cluster NODE    What would Memory QoS write?
-  nodeqos rank --from-cluster NODE    Which pod would be evicted first?
-  nodeqos doctor                      On a node: what will work there?`;
+  nodeqos demo                          A tour on a fake node; no cluster needed
+  nodeqos plan --from-cluster NODE      What would Memory QoS write? Needs kubectl
+  nodeqos rank --from-cluster NODE      Which pod would be evicted first?
+  nodeqos run                           On a node: start the agent, in dry-run by default
+  nodeqos preempt --cluster --pod FILE  Would this pod fit, and which pods would it preempt?
+  nodeqos doctor                        On a node, before you install: what will work there?`;
 
 /** By command: what an example does, and the arguments after the command's name. */
 const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -147,10 +148,10 @@ export function overview(commands: readonly AnyCommand[], columns: number): stri
     ),
     "nodeqos <command> --help shows a command's options and examples. nodeqos --version shows the version.",
   ];
-  return fold(paragraphs.join('\n\n'), columns);
+  return wrapLines(paragraphs.join('\n\n'), columns);
 }
 
-/** The names of a command's options by heading. Its own and its required ones come first. */
+/** The names of a command's options by heading. Options that are specific to the command, or required, come first. */
 export function optionGroups({ options }: AnyCommand): Groups {
   const isShared = (name: string): boolean => name in options && options[name]?.demandOption !== true;
   const shared = Object.entries(OPTION_GROUPS).map(
@@ -160,7 +161,7 @@ export function optionGroups({ options }: AnyCommand): Groups {
   return { 'Options:': [...own, 'help', 'version'], ...Object.fromEntries(shared) };
 }
 
-/** The last section of a command's page. It is never folded, so that it can be pasted. */
+/** The examples at the end of a command's help. They are never wrapped, so that they can be pasted. */
 export function examples(command: AnyCommand): string {
   const name = commandName(command);
   const lines = Object.entries(EXAMPLES[name] ?? {}).map(([what, args]) =>

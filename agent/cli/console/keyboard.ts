@@ -24,9 +24,9 @@ export function openKeyboard(owner: NodeJS.Process, listener: TerminalListener):
     release,
     suspend: () => {
       release();
-      // The whole job, as the terminal would stop it: a shell waits for all of its processes.
+      // Stop the whole process group, as the terminal would, because a shell waits for all processes of a job.
       owner.kill(0, 'SIGTSTP');
-      // A stopped job is not told of a resize.
+      // After resuming, trigger a resize, since a stopped job is not told of one.
       owner.kill(owner.pid, 'SIGWINCH');
     },
     close: () => {
@@ -36,7 +36,7 @@ export function openKeyboard(owner: NodeJS.Process, listener: TerminalListener):
   };
 }
 
-/** A key that quickly follows Esc arrives together with it, as if Alt had been held. */
+/** The names of the keys in one keypress event. A key that quickly follows Esc arrives together with it, as if Alt had been held. */
 function keyNames({ sequence = '', name = '', ctrl }: Key): readonly string[] {
   const isAfterEscape = sequence.startsWith('\u001b') && (sequence.length === 2 || sequence[1] === '\u001b');
   const own = isAfterEscape ? sequence.slice(1) : sequence;
@@ -46,7 +46,10 @@ function keyNames({ sequence = '', name = '', ctrl }: Key): readonly string[] {
   return [...before, name === 'return' ? 'enter' : name];
 }
 
-/** The kernel stops a background job that changes the terminal's mode, and `timeout` runs its command as one. */
+/**
+ * Whether this process is a background job, as it is under `timeout`. The kernel stops such a job if it changes the terminal's
+ * mode.
+ */
 function isInBackground(): boolean {
   try {
     const stat = readFileSync('/proc/self/stat', 'latin1');

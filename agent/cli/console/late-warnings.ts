@@ -1,6 +1,6 @@
 import type { Io } from '#agent/io.ts';
 import { visible } from '#agent/text/visible.ts';
-import { fold } from './wrap.ts';
+import { wrapLines } from './wrap.ts';
 
 /** Holds warnings back until the answer is printed, so that they neither bury it nor scroll away above a long one. */
 export class LateWarnings {
@@ -12,8 +12,8 @@ export class LateWarnings {
     this.#io = io;
   }
 
-  /** The Io for the command. */
-  holding(): Io {
+  /** An Io for the command that collects its warnings instead of printing them. */
+  bufferingIo(): Io {
     const io = this.#io;
     return {
       ...io,
@@ -38,12 +38,15 @@ export class LateWarnings {
   }
 }
 
-/** One line on stderr, folded on a terminal. It may quote untrusted data, such as a pod name, which must not move the cursor. */
+/**
+ * Prints one line on stderr, wrapped on a terminal. Control characters are escaped, since the line may quote untrusted data such
+ * as a pod name.
+ */
 export function printDiagnostic(io: Io, line: string): void {
-  io.err(`${isOnTerminal(io) ? fold(visible(line), io.columns) : visible(line)}\n`);
+  io.err(`${isOnTerminal(io) ? wrapLines(visible(line), io.columns) : visible(line)}\n`);
 }
 
-/** The width is known for stdout only. */
+/** Whether stderr can be wrapped. Both streams must be terminals, because the width is known only for stdout. */
 function isOnTerminal(io: Io): boolean {
   return io.isTerminal && io.isErrTerminal === true;
 }

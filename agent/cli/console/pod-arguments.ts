@@ -11,8 +11,8 @@ interface PodArguments {
 }
 
 /**
- * Supports `--pods a.yaml b.yaml`, which is what the shell makes of a pattern. An array option of yargs would also swallow
- * the pod in `explain --pods a.yaml shop/web`, so only existing manifests continue the list.
+ * Supports `--pods a.yaml b.yaml`, which is how the shell expands a glob. A yargs array option would also swallow the pod in
+ * `explain --pods a.yaml shop/web`, so the list continues only with manifest files that exist.
  */
 export function podArguments(words: readonly string[]): PodArguments {
   const argv: string[] = [];

@@ -17,8 +17,8 @@ interface FlushResult {
 }
 
 /**
- * The Io of the real process. A failed stream (`| head`, a full disk)
- * ends the output, never the command: `apply` must still finish and return its own status.
+ * The Io of the real process. A failed stream (`| head`, a full disk) ends the output, never the command: `apply` must still
+ * finish and return its own status.
  */
 export function processIo(owner: NodeJS.Process): ProcessIo {
   const signals = new StopSignals(owner);
@@ -39,7 +39,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
   const write = (stream: NodeJS.WriteStream, text: string | Uint8Array): void => {
     if (failed.has(stream)) return;
     try {
-      // Node's stream for a file ignores a short write, which is how a disk that fills up first shows. writeFileSync loops.
+      // Use writeFileSync, which loops. Node's stream for a file ignores a short write, which is the first symptom of a full disk.
       if (stream === owner.stdout && isOutFile) writeFileSync(owner.stdout.fd, Buffer.from(text));
       else if (typeof text === 'string') (nonBlocking.get(stream) ?? stream).write(text);
       else stream.write(text);
@@ -80,7 +80,7 @@ export function processIo(owner: NodeJS.Process): ProcessIo {
     close: async () => {
       const open = [...nonBlocking].filter(([stream]) => !failed.has(stream));
       const drained = await Promise.all(open.map(([, writer]) => writer.end()));
-      // A failure of the last write is reported asynchronously.
+      // Wait one turn of the event loop, because a failure of the last write is reported asynchronously.
       await new Promise((resolve) => setImmediate(resolve));
       const code = failed.get(owner.stdout);
       return { errorCode: code === 'EPIPE' ? undefined : code, isDrained: !drained.includes(false) };

@@ -1,7 +1,10 @@
-/** Bytes of bytecode that a function runs before it is optimised; about fifteen times V8's default. */
+/** How many bytes of bytecode a function runs before V8 optimises it; about fifteen times the default. */
 const INTERRUPT_BUDGET = 2_000_000;
 
-/** Node.js 20 optimises functions so early that a command pays for compiling code that it will hardly run again. */
+/**
+ * Raises V8's threshold for optimising. Node.js 20 optimises so early that a short command spends time compiling code that it
+ * will hardly run again.
+ */
 export function optimiseOnlyHotCode(): void {
   // Later versions have no such flag.
   if (!process.versions.node.startsWith('20.')) return;

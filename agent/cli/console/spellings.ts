@@ -1,4 +1,5 @@
-// Even in strict mode, yargs accepts words that it then drops or misreads. For `--dry-run`, that would mean a real write.
+// Checks the spelling of options. Even in strict mode, yargs accepts some arguments that it then drops or misreads. For `--dry-run`,
+// that would mean a real write.
 
 import { Parser } from 'yargs/helpers';
 import { EXIT, Failure } from '#agent/exit.ts';
@@ -59,7 +60,10 @@ export function rejectWrongTypes(argv: readonly string[], { options, positionals
   }
 }
 
-/** yargs takes `check --file A` for `check A`, but drops the option in `check B --file A`. Throws Failure 64. */
+/**
+ * Rejects a positional argument that is given as an option and then dropped: yargs reads `check --file A` as `check A`, but
+ * ignores the option in `check B --file A`. Throws Failure 64.
+ */
 export function rejectDroppedArguments(
   argv: readonly string[],
   args: Readonly<Record<string, unknown>>,

@@ -4,14 +4,14 @@ import { type SignalControl } from '#agent/io.ts';
 import { SlowInput, withQuickInputsOnly } from '#agent/observe/files/slow-input.ts';
 
 const NAMES = ['SIGINT', 'SIGTERM'] as const;
-/** From a caught signal to the end of the process, whatever it still waits for. */
+/** The time from a caught signal to the end of the process, even if work is still pending. */
 const DEADLINE_MS = 850;
 /** Time is counted in steps, so that a process that is short of CPU is not mistaken for one that hangs. */
 const STEP_MS = 25;
 
 /**
- * SIGINT and SIGTERM. A handler runs only when the event loop turns, while the default action ends the process whatever it is
- * doing. So signals are caught only while there is something to clean up, never during a long read, and with a deadline.
+ * Handles SIGINT and SIGTERM. A handler runs only when the event loop turns, while the default action ends the process whatever
+ * it is doing. So signals are caught only while there is something to clean up, never during a long read, and with a deadline.
  */
 export class StopSignals implements SignalControl {
   readonly #owner: NodeJS.Process;
@@ -35,7 +35,8 @@ export class StopSignals implements SignalControl {
   }
 
   async release(): Promise<void> {
-    // A signal that is caught but not yet delivered would be lost with its handler. Two turns have a poll between them.
+    // Wait two turns, so that the event loop polls for I/O in between. A signal that is caught but not yet delivered would otherwise
+    // be lost when its handler is removed.
     await nextTurn();
     await nextTurn();
     if (this.signal.aborted) this.#die();
@@ -75,7 +76,7 @@ export class StopSignals implements SignalControl {
     this.#stopCatching();
     this.#stop.abort(name);
     void this.overdue(DEADLINE_MS).then(() => {
-      // exit() joins the thread pool, so it would hang on a write that blocks in the kernel, or on a name lookup.
+      // Avoid exit() during a file operation or a name lookup: it joins the thread pool, and would hang if the operation blocks.
       const isBlocked = this.#owner
         .getActiveResourcesInfo()
         .some((kind) => /^(?:FSReq|GetAddrInfo)/.test(kind));

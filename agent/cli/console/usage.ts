@@ -46,10 +46,10 @@ interface RejectedLine {
   readonly selected: AnyCommand | undefined;
 }
 
-/** Rewrites a yargs error as one line with the problem, the likely word and the help page to read. */
+/** Rewrites a yargs error as one line with the problem, a spelling suggestion and the help page to read. */
 export function usageMessage(message: string, { argv, commands, selected }: RejectedLine): string {
   const line = message.replaceAll(/\s*\n\s*/g, ' ').trim();
-  // yargs reports what its failure handler throws to that handler again.
+  // The message is already rewritten: when the failure handler throws, yargs calls it again with that error.
   if (line.endsWith(' --help')) return line;
   if (selected === undefined) {
     const [, word] = /^Unknown commands?: ([^,]*)/.exec(line) ?? [];
@@ -60,7 +60,7 @@ export function usageMessage(message: string, { argv, commands, selected }: Reje
         : `unknown command ${word}${suggestion(word, commands.map(commandName))}`;
     return `${problem}; see nodeqos --help`;
   }
-  // A mistyped option comes first: it is also why a required one is missing, or a word is left over.
+  // Report a mistyped option first, since it also explains a missing required option or a leftover argument.
   return `${unknownOptions(argv, selected) ?? rephrased(line, selected, argv)}; see nodeqos ${commandName(selected)} --help`;
 }
 
@@ -69,13 +69,13 @@ function suggestion(typed: string, words: readonly string[], prefix = ''): strin
   return word === undefined ? '' : ` (did you mean ${prefix}${word}?)`;
 }
 
-/** `fake-tree --dir` builds what the other commands take as `--root`. */
+/** Options that are easily confused: `fake-tree --dir` builds the directory that other commands take as `--root`. */
 const COUNTERPARTS: ReadonlyMap<string, string> = new Map([
   ['dir', 'root'],
   ['root', 'dir'],
 ]);
 
-/** Each unknown option once, as it was typed. */
+/** A message that names each unknown option once, as it was typed; undefined if there is none. */
 function unknownOptions(argv: readonly string[], { options }: OptionsOf): string | undefined {
   const names = [...Object.keys(options), 'help', 'version'];
   const letters = ['h', ...Object.values(options).flatMap(({ alias }) => alias ?? [])];
@@ -123,17 +123,17 @@ function rephrased(line: string, command: AnyCommand, argv: readonly string[]): 
   return extra === undefined ? line : unexpectedArgument(extra, command, argv);
 }
 
-/** The option that would take this word. */
+/** Guesses which option a stray argument was meant for. */
 function likelyOption(word: string): string | undefined {
   if (/\.(?:tgz|tar\.gz)$/.test(word) || existsSync(`${word}/sys/fs/cgroup`)) return 'root';
   if (isManifestName(word) || existsSync(word)) return 'pods';
   return word.includes('/') ? undefined : 'from-cluster';
 }
 
-/** `plan worker-3` and `qos pods.json` lack an option's name. */
+/** The message for a stray argument. It suggests the option that is missing in lines such as `plan worker-3` or `qos pods.json`. */
 function unexpectedArgument(word: string, { options }: OptionsOf, argv: readonly string[]): string {
   const option = likelyOption(word);
-  // A second --pods would replace the first.
+  // Do not suggest a second --pods, which would replace the first.
   if (option === 'pods' && argv.some((given) => /^--pods(?:=|$)/.test(given)))
     return `unexpected argument ${word} (${existsSync(word) ? SEVERAL_POD_FILES : 'there is no such file'})`;
   const meant = Object.hasOwn(options, word)

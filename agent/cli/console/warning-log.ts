@@ -2,10 +2,10 @@ import type { Io } from '#agent/io.ts';
 import { isJournalStream } from '#agent/report/log/journal-stream.ts';
 import { visible } from '#agent/text/visible.ts';
 
-/** Warnings name pods, and an agent sees new pods for months. */
+/** Caps the warnings remembered for deduplication, because warnings name pods, and an agent sees new pods for months. */
 const MAX_REMEMBERED_WARNINGS = 4096;
 
-/** The warnings of a process. `write` takes a line for stderr. */
+/** Logs the warnings of a process, without repeats. `write` takes a line for stderr. */
 export function warningLog(
   env: Io['env'],
   write: (line: string) => void,

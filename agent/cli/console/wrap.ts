@@ -1,13 +1,13 @@
-/** The text with every line folded. */
-export function fold(text: string, columns: number): string {
+/** Wraps every line of the text to `columns`. */
+export function wrapLines(text: string, columns: number): string {
   return text
     .split('\n')
-    .map((line) => foldLine(line, columns))
+    .map((line) => wrapLine(line, columns))
     .join('\n');
 }
 
-function foldLine(line: string, columns: number): string {
-  // Colour codes take no room.
+function wrapLine(line: string, columns: number): string {
+  // Colour codes do not count towards the width.
   if (line.replaceAll(/\u001b\[[\d;]*m/g, '').length <= columns) {
     return line;
   }
@@ -27,7 +27,10 @@ function foldLine(line: string, columns: number): string {
   return [...lines, rest].join('\n');
 }
 
-/** The start of the last column that leaves a third of the width, else the line's indent plus two. */
+/**
+ * The indent for continuation lines: the start of the last table column that leaves a third of the width, or else the line's own
+ * indent plus two.
+ */
 function hangingIndent(line: string, columns: number): number {
   const limit = Math.floor((columns * 2) / 3);
   let indent = (/^ */.exec(line)?.[0].length ?? 0) + 2;

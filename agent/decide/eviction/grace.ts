@@ -80,7 +80,7 @@ export function apiGraceMs(pod: Pod, askedSeconds: number, killed: Kill | undefi
 const KUBELET_ENDS_WITHIN_MS = 5000;
 /** nodeqos stops waiting for the kubelet if memory would run out within this time, which covers one more tick and a kill. */
 const MIN_LASTING_MS = 1500;
-/** With less than this left, memory hardly falls any further: the node reclaims and stalls until the OOM killer strikes. */
+/** With less memory than this left, the signal hardly falls any further: the node reclaims and stalls until the OOM killer runs. */
 export const EXHAUSTED_BYTES = 25n * MIB;
 /**
  * A drop in available memory is averaged over at least this time, because the kernel's counters move in steps and starting a
@@ -94,8 +94,8 @@ export function isSlowLeak(bytesPerMs: number, leftBytes: bigint): boolean {
 }
 
 /**
- * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), this looks
- * only MIN_LASTING_MS ahead, because a quick drop in memory is then usually just another pod's short spike.
+ * Whether memory would run out before the kubelet has stopped the evicted pod. If that pod leaks slowly (`isSlow`), the prediction
+ * covers only MIN_LASTING_MS, because a quick drop in memory is then usually just another pod's short spike.
  */
 export function wouldRunOut(
   trend: MemoryTrend,

@@ -15,13 +15,13 @@ import {
   timeToFallMs,
 } from '../signals/memory-trend.ts';
 import { chooseEvictions } from './choose.ts';
-import type { History } from './history/history.ts';
-import { RISE_WINDOW_MS, risesBehind } from './history/rise.ts';
+import type { MemoryHistory } from './history/history.ts';
+import { podsCausingDrop, RISE_WINDOW_MS } from './history/rise.ts';
 import { untilLimitBytes } from './history/until-limit.ts';
 import type { EvictionPolicy } from './state/policy.ts';
 import { failureOf, pendingOf } from './state/record.ts';
 import { podKey, usageOf } from './state/state.ts';
-import { RUNNING_OUT_MS } from './thresholds/confirmation.ts';
+import { EXHAUSTION_HORIZON_MS } from './thresholds/confirmation.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from './thresholds/thresholds.ts';
 import type { Context } from './verdict/context.ts';
 import { verdict } from './verdict/verdict.ts';
@@ -39,7 +39,7 @@ const SAMPLES_BEFORE_CROSSING = 4;
 
 /** The time until the lookahead needs the next sample of the pods; Infinity while no threshold is near. */
 export function nextSampleInMs(
-  { samples, trend }: History,
+  { samples, trend }: MemoryHistory,
   { readings, atMs }: Pick<Observation, 'readings' | 'atMs'>,
   policy: EvictionPolicy,
 ): number {
@@ -94,7 +94,7 @@ function thresholdsAhead(
 }
 
 /**
- * The thresholds that would be crossed within eviction.lookahead. One is left out if memory would last for RUNNING_OUT_MS, since
+ * The thresholds that would be crossed within eviction.lookahead. One is left out if memory would last for EXHAUSTION_HORIZON_MS, since
  * there is then time to evict after the crossing.
  */
 export function aboutToBeCrossed(
@@ -106,7 +106,7 @@ export function aboutToBeCrossed(
   return thresholdsAhead(thresholds, readings).filter(
     ({ threshold: { signal }, headroomBytes }) =>
       timeToFallMs(trend, signal, Number(headroomBytes)) < lookaheadMs &&
-      timeLeftMs(trend, signal) < RUNNING_OUT_MS,
+      timeLeftMs(trend, signal) < EXHAUSTION_HORIZON_MS,
   );
 }
 
@@ -137,7 +137,7 @@ function nextLeakVictim(
 ): { readonly pod: Pod; readonly expectedGrowthBytes: bigint } | undefined {
   const { state, observation, policy } = context;
   const { queue, next } = verdict(threshold.signal, threshold, context);
-  const { pods, fallBytesPerMs } = risesBehind(state.history.samples, threshold.signal);
+  const { pods, fallBytesPerMs } = podsCausingDrop(state.history.samples, threshold.signal);
   const withinLookahead = (bytesPerMs: number): bigint =>
     BigInt(Math.round(bytesPerMs * (policy.lookaheadMs ?? 0)));
   const expectedOf = (pod: Pod): bigint => {

@@ -14,7 +14,7 @@ import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { availableInForce } from '../signals/own-pages.ts';
 import { type StarvedResource, starvedResource } from '../signals/usage.ts';
 
-export interface Victim {
+export interface EvictedPod {
   readonly pod: Pod;
   /** Undefined if the pod has no statistics. */
   readonly usage: PodUsage | undefined;
@@ -27,7 +27,7 @@ export interface Victim {
 export function evictionMessage(
   threshold: Threshold,
   reading: SignalAmounts,
-  victim: Victim,
+  victim: EvictedPod,
   compat: Compatibility,
 ): string {
   const resource = starvedResource(threshold.signal);
@@ -86,7 +86,7 @@ function printed(amount: bigint, signal: Signal): string {
 }
 
 /** The sentence of the eviction message about a pod-level memory request. The printed request excludes the pod overhead. */
-function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly string[] {
+function podConsumption({ pod, usage }: EvictedPod, compat: Compatibility): readonly string[] {
   const used = usage?.memoryWorkingSetBytes;
   const request = pod.podLevel?.requests.get('memory');
   if (used === undefined || request === undefined) return [];
@@ -97,7 +97,7 @@ function podConsumption({ pod, usage }: Victim, compat: Compatibility): readonly
 }
 
 /** One sentence for each regular or init container that exceeds its request, in the order of the usage statistics. */
-function containerConsumption({ pod, usage }: Victim, resource: StarvedResource): readonly string[] {
+function containerConsumption({ pod, usage }: EvictedPod, resource: StarvedResource): readonly string[] {
   const name = RESOURCE_NAMES[resource];
   const containers = new Map(
     pod.containers.filter(({ type }) => type !== 'ephemeral').map((container) => [container.name, container]),

@@ -94,7 +94,7 @@ interface StorageBreach {
 
 const STORAGE = 'ephemeral-storage';
 
-/** The pod with its local storage limits; nothing if it has none. */
+/** The pod with its local storage limits, as a list of one; empty if it has no limits. */
 const ifLimited = oncePerPod((pod): readonly LimitedPod[] => {
   const emptyDirs = emptyDirLimits(pod);
   const total = totalLimit(pod);
@@ -156,10 +156,10 @@ function containerLimits({ containers }: Pod, ofType: ContainerType): readonly N
   });
 }
 
-function limitOf(stated: Quantity): ByteLimit {
-  const roundedUp = quantityToInteger(stated);
-  const isWhole = compareQuantities(quantityOf(roundedUp), stated) <= 0;
-  return { stated, maxBytes: isWhole ? roundedUp : roundedUp - 1n };
+function limitOf(declared: Quantity): ByteLimit {
+  const roundedUp = quantityToInteger(declared);
+  const isWhole = compareQuantities(quantityOf(roundedUp), declared) <= 0;
+  return { declared, maxBytes: isWhole ? roundedUp : roundedUp - 1n };
 }
 
 function emptyDirBreach({ emptyDirs }: LimitedPod, { volumeBytes }: PodUsage): StorageBreach | undefined {
@@ -168,7 +168,7 @@ function emptyDirBreach({ emptyDirs }: LimitedPod, { volumeBytes }: PodUsage): S
     ? undefined
     : {
         limit: 'emptydirfs.limit',
-        message: `Usage of EmptyDir volume "${broken.name}" exceeds the limit "${formatQuantity(broken.stated)}". `,
+        message: `Usage of EmptyDir volume "${broken.name}" exceeds the limit "${formatQuantity(broken.declared)}". `,
       };
 }
 
@@ -181,7 +181,7 @@ function totalBreach(
     ? undefined
     : {
         limit: 'ephemeralpodfs.limit',
-        message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(total.stated)}. `,
+        message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(total.declared)}. `,
       };
 }
 
@@ -206,7 +206,7 @@ function containerBreach(
     ? undefined
     : {
         limit: 'ephemeralcontainerfs.limit',
-        message: `Container ${broken.name} exceeded its local ephemeral storage limit "${formatQuantity(broken.stated)}". `,
+        message: `Container ${broken.name} exceeded its local ephemeral storage limit "${formatQuantity(broken.declared)}". `,
       };
 }
 

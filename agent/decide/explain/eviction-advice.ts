@@ -1,4 +1,4 @@
-import type { EvictionCandidate, Promoter, StorageLimit } from '#agent/model/eviction.ts';
+import type { EvictionCandidate, PromotionReason, StorageLimit } from '#agent/model/eviction.ts';
 import type { Taint } from '#agent/model/node.ts';
 import type { RecordedEviction, RecordedShortage } from '#agent/model/recorded-eviction.ts';
 import { humanBytes } from '#agent/text/human.ts';
@@ -9,7 +9,7 @@ import { evictionOrder, type RankKeys } from '../eviction/ranking/rank.ts';
 import { podName } from '../pods/pod.ts';
 import { isInBytes, type StarvedResource, starvedResource } from '../signals/usage.ts';
 
-/** Something that would keep an eviction from happening again. */
+/** A change that would prevent another eviction like this one. */
 export interface EvictionAdvice {
   readonly change: 'request' | 'limit' | 'priority' | 'usage' | 'promotion' | 'toleration' | 'node';
   readonly title: string;
@@ -21,7 +21,7 @@ export interface EvictionAdvice {
 }
 
 const HEADROOM_PERCENT = 20n;
-/** A slow leak does not show in the minute before an eviction. */
+/** Added to the advice on a memory request, because a slow leak does not show in the minute before an eviction. */
 const UNLESS_LEAKING =
   'If its usage keeps rising from day to day, look for a leak instead, because no request is large enough for a leak.';
 /** Higher values are reserved for system classes. */
@@ -39,13 +39,13 @@ function isVictim(
   return podName(pod) === podName(eviction) && pod.uid === eviction.uid;
 }
 
-/** What to change, most effective first. A request or priority is tried on the recorded ranking before it is suggested. */
+/** The suggested changes, most effective first. A request or priority is tried on the recorded ranking before it is suggested. */
 export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdvice[] {
   const { cause, rank } = eviction;
   if ('taint' in cause) return [tolerationAdvice(cause.taint)];
   if ('signal' in cause) return storageLimitAdvice(cause.signal);
-  // A growing pod's usage says nothing of its needs, and ranking it later would only pass the eviction on to a pod that does not
-  // grow.
+  // Suggest no specific request or priority after an early eviction. A growing pod's usage says nothing about its needs, and
+  // ranking it later would only pass the eviction on to a pod that is not growing.
   if (cause.expectedGrowthBytes !== undefined) return [USAGE_ADVICE.memory, PEAK_ADVICE];
   const { signal } = cause.threshold;
   const resource = starvedResource(signal);
@@ -62,9 +62,9 @@ export function evictionAdvice(eviction: RecordedEviction): readonly EvictionAdv
   if (resource !== 'memory')
     return [...request, ...promotion, USAGE_ADVICE[resource], ...priorityAdvice(contest)];
   if (victim.roomFor?.reason === 'lower-priority')
-    return [roomAdvice(victim.roomFor.pod), ...request, ...promotion];
+    return [madeRoomAdvice(victim.roomFor.pod), ...request, ...promotion];
   if (victim.roomFor?.reason === 'spared-before') return [...request, ...promotion];
-  // What a growing pod used when it was stopped is no measure of what it needs.
+  // Suggest no specific request for a growing pod, since its usage when it was stopped does not show what it needs.
   if (victim.firstBy === 'growth' || growersOf(eviction).some((one) => isVictim(one, eviction)))
     return [...otherGrowerAdvice(eviction), USAGE_ADVICE.memory, EXPECTED_GROWTH_ADVICE, ...promotion];
   return [...otherGrowerAdvice(eviction), ...request, ...promotion, ...priorityAdvice(contest)];
@@ -74,7 +74,7 @@ function storageLimitAdvice(limit: StorageLimit): readonly EvictionAdvice[] {
   return [STORAGE_LIMIT_ADVICE[limit], limit === 'emptydirfs.limit' ? VOLUME_ADVICE : USAGE_ADVICE.disk];
 }
 
-function roomAdvice(pod: string): EvictionAdvice {
+function madeRoomAdvice(pod: string): EvictionAdvice {
   return {
     change: 'node',
     title: `Tell the owner of ${pod}`,
@@ -83,7 +83,7 @@ function roomAdvice(pod: string): EvictionAdvice {
   };
 }
 
-/** The pods that were seen to grow: in the minute before, or else by a forecast. Fastest first. */
+/** The pods that grew in the minute before the eviction or, if there are none, those that a forecast named. Fastest first. */
 function growersOf({
   growing = [],
   forecast,
@@ -157,7 +157,10 @@ function keysOf({
   };
 }
 
-/** Never suggests a limit: the record does not have the pod's peak, and a limit below that gets it killed. */
+/**
+ * Advice to raise the request. It never suggests a limit: the record lacks the pod's peak usage, and a limit below that peak would
+ * get the pod killed.
+ */
 function requestAdvice(
   contest: RecordedRanking,
   usage: bigint,
@@ -208,7 +211,7 @@ function promotionAdvice(contest: RecordedRanking): readonly EvictionAdvice[] {
  * The remedy for each way in which a pod can be moved to the front of the ranking. The pod's owner can remove only an annotation.
  */
 const PROMOTION_REMEDIES: Readonly<
-  Record<Exclude<Promoter, 'growth' | 'stand-in'>, readonly [title: string, cause: string]>
+  Record<Exclude<PromotionReason, 'growth' | 'stand-in'>, readonly [title: string, cause: string]>
 > = {
   annotation: [
     'Remove the annotation, unless the pod is meant to be evicted first',
@@ -231,12 +234,12 @@ function priorityAdvice(contest: RecordedRanking): readonly EvictionAdvice[] {
   const priority = Math.max(victim.priority, others[0]?.priority ?? 0) + 1;
   const first = firstInstead(contest, keysOf({ ...victim, priority }));
   if (first === null || priority > HIGHEST_USER_PRIORITY) return [];
-  const whose = victim.group === undefined ? 'the pod' : `its group ${victim.group}`;
+  const whose = victim.group === undefined ? 'a new pod' : `a new group in place of ${victim.group}`;
   return [
     {
       change: 'priority',
       title: `Raise the priority from ${victim.priority} to ${priority}`,
-      detail: `With such a priorityClassName on ${whose}, ${first} would have ranked first instead. This only moves the eviction, and the pod may be next if the shortage lasts.`,
+      detail: `With such a priority, ${first} would have ranked first instead. The value of a PriorityClass cannot be changed, so name another class in the priorityClassName of ${whose}. This only moves the eviction, and the pod may be next if the shortage lasts.`,
       value: String(priority),
       firstInstead: first,
     },
@@ -312,7 +315,7 @@ const USAGE_ADVICE: Readonly<Record<StarvedResource, EvictionAdvice>> = {
   },
 };
 
-/** The record does not say whether the volume is on disk or in memory. */
+/** This advice suits any emptyDir, since the record does not say whether the volume is on disk or in memory. */
 const VOLUME_ADVICE: EvictionAdvice = {
   change: 'usage',
   title: 'Write less to that volume',

@@ -2,11 +2,16 @@ import type { OverviewEviction } from '#agent/model/overview.ts';
 import { EVICTION_SUMMARY } from '#agent/model/recorded-eviction.ts';
 import { podName } from '../pods/pod.ts';
 
-/** An audit record of the kind `evicting` or `eviction`, as `top` and the page list it. Undefined if it is damaged. */
+/**
+ * Converts an audit record of the kind `evicting` or `eviction` to an entry for `top` and the web page; undefined if the record is
+ * damaged.
+ */
 export function overviewEviction(record: unknown): OverviewEviction | undefined {
   const summary = EVICTION_SUMMARY.safeParse(record).data;
   if (summary === undefined) return undefined;
-  const { time, namespace, name, signal, taint, outcome = 'evicting', ...rest } = summary;
+  const { time, namespace, name, signal, taint, handedOver, outcome: recorded, ...rest } = summary;
+  // An eviction that a stopping agent has handed over is still under way.
+  const outcome = recorded === undefined || handedOver === true ? 'evicting' : recorded;
   const atMs = Date.parse(time);
   const cause = signal ?? ['taint', taint?.key].join(' ');
   return Number.isNaN(atMs)
@@ -14,13 +19,16 @@ export function overviewEviction(record: unknown): OverviewEviction | undefined 
     : { atMs, pod: podName({ namespace, name }), cause, outcome, ...rest };
 }
 
-/** Whether a later record is about the same eviction: an outcome replaces the start, and a retry the attempt before it. */
+/**
+ * Whether `later` is about the same eviction as `earlier`, and so replaces it: as its outcome, or as a retry. A restarted agent can
+ * repeat an outcome that the earlier run recorded just before it ended.
+ */
 export function isContinuedBy(earlier: OverviewEviction, later: OverviewEviction): boolean {
-  const isOver = earlier.outcome === 'gone' || earlier.outcome === 'dry-run';
+  const isOver = (earlier.outcome === 'gone' && later.unresumed !== true) || earlier.outcome === 'dry-run';
   return !isOver && earlier.pod === later.pod && earlier.uid === later.uid;
 }
 
-/** The outcome for `top` and the page. A pod can be `gone` without nodeqos having ended it. */
+/** The outcome that `top` and the web page show. It is more specific than `gone` if nodeqos did not end the pod itself. */
 export function shownOutcome({ outcome, oomKilled, alreadyDeleted }: Omit<OverviewEviction, 'uid'>): string {
   if (oomKilled === true) return 'oom-killed';
   return alreadyDeleted === true ? 'already-deleted' : outcome;

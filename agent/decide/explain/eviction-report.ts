@@ -1,4 +1,8 @@
-import type { RecordedEviction, RecordedShortage } from '#agent/model/recorded-eviction.ts';
+import {
+  type RecordedEviction,
+  type RecordedShortage,
+  UNKNOWN_EVICTOR,
+} from '#agent/model/recorded-eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { amountIn } from '#config/numbers/percent.ts';
@@ -9,7 +13,7 @@ import { amountText, type StarvedResource, starvedResource, valueText } from '..
 import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';
 import { grownSentence, quotedMessage } from './oom-figures.ts';
 
-/** One eviction, for the owner of the pod. The texts are raw: whoever prints them escapes them. */
+/** The report on one eviction, written for the pod's owner. The texts are not escaped, so the code that prints them must do that. */
 export interface EvictionReport {
   readonly title: string;
   readonly happened: readonly string[];
@@ -136,8 +140,15 @@ function graceText({ gracePeriodSeconds: asked, graceGrantedMs: grantedMs }: Rec
     : `${seconds} s (nodeqos asked for ${asked} s, and the kubelet gave more)`;
 }
 
-function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: RecordedEviction): string {
+function graceSentence({
+  gracePeriodSeconds,
+  graceGrantedMs,
+  oomKilled,
+  unresumed,
+}: RecordedEviction): string {
   if (oomKilled === true) return "The kernel's OOM killer killed the pod before its eviction completed.";
+  if (unresumed === true)
+    return 'The pod has terminated. The agent was restarted during the eviction, and did not see when.';
   if (graceGrantedMs === undefined || graceGrantedMs >= gracePeriodSeconds * 1000)
     return `The pod was given ${Math.max(gracePeriodSeconds, Math.floor((graceGrantedMs ?? 0) / 1000))} s to shut down, and has terminated.`;
   return graceGrantedMs === 0
@@ -145,8 +156,9 @@ function graceSentence({ gracePeriodSeconds, graceGrantedMs, oomKilled }: Record
     : `The pod has terminated. Its grace period was cut to ${humanDuration(graceGrantedMs)}.`;
 }
 
-/** Only the API evictor deletes the Pod object, which is what a controller reacts to. */
+/** Says whether the pod will be replaced. Controllers react to the deletion of the Pod object, and only the API evictor deletes it. */
 function replacementSentence({ evictor, controller }: RecordedEviction): string {
+  if (evictor === UNKNOWN_EVICTOR) return '';
   if (evictor !== 'api') return ' The Pod object was not deleted, so a kubelet may restart its containers.';
   return typeof controller === 'string' ? ` Its ${controller} is responsible for replacing it.` : '';
 }

@@ -97,11 +97,11 @@ function memorySentence(memory: NonNullable<OomFigures['memory']>): string {
 function beforeSentence(before: NonNullable<OomFigures['before']>): string {
   const { overMs, grownBytes } = before;
   const growth = grownBytes > 0n ? `grew by ${humanBytes(grownBytes)}` : 'was not seen to grow';
-  return `In the ${humanDuration(overMs)} before, it ${listed([growth, ...strainClauses(before)])}.`;
+  return `In the ${humanDuration(overMs)} before, it ${listed([growth, ...memoryPressureClauses(before)])}.`;
 }
 
 /** Phrases that say what a lack of memory has cost a container. Amounts that are 0 or unknown are left out. */
-export function strainClauses({
+export function memoryPressureClauses({
   highEvents = 0n,
   stalledMs = 0,
   refaultedBytes = 0n,
@@ -117,7 +117,7 @@ export function timesText(count: bigint | number): string {
   return BigInt(count) === 1n ? 'once' : counted(BigInt(count), 'time', 'times');
 }
 
-/** The measured amounts of an eviction message, in whatever unit, and any other long amount in Ki. */
+/** Matches the measured amounts in an eviction message, in any unit, and any other amount in Ki that has four or more digits. */
 const AMOUNTS = /(?<=quantity: |available: |was using )\d+[A-Za-z]*(?=,|\.(?!\d)|$)|(?<= )\d{4,}Ki\b/g;
 
 /** Prepares a kubelet-style eviction message for quoting: drops its full stop, and shortens amounts such as 3145728Ki to 3Gi. */

@@ -2,9 +2,9 @@ import type { ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Forecast, ForecastNotice } from '#agent/model/forecast.ts';
 import type { ForecastRules } from './forecaster.ts';
 
-/** A warning stands until the threshold is this many horizons away, so that it does not flap. */
+/** A warning stays in effect until the threshold is more than this many horizons away, so that it does not flap. */
 const WITHDRAWN_AT_HORIZONS = 1.5;
-/** For this long after a false alarm, the next warning waits for half the horizon: the load may be periodic. */
+/** For this long after a false alarm, warn only once the threshold is within half the horizon, since the load may be periodic. */
 const HOLD_OFF_MS = 3_600_000;
 
 interface Announced {
@@ -14,8 +14,8 @@ interface Announced {
   wasMet: boolean;
 }
 
-/** Turns the forecasts of every tick into one warning per approach, and a withdrawal if it does not come true. */
-export class Announcer {
+/** Turns each tick's forecasts into one warning per approach to a threshold, and withdraws a warning that does not come true. */
+export class ForecastAnnouncer {
   readonly #announced = new Map<string, Announced>();
   readonly #withdrawnAtMs = new Map<string, number>();
 

@@ -1,13 +1,14 @@
 import type { Forecast, ForecastEntry, ForecastNotice } from '#agent/model/forecast.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import type { Signal } from '#config/signal.ts';
+import type { Open } from '#config/text/open-enum.ts';
 import { amountText, valueText } from '../signals/usage.ts';
 
 export function forecastEntry({ threshold: { signal, type, value }, ...rest }: Forecast): ForecastEntry {
   return { signal, type, value, ...rest };
 }
 
-/** The time left, the rate, and the pods that grow. */
+/** Describes a forecast: the time left, the rate of decline, and the growing pods. */
 export function forecastText({
   signal,
   type,
@@ -34,7 +35,7 @@ export function noticeText({ forecast, over }: ForecastNotice): string {
   return `${signal} is no longer expected to reach its ${type} threshold of ${valueText(signal, value)} soon`;
 }
 
-function rateText(signal: Signal, perSecond: number): string {
+function rateText(signal: Open<Signal>, perSecond: number): string {
   const [seconds, unit] = perSecond * 60 < 10 ? [3600, 'h'] : [60, 'min'];
   return `${amountText(signal, BigInt(Math.round(perSecond * seconds)))}/${unit}`;
 }

@@ -9,12 +9,12 @@ import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { availableForThresholds } from '../signals/own-pages.ts';
 import { isInBytes } from '../signals/usage.ts';
 import { ForecastPodGrowth, GROWTH_SEGMENTS } from './pod-growth.ts';
-import { BUCKETS, type Decline, SEGMENTS, Trend } from './trend.ts';
+import { BUCKETS_PER_WINDOW, type Decline, SEGMENTS, Trend } from './trend.ts';
 
 export interface ForecastRules {
-  /** How long a signal has to fall steadily. */
+  /** How long a signal has to fall steadily before a forecast is made. */
   readonly windowMs: number;
-  /** Pods are measured from twice this time before a threshold. */
+  /** How long before a threshold is reached a warning may be given. Pods are measured from twice as long before. */
   readonly horizonMs: number;
   readonly accounting?: MemoryAccounting;
 }
@@ -24,7 +24,7 @@ export interface ForecastInput extends Pick<Observation, 'atMs' | 'readings' | '
   readonly usage: () => UsageByUid | undefined;
 }
 
-/** A threshold that a signal falls towards, before pods are considered. */
+/** A threshold that a signal is falling towards. The growing pods and their limits are not taken into account yet. */
 interface Approach {
   readonly threshold: Threshold;
   readonly timeLeftMs: number;
@@ -40,7 +40,7 @@ function noiseOf(signal: Signal): number {
   return isInBytes(signal) ? Number(NOISE_BYTES) : NOISE_COUNT;
 }
 
-/** Predicts when thresholds will be met, and which pods cause it. The same observations give the same forecasts. */
+/** Predicts when thresholds will be met, and which pods are the cause. The same observations give the same forecasts. */
 export class Forecaster {
   readonly #rules: ForecastRules;
   readonly #trends = new Map<Signal, Trend>();
@@ -61,7 +61,7 @@ export class Forecaster {
       this.#trends.set(signal, trend);
       trend.add(atMs, Number(availableForThresholds(reading)));
     }
-    const bucket = Math.floor(atMs / (windowMs / BUCKETS));
+    const bucket = Math.floor(atMs / (windowMs / BUCKETS_PER_WINDOW));
     if (bucket !== this.#bucket) {
       this.#bucket = bucket;
       const forecasts = thresholds.flatMap((one) => this.#approach(one, input, SEGMENTS) ?? []);

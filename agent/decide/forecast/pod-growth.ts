@@ -8,9 +8,9 @@ import { residentOnly } from '../signals/accounting.ts';
 import { type MeasureRules, measuredUsage, starvedResource } from '../signals/usage.ts';
 import { type Decline, SEGMENTS, Trend } from './trend.ts';
 
-/** The fewest segments that tell growth from a step. */
+/** The fewest segments that are needed to tell steady growth from a single step. */
 export const GROWTH_SEGMENTS = 3;
-/** A pod is named if it accounts for this share of the signal's fall. */
+/** A forecast names a pod if it accounts for at least this share of the signal's decline. */
 const MIN_SHARE = 0.1;
 const MAX_NAMED = 3;
 
@@ -29,13 +29,13 @@ interface TrackedPod {
   readonly residentBytes: bigint | undefined;
 }
 
-/** Growth that a limit will stop. */
+/** A pod's growth that will stop at its memory limit. */
 export interface LimitedGrowth {
   readonly perMs: number;
   readonly headroomBytes: number;
 }
 
-/** Follows each pod's usage of one resource. */
+/** Tracks each pod's usage of one resource. */
 export class ForecastPodGrowth {
   readonly #windowMs: number;
   #pods: ReadonlyMap<string, TrackedPod> = new Map();
@@ -45,7 +45,7 @@ export class ForecastPodGrowth {
     this.#windowMs = windowMs;
   }
 
-  /** Forgets pods that are gone or unmeasured. */
+  /** Adds a sample of each pod's usage, and forgets pods that are gone or unmeasured. */
   add(atMs: number, pods: readonly Pod[], usage: UsageByUid, rules: MeasureRules): void {
     this.#atMs = atMs;
     const isMemory = starvedResource(rules.signal) === 'memory';
@@ -66,7 +66,10 @@ export class ForecastPodGrowth {
     );
   }
 
-  /** The pods behind a fall; undefined if none has been measured for long enough, or one has grown but shows no trend yet. */
+  /**
+   * The pods that cause a signal's decline, fastest first. Undefined if it is too early to tell: no pod has been measured for long
+   * enough, or one has grown but none shows a trend yet.
+   */
   fastest(fallPerSecond: number): readonly GrowingPod[] | undefined {
     const known = [...this.#pods.values()].filter(
       ({ sinceMs }) => this.#segmentsSince(sinceMs) >= GROWTH_SEGMENTS,
@@ -92,7 +95,7 @@ export class ForecastPodGrowth {
   /** `delayByLimitsMs` for the pods that have grown during this decline. */
   delayMs(decline: Decline, headroomBytes: number): number {
     const limited = [...this.#pods.values()].flatMap(
-      ({ pod, trend, residentBytes }) => limitedGrowth(pod, trend.shareOf(decline), residentBytes) ?? [],
+      ({ pod, trend, residentBytes }) => limitedGrowth(pod, trend.rateDuring(decline), residentBytes) ?? [],
     );
     return delayByLimitsMs(limited, decline.perMs, headroomBytes);
   }
@@ -121,7 +124,7 @@ export function delayByLimitsMs(
   return nowMs + leftBytes / perMs - headroomBytes / fallPerMs;
 }
 
-/** undefined if the pod is not growing, or has no limit. */
+/** The pod's growth rate and its headroom to its memory limit; undefined if it is not growing, or has no limit. */
 export function limitedGrowth(
   pod: Pod,
   perMs: number,

@@ -2,10 +2,13 @@
 export const SEGMENTS = 6;
 /** The window slides forward one bucket at a time. */
 const BUCKETS_PER_SEGMENT = 5;
-export const BUCKETS = SEGMENTS * BUCKETS_PER_SEGMENT;
-/** Multiples of the window. The longer ones find a leak that noise hides in the shortest. */
+export const BUCKETS_PER_WINDOW = SEGMENTS * BUCKETS_PER_SEGMENT;
+/**
+ * The lengths of the windows that are searched, as multiples of the configured one. Longer windows find a leak that noise hides in
+ * the shortest.
+ */
 const SCALES = [1, 3, 9, 27];
-/** A segment that falls by less than this share of the typical fall is a pause. */
+/** A segment counts as a pause in the decline if it falls by less than this share of the typical fall. */
 const STEADY_SHARE = 0.25;
 /** The segments that lie wholly within a decline, counted back from the newest. */
 const SETTLED_AGES = [2, 3, 4];
@@ -20,7 +23,7 @@ interface Extremes {
   low: Sample;
 }
 
-/** The extremes of the recent buckets, by their number since time 0. */
+/** The highest and lowest samples of one window's recent buckets, keyed by each bucket's index since time 0. */
 interface Scale {
   readonly multiple: number;
   readonly bucketMs: number;
@@ -30,15 +33,19 @@ interface Scale {
 export interface Decline {
   /** The rate of decline, always above 0. */
   readonly perMs: number;
-  /** The extrapolated present level of the series' recurring dips, which reach a threshold before its average does. */
+  /**
+   * The level to which the series' recurring dips would reach now, by extrapolation. The dips cross a threshold before the average
+   * does.
+   */
   readonly level: number;
   /** The length of the window in which the decline was found, as a multiple of the configured window. */
   readonly multiple: number;
 }
 
 /**
- * Finds a steady decline in a series, in constant memory. It follows the peaks: garbage collection and short jobs give back
- * what they took, a leak does not. Every segment must peak below the one before, which rules out a step and a sawtooth.
+ * Finds a steady decline in a series, in constant memory. It tracks the peaks, because garbage collection and short jobs give back
+ * the memory that they took, while a leak does not. Every segment must peak below the one before, which rules out a step and a
+ * sawtooth.
  */
 export class Trend {
   readonly #scales: readonly Scale[];
@@ -47,7 +54,7 @@ export class Trend {
   constructor(windowMs: number) {
     this.#scales = SCALES.map((multiple) => ({
       multiple,
-      bucketMs: (windowMs * multiple) / BUCKETS,
+      bucketMs: (windowMs * multiple) / BUCKETS_PER_WINDOW,
       buckets: new Map(),
     }));
   }
@@ -64,13 +71,13 @@ export class Trend {
         continue;
       }
       buckets.set(index, { high: sample, low: sample });
-      for (const old of buckets.keys()) if (old <= index - BUCKETS) buckets.delete(old);
+      for (const old of buckets.keys()) if (old <= index - BUCKETS_PER_WINDOW) buckets.delete(old);
     }
   }
 
   /**
-   * The decline of more than `noise` in the shortest window that has one. It is judged over the last `count` segments, or as
-   * few as `fewest` while the series is younger.
+   * Returns the decline from the shortest window that shows one larger than `noise`. It examines the last `count` segments, or as
+   * few as `fewest` if the series is too young to have more.
    */
   decline(noise: number, count: number, fewest = count): Decline | undefined {
     const last = this.#last;
@@ -78,7 +85,7 @@ export class Trend {
     for (const scale of this.#scales) {
       const segments = lastSegments(scale, last.atMs, count);
       if (segments.length < fewest) continue;
-      // The oldest segment may be incomplete, or from before the decline.
+      // Leave out the oldest segment if there are enough others, since it may be incomplete or predate the decline.
       const decline = declineOf(segments.slice(0, Math.max(fewest, segments.length - 1)), last, noise);
       if (decline !== undefined) return { ...decline, multiple: scale.multiple };
     }
@@ -86,8 +93,9 @@ export class Trend {
   }
 
   /**
-   * Whether a decline has ended. Its segments would take minutes to show that, while its extrapolation runs on to the threshold. It
-   * has ended if the series is no longer falling, and is further above its trend than it has strayed in the earlier segments.
+   * Whether a decline has ended. The segments would take minutes to show that, and meanwhile the forecast would count down to the
+   * threshold. A decline has ended if the series is no longer falling, and is further above its trend than it strayed in the
+   * earlier segments.
    */
   hasEnded({ perMs, multiple }: Decline, noise: number): boolean {
     const [last, finest] = [this.#last, this.#scales[0]];
@@ -106,7 +114,7 @@ export class Trend {
   }
 
   /** This series' median rate of fall, steady or not, during another series' decline; 0 if it is unknown. */
-  shareOf({ multiple }: Decline): number {
+  rateDuring({ multiple }: Decline): number {
     const scale = this.#scales.find((one) => one.multiple === multiple);
     if (scale === undefined || this.#last === undefined) return 0;
     const newest = Math.floor(this.#last.atMs / scale.bucketMs);
@@ -167,7 +175,7 @@ function medianRate(drops: readonly Drop[]): number {
   return median(drops.map(({ by, inMs }) => by / inMs));
 }
 
-/** Medians keep a step or a spike during a leak out of its rate. */
+/** The steady decline in these segments, if there is one. It uses medians, so that a step or a spike does not distort a leak's rate. */
 function declineOf(
   segments: readonly Extremes[],
   last: Sample,
@@ -185,7 +193,7 @@ function declineOf(
   const perMs = medianRate(drops);
   const byNow = ({ atMs, value }: Sample): number => value - perMs * (last.atMs - atMs);
   const dips = median(segments.map(({ low }) => byNow(low)));
-  // After a step down, the newest peak is below the earlier dips.
+  // Use the newest peak if it is lower than the earlier dips, as it is after a step down.
   return { perMs, level: Math.min(dips, byNow(segments[0]?.high ?? last)) };
 }
 

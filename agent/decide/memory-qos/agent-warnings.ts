@@ -1,6 +1,6 @@
 // The agent's warnings about its plan. A warning is logged again whenever its text changes, so the texts are kept stable.
 
-import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
+import type { AncestorShortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
 
 /**
@@ -8,13 +8,13 @@ import type { Warning } from '#cgroup/warning.ts';
  * grown.
  */
 export function shortfallsToReport(
-  told: readonly Shortfall[],
-  now: readonly Shortfall[],
-): readonly Shortfall[] {
-  return now.map((one) => told.find((before) => covers(before, one)) ?? one);
+  reported: readonly AncestorShortfall[],
+  now: readonly AncestorShortfall[],
+): readonly AncestorShortfall[] {
+  return now.map((one) => reported.find((before) => covers(before, one)) ?? one);
 }
 
-function covers(before: Shortfall, now: Shortfall): boolean {
+function covers(before: AncestorShortfall, now: AncestorShortfall): boolean {
   const isSame = before.cgroup === now.cgroup && before.file === now.file && before.bytes === now.bytes;
   return isSame && before.neededBytes >= now.neededBytes;
 }

@@ -1,12 +1,12 @@
 import { humanLimit } from '#agent/text/human.ts';
 import { shellWord } from '#agent/text/shell-word.ts';
-import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
+import type { AncestorShortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 
 const PROPERTIES = { 'memory.min': 'MemoryMin', 'memory.low': 'MemoryLow' } as const;
 
-/** What is wrong with one ancestor of kubepods, split into the fields of a `doctor` check. */
+/** The problem with one ancestor of kubepods, split into the fields of a `doctor` check. */
 export interface AncestorAdvice {
   readonly cgroup: string;
   readonly found: string;
@@ -15,7 +15,7 @@ export interface AncestorAdvice {
 }
 
 /** One piece of advice for each ancestor, covering both its memory.min and its memory.low. */
-export function ancestorAdvice(shortfalls: readonly Shortfall[]): readonly AncestorAdvice[] {
+export function ancestorAdvice(shortfalls: readonly AncestorShortfall[]): readonly AncestorAdvice[] {
   return [...new Set(shortfalls.map(({ cgroup }) => cgroup))].map((cgroup) => {
     const own = shortfalls.filter((one) => one.cgroup === cgroup);
     const files = own.map(
@@ -32,7 +32,7 @@ export function ancestorAdvice(shortfalls: readonly Shortfall[]): readonly Ances
   });
 }
 
-export function ancestorWarnings(shortfalls: readonly Shortfall[]): readonly Warning[] {
+export function ancestorWarnings(shortfalls: readonly AncestorShortfall[]): readonly Warning[] {
   return ancestorAdvice(shortfalls).map(({ cgroup, found, consequence, remedy }) => ({
     code: 'ancestor-unprotected',
     message: `${found}, so ${consequence}; ${remedy}`,
@@ -41,7 +41,7 @@ export function ancestorWarnings(shortfalls: readonly Shortfall[]): readonly War
   }));
 }
 
-function remedyFor(cgroup: string, own: readonly Shortfall[]): string {
+function remedyFor(cgroup: string, own: readonly AncestorShortfall[]): string {
   const foreign = own.filter(({ isReserved }) => !isReserved);
   const unit = unitNameOf(cgroup);
   const properties = foreign.map(({ file, neededBytes }) => `${PROPERTIES[file]}=${neededBytes}`).join(' ');

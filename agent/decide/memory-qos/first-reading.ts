@@ -1,9 +1,9 @@
-// The one reading from which `plan` and `apply` take the planner's first step.
+// Takes the single usage reading from which `plan` and `apply` compute their values.
 //
-// It has nothing for memory.min to follow, since that step would lend the pods page cache which only a running agent can take back.
-// cgroup/memory-qos/safe-plan.ts plans that file from a single reading instead.
+// The reading omits the input for a usage-based memory.min. That value would pin page cache, which only a running agent can release
+// in a shortage. cgroup/memory-qos/usage-based-min/single-reading-plan.ts plans memory.min for these commands instead.
 
-import { readClaims } from '#cgroup/memory-qos/cap.ts';
+import { readProtectedUsage } from '#cgroup/memory-qos/cap.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
 import type { PlanInputs } from './plan-inputs.ts';
@@ -19,7 +19,7 @@ export function firstReading(pods: readonly QosPod[], inputs: PlanInputs, formul
   return {
     left,
     parents,
-    claims: mayCap ? readClaims(tree, pods, formulas) : undefined,
+    claims: mayCap ? readProtectedUsage(tree, pods, formulas) : undefined,
     services: {
       usage: readServices(tree, protectedServices(inputs, tree), machine.pageSizeBytes),
       own: { journal, tree },

@@ -1,4 +1,4 @@
-// Values that a container is meant to have and that cannot reach its processes.
+// Warns of planned values that would have no effect on a container's processes.
 
 import { containerValues, podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
@@ -53,8 +53,8 @@ function innerCgroupWarning(pod: QosPod, container: QosContainer, context: Conte
 }
 
 /**
- * Whether a child cgroup can undo this value. A limit binds all descendants, but protection or swap reaches only those that grant
- * it too.
+ * Whether a child cgroup can undo this value. A limit binds all descendants, but protection or a swap allowance applies only to
+ * descendants whose own files grant it too.
  */
 function canBeOverruled({ file, desired }: DesiredValue, isRecursive: boolean | undefined): boolean {
   if (isProtectionFile(file)) return desired !== 0n && isRecursive === false;
@@ -82,7 +82,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   'runtime-not-known': 'containers of an unknown runtime get no values, since their cgroups are not known',
 };
 
-/** These warnings for the agent's log: a sentence for each kind, which stays the same while pods come and go. */
+/** Summarises these warnings for the agent's log, in one sentence per kind that stays the same while pods come and go. */
 export function ineffectiveValueSummaries(warnings: readonly Warning[]): readonly string[] {
   const codes = new Set(warnings.map(({ code }) => code));
   return Object.entries(SUMMARIES).flatMap(([code, summary]) =>

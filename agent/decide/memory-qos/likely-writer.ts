@@ -14,10 +14,10 @@ export function unthrottleRemedy(kubelet: KubeletSettings): string {
 export function handOverRemedy(kubelet: KubeletSettings, profile?: NodeQosSettings['profile']): string {
   // An older kubelet's /configz shows a default factor, which is in no file.
   const isDefault = mayBeOlder(kubelet) && kubelet.memoryThrottlingFactorMayBeDefault === true;
-  const stated = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
+  const configured = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
   return [
     ...(mayBeOlder(kubelet) ? ['set featureGates.MemoryQoS: false for the kubelet'] : []),
-    ...fieldSteps(stated, profile),
+    ...fieldSteps(configured, profile),
   ].join(', and ');
 }
 
@@ -31,7 +31,7 @@ function fieldSteps(
       ? []
       : ['move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml'];
   if (!fields.includes('memoryReservationPolicy')) return moveFactor;
-  // Any policy in nodeqos.yaml would replace that of `protect`.
+  // Only delete the kubelet's policy here, because any policy in nodeqos.yaml would override the profile `protect`.
   if (profile === 'protect') return [...moveFactor, "delete the kubelet's memoryReservationPolicy"];
   // The policy is not simply moved, since the kubelet's values for it can get a pod OOM-killed.
   return [...moveFactor, `replace memoryReservationPolicy with ${recommendedSettings()} in nodeqos.yaml`];
@@ -60,7 +60,7 @@ export function handOverSteps(
   return `${handOverRemedy(kubelet, profile)}; then restart the kubelet${clear} and restart nodeqos`;
 }
 
-/** What else on the node could be writing limits. */
+/** The facts that show which other programs on the node could be writing limits. */
 export interface OtherWriters {
   /** A kubelet is running and writes values of its own. */
   readonly kubeletWrites: boolean;
@@ -81,7 +81,7 @@ export function likelyWriter(cgroup: string, { kubeletWrites, driver }: OtherWri
 
 /**
  * Names the likely cause of a unit's file going back to the kernel's default, whatever the kubelet's MemoryQoS gate says: systemd
- * rewrites the files of a unit that is updated, and of its slice. Undefined for a cgroup that is no unit.
+ * rewrites the files of a unit that is updated, and of its slice. Undefined for a cgroup that is not a systemd unit.
  */
 export function likelyResetter(cgroup: string): string | undefined {
   if (/(?:^|[/-])kubepods(?:-burstable|-besteffort)?\.slice$/.test(cgroup))

@@ -1,5 +1,5 @@
-// memory.high is computed from the limit that the kernel enforces now. Computed from a lower limit, as during a resize, it would
-// throttle a container far below what it may use, and may already be using.
+// Finds the memory limits that the kernel enforces now, from which memory.high is computed. A memory.high computed from a lower
+// limit, as during a resize, would throttle a container far below what it may use, and may already be using.
 
 import { isStopped, type Pod, type ResourceRequirements, type StatusRequests } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
@@ -7,16 +7,16 @@ import type { QosContainer, QosInputs, QosPod } from '#cgroup/memory-qos/model.t
 import { containerHigh, podHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
-import { flatKeyedValue } from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import type { PlannedSize } from '#cgroup/write/resizes.ts';
 import { isPositive, type Quantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import { defined } from '#config/text/defined.ts';
-import { podLevelWithStatus, unclaimedLimits } from '../pods/allocated.ts';
+import { limitsWithoutDraClaims, podLevelWithStatus } from '../pods/allocated.ts';
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
-import { withLeftovers } from './shared-limit.ts';
+import { markIfFilledOutsideContainers } from './shared-limit.ts';
 
 /** A status may report a limit as the kernel does, in whole pages of up to this size. */
 const LARGEST_PAGE_BYTES = 65_536n;
@@ -29,7 +29,9 @@ export interface InForce<T> {
   readonly warnings: readonly Warning[];
 }
 
-/** The pod with the memory limits that its status reports, which a granted resize changes only once it is carried out. */
+/**
+ * Returns the pod with the memory limits that its status reports. A granted resize changes those only once it has been carried out.
+ */
 export function withStatusLimits(pod: Pod): InForce<Pod> {
   const warnings: Warning[] = [];
   const inForce = <T extends ResourceRequirements & StatusRequests>(
@@ -37,9 +39,9 @@ export function withStatusLimits(pod: Pod): InForce<Pod> {
     whose: string,
     isRunning: boolean,
   ): T => {
-    const [asked, reported] = [memoryLimit(part.limits), memoryLimit(unclaimedLimits(part))];
+    const [asked, reported] = [memoryLimit(part.limits), memoryLimit(limitsWithoutDraClaims(part))];
     const isKnown = reported !== undefined || (isRunning && saysNoLimit(pod, part));
-    // No resize removes a limit. A container without one may report the pod-level limit that it inherits.
+    // Keep a spec without a limit as it is. A resize never removes a limit, and the status may show an inherited pod-level limit.
     if (asked === undefined || !isKnown || isSameLimit(asked, reported)) return part;
     const message = `pod ${podName(pod)}: the resize of ${whose} is not carried out, so the plan uses the memory limit in force (${limitText(reported)}) and not the new one (${limitText(asked)})`;
     warnings.push(podWarning('resize-in-progress', podName(pod), message));
@@ -48,12 +50,12 @@ export function withStatusLimits(pod: Pod): InForce<Pod> {
     else limits.set('memory', reported);
     return { ...part, limits };
   };
-  // An ended container starts again with its new limit.
+  // Keep the spec's limit for a stopped container, because it restarts with the new limit.
   const containers = pod.containers.map((one) =>
     isStopped(one) ? one : inForce(one, `container ${one.name}`, one.containerId !== undefined),
   );
-  const stated = podLevelWithStatus(pod);
-  const podLevel = stated && inForce(stated, 'the pod', false);
+  const declared = podLevelWithStatus(pod);
+  const podLevel = declared && inForce(declared, 'the pod', false);
   return {
     pod: warnings.length === 0 ? pod : { ...pod, containers, ...defined({ podLevel }) },
     warnings,
@@ -93,7 +95,11 @@ export interface CgroupLimitInputs {
  * outside its containers. Returns the same object if nothing changes.
  */
 export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
-  const pod = withLeftovers(withHugePages(withWholeRequest(listed, tree), tree), inputs, tree);
+  const pod = markIfFilledOutsideContainers(
+    withHugePages(withWholeRequest(listed, tree), tree),
+    inputs,
+    tree,
+  );
   const warnings: Warning[] = [];
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;
@@ -114,8 +120,9 @@ export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitIn
 }
 
 /**
- * The kubelet sets memory.max of a Guaranteed pod to its whole request, which includes its overhead and a container between two
- * restarts. Without that value the request is not known, since the running containers alone would lower the pod's protection.
+ * Takes a partly known request from the pod's memory.max. The kubelet sets that file of a Guaranteed pod to its whole request,
+ * which includes its overhead and any container that is between two restarts. If the file cannot be read, the request counts as
+ * unknown, since the running containers alone would lower the pod's protection.
  */
 function withWholeRequest(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod {
   if (pod.hasPartialRequest !== true || pod.cgroup === null) return pod;
@@ -130,8 +137,8 @@ function withWholeRequest(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod 
 function withHugePages(pod: QosPod, tree: CgroupLimitInputs['tree']): QosPod {
   if (pod.hasHugePages !== true) return pod;
   const charged = <T extends QosPod | QosContainer>(part: T): T => {
-    const stat = part.cgroup === null ? '' : textOf(tree, `${part.cgroup}/memory.stat`);
-    return { ...part, hugetlbBytes: flatKeyedValue(stat, 'hugetlb') };
+    const stat = part.cgroup === null ? undefined : readMemoryStat(tree, part.cgroup);
+    return { ...part, hugetlbBytes: stat?.bytes('hugetlb') };
   };
   return { ...charged(pod), containers: pod.containers.map(charged) };
 }

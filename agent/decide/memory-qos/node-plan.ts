@@ -5,7 +5,7 @@ import {
   reservedCgroups,
   statusAllocatableBytes,
 } from '#cgroup/memory-qos/allocatable.ts';
-import { protectionClaims, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import { ancestorShortfalls, requiredProtections } from '#cgroup/memory-qos/ancestors.ts';
 import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
 import { type Plan, planEntries, planOptionalEntries, summarize } from '#cgroup/plan/diff.ts';
@@ -107,7 +107,9 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...read,
       ...warnings,
       ...planWarnings(inputs, effective, desired),
-      ...ancestorWarnings(tree ? shortfalls(protectionClaims(desired, layout.kubepods), tree) : []),
+      ...ancestorWarnings(
+        tree ? ancestorShortfalls(requiredProtections(desired, layout.kubepods), tree) : [],
+      ),
       ...postponedWarnings(ofListed.filter(isPostponed).length),
     ],
     ...defined({ effective }),
@@ -179,13 +181,13 @@ export function desiredValues(inputs: PlanInputs): {
   };
 }
 
-/** The plan's document marks only the services' values as following usage. */
+/** Removes `followsUsage` from all but the services' values, since the plan's document marks only those as usage-based. */
 function plannedOnce(value: DesiredValue): DesiredValue {
   const { followsUsage, ...once } = value;
   return followsUsage === true && value.isService !== true ? once : value;
 }
 
-/** What the formulas need besides the pods. */
+/** The inputs of the formulas, other than the pods. */
 export function qosInputs(inputs: PlanInputs): QosInputs {
   const { kubelet, layout, machine, policy, snapshot } = inputs;
   return {
@@ -225,7 +227,7 @@ function plannedNode(inputs: PlanInputs): PlannedNode {
   };
 }
 
-/** Prefers the value in the Node's status. */
+/** The node's allocatable memory: the value in the Node's status if there is one, and otherwise computed from the settings. */
 function statusAllocatable(inputs: PlanInputs, capacity: bigint | undefined): bigint | undefined {
   const { nodeObject, machine, kubelet, thresholds } = inputs;
   if (nodeObject?.memoryAllocatableBytes !== undefined) {

@@ -3,12 +3,16 @@ import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { leastNeededBytes, neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import { stoppedContainerTest } from './skipped-containers.ts';
 
-/** What a memory.high would do at the present usage, worst first. `may-stall`: the source does not say how much is needed. */
+/**
+ * The possible effects of a memory.high at the present usage, worst first. `may-stall` means that the statistics do not show
+ * exactly how much memory the container needs.
+ */
 const OUTCOMES = ['stalls', 'may-stall', 'loses-cache', 'near', 'clear', 'unknown'] as const;
 type ThrottlingOutcome = (typeof OUTCOMES)[number];
 
@@ -22,7 +26,7 @@ export interface ThrottledCgroup
   readonly outcome: ThrottlingOutcome;
 }
 
-/** What the planned values of memory.high would do at once. */
+/** The immediate effect that the planned values of memory.high would have. */
 export interface ThrottlingOutlook {
   /** Whether `run` relieves a container that would stall. */
   readonly relief: boolean;
@@ -66,10 +70,10 @@ export function throttlingOutlook(
 }
 
 function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | undefined {
-  const text = (file: string): string => (tree === undefined ? '' : textOf(tree, `${cgroup}/${file}`));
-  const usedBytes = parseCounter(text('memory.current'));
+  if (tree === undefined) return undefined;
+  const usedBytes = parseCounter(textOf(tree, `${cgroup}/memory.current`));
   if (usedBytes === undefined) return undefined;
-  const stat = text('memory.stat');
+  const stat = readMemoryStat(tree, cgroup);
   const needed = neededBytes(usedBytes, stat);
   if (needed === undefined) return { usedBytes, neededAtMostBytes: usedBytes };
   const least = leastNeededBytes(usedBytes, stat);
@@ -77,7 +81,7 @@ function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | unde
     usedBytes,
     neededBytes: least,
     ...(least < needed && { neededAtMostBytes: needed }),
-    inactiveFileBytes: flatKeyedValue(stat, 'inactive_file'),
+    inactiveFileBytes: stat.bytes('inactive_file'),
   };
 }
 

@@ -49,7 +49,7 @@ export function reservationWarnings(node: ReservingNode, tree: FileTree | undefi
   ];
 }
 
-/** A pod that has room below its own memory.high can still run into the limit of its tier. */
+/** Warns if a QoS tier has a memory.max, because a pod can hit that limit while it is still below its own memory.high. */
 export function tierLimitWarnings(layout: CgroupLayout, tree: FileTree | undefined): readonly Warning[] {
   if (tree === undefined) return [];
   return Object.entries({ Burstable: layout.burstable, BestEffort: layout.besteffort }).flatMap(

@@ -11,7 +11,7 @@ import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import type { MemoryLeft } from './spare.ts';
 
-/** What the plan needs of the machine; a field that is absent is not known. */
+/** The facts about the machine that the plan needs; an absent field is unknown. */
 export interface PlannedMachine {
   readonly memoryCapacityBytes?: bigint;
   readonly swapTotalBytes?: bigint;
@@ -20,7 +20,7 @@ export interface PlannedMachine {
   readonly kernelRelease?: string;
   readonly memoryRecursiveProt?: boolean;
   readonly lru?: Lru;
-  /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
+  /** The root of the agent's own cgroup namespace. Under nsdelegate the kernel does not let the agent write its limits. */
   readonly ownNamespaceRoot?: string;
   readonly nesting?: Nesting;
 }

@@ -9,7 +9,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { protectsRequests, type Scheme } from '#config/scheme.ts';
-import { exposedWarnings } from '../node/exposed-node.ts';
+import { hostReclaimWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy, mayLeaveSliceProperties } from './likely-writer.ts';
 import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
@@ -38,7 +38,7 @@ export function planWarnings(
     ...swapWarning(inputs),
     ...treeWarnings(inputs),
     ...tierLimitWarnings(inputs.layout, inputs.tree),
-    ...(protectsRequests(inputs.policy.scheme) ? exposedWarnings(inputs.machine.nesting) : []),
+    ...(protectsRequests(inputs.policy.scheme) ? hostReclaimWarnings(inputs.machine.nesting) : []),
     ...[unlistedPods(inputs)].filter((found) => found !== undefined),
     ...unknownRequestWarnings(desired),
     ...leakWarning(inputs, effective),
@@ -71,12 +71,12 @@ function gateWarning({ kubelet, layout, isFake }: PlanInputs): readonly Warning[
 
 /** Warns that the kubelet's release is unknown. The release changes the plan only if the MemoryQoS gate is on. */
 function assumedReleaseWarning({ kubelet }: PlanInputs): readonly Warning[] {
-  if (kubelet.version !== undefined || kubelet.memoryQosGateStatedTrue !== true) return [];
+  if (kubelet.version !== undefined || kubelet.isMemoryQosExplicitlyOn !== true) return [];
   const message = `kubelet 1.${DEFAULT_MINOR} is assumed, but with the MemoryQoS gate on, the values depend on the release; give yours with --kubelet-version`;
   return [warning('kubelet-version-assumed', message)];
 }
 
-/** By the rules of older releases, TieredReservation does not give Burstable pods the soft protection that it promises. */
+/** Warns that under an older release's rules, TieredReservation does not give Burstable pods the soft protection that it promises. */
 function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
   const { memoryReservationPolicy, kubeletMinor = DEFAULT_MINOR } = policy;
   const { min, hasRootLow } = policy.scheme;
@@ -106,12 +106,16 @@ function leftToKubeletWarnings({ policy }: PlanInputs): readonly Warning[] {
   );
 }
 
-/** Warns only where the values are written once, since a mere plan shows what the agent would write. */
+/**
+ * Warns that usage-based values need an agent, but only if they are written once. A plain `plan` shows what the agent would write.
+ */
 function safeWarning(inputs: PlanInputs): readonly Warning[] {
   const message =
     'with protection: safe, the protection of kubepods has to follow what the pods use; only nodeqos run keeps it up to date';
-  const { followsLow, followsMin } = inputs.policy.scheme;
-  return (followsLow || followsMin) && isUnattended(inputs) ? [warning('protection-safe', message)] : [];
+  const { hasUsageBasedLow: hasUsageBasedLow, hasUsageBasedMin: hasUsageBasedMin } = inputs.policy.scheme;
+  return (hasUsageBasedLow || hasUsageBasedMin) && isUnattended(inputs)
+    ? [warning('protection-safe', message)]
+    : [];
 }
 
 function isUnattended({ hasAgent, withoutAgent }: PlanInputs): boolean {
@@ -170,9 +174,9 @@ export function unlistedPods({
 }
 
 /**
- * With memory_recursiveprot, hard protection of kubepods that Guaranteed pods do not use flows to whatever else is in
- * there, BestEffort pods too, and node-wide reclaim then takes from system daemons first. `protection: safe` leaves only a
- * margin unused.
+ * Warns of unused memory.min. With memory_recursiveprot, the part of kubepods' memory.min that Guaranteed pods do not use passes to
+ * its other children, including BestEffort pods, and node-wide reclaim then takes from system daemons first. `protection: safe`
+ * leaves only a margin unused.
  */
 function leakWarning(
   { layout, snapshot, policy }: PlanInputs,
@@ -206,8 +210,8 @@ export interface UnlistedSums {
 }
 
 /**
- * With an incomplete pod list the sums omit some requests, and lowering one would remove those pods' protection.
- * Without reservations no value is a sum, and earlier reservations are cleared.
+ * Lists the sums that must not be lowered while the pod list is incomplete. They then omit some requests, and lowering one would
+ * remove those pods' protection. If no requests are protected, no value is a sum, so earlier reservations can still be cleared.
  */
 export function unlistedSums(
   unlisted: string | undefined,

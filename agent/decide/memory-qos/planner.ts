@@ -1,6 +1,7 @@
-// The one way from a scheme (config/scheme.ts), the pods and a reading of their usage to the values of a node.
+// Computes all Memory QoS values of a node from a scheme (config/scheme.ts), the pods and a reading of their usage.
 //
-// `plan` and `apply` take one step (node-plan.ts). The agent takes one for each new reading, and keeps the plans of unchanged pods.
+// `plan` and `apply` run the planner once (node-plan.ts). The agent runs it for each new reading, and reuses the plans of unchanged
+// pods.
 
 import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
@@ -18,7 +19,7 @@ import {
   usageBasedValues,
 } from './usage-plan.ts';
 
-/** The values of one pod and its containers that follow from requests and limits, memory.high among them. */
+/** The values of one pod and its containers that are computed from requests and limits, including memory.high. */
 export interface PodPlan {
   /** The pod with the limits that are in force. */
   readonly pod: QosPod;
@@ -29,7 +30,7 @@ export interface PodPlan {
   readonly ineffective: readonly Warning[];
 }
 
-export interface PodContext {
+export interface PodPlanContext {
   readonly inputs: QosInputs;
   /** Undefined for an offline plan. */
   readonly tree: FileTree | undefined;
@@ -37,10 +38,10 @@ export interface PodContext {
   readonly isRecursive: boolean | undefined;
 }
 
-/** An unchanged pod keeps the values of its plan `before`. */
+/** Plans one pod. If the pod is unchanged, the values of its previous plan, `before`, are reused. */
 export function planPod(
   listed: QosPod,
-  { inputs, tree, isRecursive }: PodContext,
+  { inputs, tree, isRecursive }: PodPlanContext,
   before?: PodPlan,
 ): PodPlan {
   const { pod, warnings } = tree ? withCgroupLimits(listed, { inputs, tree }) : { pod: listed, warnings: [] };
@@ -57,9 +58,9 @@ export interface NodePlan {
   readonly values: readonly DesiredValue[];
   readonly usage: UsagePlan;
   readonly pods: readonly PodPlan[];
-  /** The values that follow from requests alone. */
+  /** The values that are computed from requests alone. */
   readonly requested: readonly DesiredValue[];
-  /** The usage-based values that replace some of those. */
+  /** The usage-based values, each keyed by the value in `requested` that it replaces. */
   readonly replacements: ReadonlyMap<DesiredValue, DesiredValue>;
 }
 
@@ -71,7 +72,10 @@ export const NO_PLAN: NodePlan = {
   replacements: new Map(),
 };
 
-/** A value that does not change stays the same object, and so does `values`: the agent reads the file of each new one again. */
+/**
+ * Computes the next plan. An unchanged value keeps its object identity, and so does `values` if nothing has changed, because the
+ * agent rereads the cgroup file for every new object.
+ */
 export function nextPlan(
   before: NodePlan,
   pods: readonly PodPlan[],
@@ -83,16 +87,16 @@ export function nextPlan(
   const requested = pods === before.pods ? before.requested : requestedValues(pods, inputs);
   const byFile = usageBasedValues(usage, inputs);
   const replacements = new Map<DesiredValue, DesiredValue>();
-  const followed = requested.map((value) => {
+  const withUsage = requested.map((value) => {
     const change = byFile[value.file]?.get(value.cgroup ?? '');
     if (change === undefined) return value;
     const known = before.replacements.get(value);
-    const isSame = known?.desired === change.desired && known.loan === change.loan;
+    const isSame = known?.desired === change.desired && known.pinning === change.pinning;
     const replacement = isSame ? known : { ...value, ...change };
     replacements.set(value, replacement);
     return replacement;
   });
-  return { values: [...followed, ...serviceValues(usage)], usage, pods, requested, replacements };
+  return { values: [...withUsage, ...serviceValues(usage)], usage, pods, requested, replacements };
 }
 
 function requestedValues(plans: readonly PodPlan[], inputs: QosInputs): readonly DesiredValue[] {
@@ -100,7 +104,7 @@ function requestedValues(plans: readonly PodPlan[], inputs: QosInputs): readonly
     plans.map(({ pod }) => pod),
     inputs,
   );
-  // Under nsdelegate, the kernel forbids writes to the container that nodeqos runs in. Its pod's values protect it.
+  // Omit the container that nodeqos runs in, since nsdelegate forbids writes to it. The values of its pod protect it.
   return [...ofNode, ...plans.flatMap(({ values }) => values)].filter(
     ({ cgroup }) => cgroup !== inputs.node.unwritable,
   );

@@ -123,7 +123,7 @@ function podCgroup(pod: Pod, qosClass: QosClass, context: Context): string | nul
   return cgroup === undefined ? null : sharedPath(cgroup, context);
 }
 
-/** The snapshot's own string for a path, so that later lookups need not compare its characters. */
+/** Returns the snapshot's own string object for a path, so that later map lookups need not compare its characters. */
 function sharedPath(cgroup: string, { snapshot }: Context): string {
   return snapshot?.byCgroup.get(cgroup)?.cgroup ?? cgroup;
 }
@@ -138,11 +138,14 @@ function qosContainer(pod: Pod, container: Container, cgroup: string | null, con
   };
 }
 
-/** The kubelet compares request and limit before it adds DRA memory (generateLinuxContainerResources). */
+/**
+ * Whether request and limit are equal without DRA memory. The kubelet compares them before adding it
+ * (generateLinuxContainerResources).
+ */
 function isEqualWithoutClaims(container: Container): boolean {
   if (container.claimed === undefined) return false;
-  const stated = { ...container, claimed: undefined };
-  return memoryRequestBytes(stated) === memoryLimitBytes(stated);
+  const declared = { ...container, claimed: undefined };
+  return memoryRequestBytes(declared) === memoryLimitBytes(declared);
 }
 
 function containerCgroup(pod: Pod, container: Container, cgroup: string, context: Context): string | null {
@@ -228,7 +231,7 @@ function absenceText(cgroup: string, snapshot: CgroupSnapshot): string {
   return missing === undefined ? 'is not in the tree' : `lacks ${missing.join(', ')}`;
 }
 
-/** Not listed, or listed and gone by the time its files were read. */
+/** Whether the cgroup is not in the snapshot, or was removed while its files were being read. */
 function isGone(cgroup: string, snapshot: CgroupSnapshot): boolean {
   const reading = snapshot.byCgroup.get(cgroup);
   return reading === undefined || reading.missing.length > 0;

@@ -8,7 +8,7 @@ import { MEMORY_SIGNALS } from '../signals/memory-trend.ts';
 /** The least memory that must stay available if no threshold is higher: the kubelet's default threshold. */
 const LEAST_LEFT_BYTES = 100n * MIB;
 
-/** How much memory the node has left, as far as Memory QoS values depend on it. An absent amount is not known. */
+/** The node's remaining memory, in the forms that Memory QoS values depend on. An absent amount is unknown. */
 export interface MemoryLeft {
   readonly spareBytes?: bigint;
   /** All that the kernel can still free on the whole node, by reclaim or by swapping. */
@@ -31,7 +31,7 @@ export function memoryLeft(readings: Readings, thresholds: readonly Threshold[])
   };
 }
 
-/** What both the node and kubepods have available above their highest thresholds; undefined if the node's is not known. */
+/** The headroom above the highest threshold, of the node or of kubepods, whichever is less; undefined if the node's is unknown. */
 function spareBytes(readings: Readings, thresholds: readonly Threshold[]): bigint | undefined {
   const [ofNode, ofPods] = MEMORY_SIGNALS.map((signal) => {
     const reading = readings.get(signal);

@@ -1,17 +1,8 @@
-// Plans the values that follow usage, one step for each reading. planner.ts lays them over those that follow from requests.
+// Plans the usage-based values, in one step for each reading. planner.ts uses them in place of the request-based values.
 
-import { type Claim, nextCap, REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
-import {
-  type FollowedNode,
-  followNode,
-  type NodeReading,
-  nextChangeMs,
-  type WrittenProtection,
-} from '#cgroup/memory-qos/followed-node.ts';
-import { type FollowedValues, followedValues } from '#cgroup/memory-qos/followed-values.ts';
+import { nextCap, type ProtectedUsage, REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { type Parents, parentLows } from '#cgroup/memory-qos/parent-lows.ts';
-import { leftToAgent } from '#cgroup/memory-qos/safe-plan.ts';
 import {
   isProtectionFutile,
   planServices,
@@ -20,9 +11,21 @@ import {
   withoutProtection,
 } from '#cgroup/memory-qos/services.ts';
 import type { ExplainedLimit } from '#cgroup/memory-qos/throttling.ts';
+import {
+  type UsageBasedValues,
+  usageBasedMinValues,
+} from '#cgroup/memory-qos/usage-based-min/desired-values.ts';
+import { leftToAgent } from '#cgroup/memory-qos/usage-based-min/single-reading-plan.ts';
+import {
+  type NodeMins,
+  type NodeReading,
+  nextChangeMs,
+  nextNodeMins,
+  type WrittenProtection,
+} from '#cgroup/memory-qos/usage-based-min/track-node.ts';
 import type { Limit, MemoryFile } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
-import { floorClaim, type OwnValues } from '#cgroup/write/service-floors.ts';
+import { floorUsage, type OwnValues } from '#cgroup/write/service-floors.ts';
 import type { MemoryLeft } from './spare.ts';
 
 /**
@@ -40,8 +43,8 @@ export interface UsagePlan {
   readonly areServicesLifted: boolean;
   /** The memory.min of the pods, and the sums above them. */
   readonly mins?: {
-    readonly node: FollowedNode;
-    readonly values: FollowedValues;
+    readonly node: NodeMins;
+    readonly values: UsageBasedValues;
     /** When a value changes even if usage stays the same. */
     readonly changesAtMs: number;
   };
@@ -50,13 +53,13 @@ export interface UsagePlan {
 export const NO_USAGE_PLAN: UsagePlan = { services: { values: [], warnings: [] }, areServicesLifted: false };
 
 /**
- * The usage that was read for one planning step. If a part is absent, its usage has not changed (rest.ts) or it is not planned at
- * all, so its values stay.
+ * The usage that was read for one planning step. If a part is absent, its usage has not changed (scan-schedule.ts) or it is not
+ * planned at all, so its values stay.
  */
 export interface UsageReading {
   readonly left: MemoryLeft;
   /** The last reading of how much memory the pods' memory.low protects. Without it there is no cap. */
-  readonly claims?: Parents<Claim>;
+  readonly claims?: Parents<ProtectedUsage>;
   readonly parents?: ParentsReading;
   readonly services?: { readonly usage: readonly ServiceUsage[]; readonly own?: OwnValues };
   readonly mins?: { readonly node: NodeReading; readonly written: WrittenProtection };
@@ -96,7 +99,7 @@ function nextServices(before: UsagePlan, { services }: UsageReading, { node }: Q
   return planServices(services.usage, {
     node,
     previous: before.services.byCgroup,
-    floorClaimOf: floorClaim(services.own),
+    floorUsageOf: floorUsage(services.own),
   });
 }
 
@@ -114,15 +117,15 @@ export function needsServices(before: UsagePlan, left: MemoryLeft): boolean {
 
 function nextMins(before: UsagePlan, { mins }: UsageReading, inputs: QosInputs): UsagePlan['mins'] {
   if (mins === undefined) return before.mins;
-  const node = followNode(before.mins?.node, mins.node, mins.written);
-  return { node, values: followedValues(node, inputs), changesAtMs: nextChangeMs(node) };
+  const node = nextNodeMins(before.mins?.node, mins.node, mins.written);
+  return { node, values: usageBasedMinValues(node, inputs), changesAtMs: nextChangeMs(node) };
 }
 
-/** What replaces the values of memory.min and memory.low that follow from the requests. */
+/** The usage-based values that replace the request-based memory.min and memory.low. */
 export function usageBasedValues(
   plan: UsagePlan,
   inputs: QosInputs,
-): Partial<Record<MemoryFile, FollowedValues>> {
+): Partial<Record<MemoryFile, UsageBasedValues>> {
   return { 'memory.low': parentValues(plan, inputs), 'memory.min': plan.mins?.values };
 }
 
@@ -131,7 +134,7 @@ export function serviceValues({ services, areServicesLifted }: UsagePlan): reado
   return areServicesLifted ? withoutProtection(services.values) : services.values;
 }
 
-function parentValues({ parents, cap }: UsagePlan, { layout, policy, node }: QosInputs): FollowedValues {
+function parentValues({ parents, cap }: UsagePlan, { layout, policy, node }: QosInputs): UsageBasedValues {
   if (parents === undefined) return new Map();
   const low = (parent: keyof typeof parents, cgroup: string) => {
     const planned = capped(parents[parent], cap?.[parent]);
@@ -155,7 +158,7 @@ export function usageWarnings({ cap, services }: UsagePlan): readonly Warning[] 
   return [...(cap === undefined ? [] : [REQUESTS_DO_NOT_FIT]), ...services.warnings];
 }
 
-/** Whether a step has changed any value. A new reason alone is no change. */
+/** Whether a step has changed any value. A change of only the reason does not count. */
 export function hasChanged(before: UsagePlan, after: UsagePlan): boolean {
   return (
     before.parents?.rootLow.limit !== after.parents?.rootLow.limit ||
@@ -173,12 +176,12 @@ function areSameServices({ values: some }: ServicePlan, { values: others }: Serv
   return some.length === others.length && some.every((value, index) => value === others[index]);
 }
 
-function areSameMins(some: FollowedValues | undefined, others: FollowedValues | undefined): boolean {
+function areSameMins(some: UsageBasedValues | undefined, others: UsageBasedValues | undefined): boolean {
   if (some === others) return true;
   if (some === undefined || some.size !== others?.size) return false;
   for (const [cgroup, one] of some) {
     const other = others.get(cgroup);
-    if (one.desired !== other?.desired || one.loan !== other.loan) return false;
+    if (one.desired !== other?.desired || one.pinning !== other.pinning) return false;
   }
   return true;
 }

@@ -32,7 +32,7 @@ export function thresholdsBehindKubelet(
       : `${isDiskSignal(own.signal) ? '' : 'raise it, or '}leave this signal to the kubelet`;
     return {
       path: `eviction.thresholds.${own.type}`,
-      message: `${own.signal} of ${statedText(own)} has no effect alongside the kubelet, whose own ${statedText(first)} is met no later; ${remedy}`,
+      message: `${own.signal} of ${configuredValueText(own)} has no effect alongside the kubelet, whose own ${configuredValueText(first)} is met no later; ${remedy}`,
     };
   });
 }
@@ -52,15 +52,15 @@ export function diskThresholdsBeforeKubelet(
     const comparison =
       hard === undefined
         ? "has no counterpart among the kubelet's hard thresholds"
-        : `${verb} above the kubelet's own ${statedText(hard)}`;
+        : `${verb} above the kubelet's own ${configuredValueText(hard)}`;
     return {
       path: ['eviction', 'thresholds', type],
-      message: `${signal} of ${statedText(own)} ${comparison}, so nodeqos can evict pods before the kubelet frees space, as by deleting unused images; set this threshold in the KubeletConfiguration instead`,
+      message: `${signal} of ${configuredValueText(own)} ${comparison}, so nodeqos can evict pods before the kubelet frees space, as by deleting unused images; set this threshold in the KubeletConfiguration instead`,
     };
   });
 }
 
-/** The thresholds that nodeqos.yaml states, if nodeqos evicts for them beside a kubelet. */
+/** The thresholds that nodeqos.yaml sets explicitly; empty unless nodeqos evicts for them alongside a kubelet. */
 function thresholdsBesideKubelet(
   { enabled, actsByProfile, alongsideKubelet, thresholds = [] }: NodeQosSettings['eviction'],
   hasKubelet: boolean,
@@ -77,8 +77,8 @@ function covers({ signal, type, value }: Threshold, own: Threshold, capacity: bi
   return capacity !== undefined && amountIn(value, capacity) >= amountIn(own.value, capacity);
 }
 
-/** A threshold's amount or percentage, as a configuration would state it. */
-export function statedText({ signal, value }: Threshold): string {
+/** Formats a threshold's amount or percentage as it would be written in a configuration. */
+export function configuredValueText({ signal, value }: Threshold): string {
   return 'quantity' in value
     ? amountText(signal, value.quantity)
     : `${Number((value.percentage * 100).toFixed(3))}%`;

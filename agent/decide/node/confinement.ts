@@ -1,13 +1,13 @@
 /** A security module that confines this process. Its denials are EACCES, even for root. */
 export interface Confinement {
   readonly module: 'AppArmor' | 'SELinux';
-  /** The profile, or the type. */
+  /** The AppArmor profile or the SELinux type. */
   readonly name: string;
 }
 
 const UNCONFINED_TYPE = /^(?:unconfined_.*|spc_t|kernel_t)$/;
 
-/** Parses the label in /proc/PID/attr/current; undefined if it confines nothing. */
+/** Parses the label in /proc/PID/attr/current; undefined if the process is unconfined. */
 export function parseConfinement(label: string): Confinement | undefined {
   const [, profile] = /^(.+) \((?:enforce|kill|mixed)\)/.exec(label) ?? [];
   if (profile !== undefined) return { module: 'AppArmor', name: profile };

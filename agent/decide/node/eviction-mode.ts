@@ -12,7 +12,7 @@ export interface EvictionMode {
 export interface EvictionModeInputs {
   readonly eviction: NodeQosSettings['eviction'];
   readonly mode: AgentMode;
-  /** Why the node is a kubelet's; undefined if it is not. */
+  /** The evidence that the node has a kubelet, as a clause for messages; undefined if it has none. */
   readonly kubelet: string | undefined;
   readonly evictor: ChosenEvictor;
 }
@@ -30,7 +30,7 @@ export function evictionMode({ eviction, mode, kubelet, evictor }: EvictionModeI
   return because === undefined ? { evictions: 'on' } : { evictions: 'dry', because };
 }
 
-/** Whether the settings ask for no evictions on this node, so that their absence is no fault. */
+/** Whether the settings ask for no evictions on this node, in which case their absence is not a problem to report. */
 export function isEvictionUnwanted({
   eviction,
   kubelet,
@@ -61,7 +61,8 @@ function apiRemedy(
 ): string | undefined {
   if (name === 'api') return reason;
   if (actsByProfile === true) return `delete eviction.evictor: ${setting}`;
-  // A stated `act` is an error together with a stated `cgroup`, so this one follows from pods that are read from files.
+  // Setting both `alongsideKubelet: act` and `evictor: cgroup` explicitly is a configuration error. So `cgroup` was chosen here by
+  // `auto`, because the pods are read from files.
   return name === 'cgroup'
     ? 'they are read from files now, so start the API server, or set pods.source: api'
     : undefined;
@@ -82,7 +83,7 @@ export interface ChosenEvictor {
   readonly name: 'dry' | 'cgroup' | 'cri' | 'api';
   /** Why the evictor cannot be used; evictions are then dry-run only. */
   readonly unavailable?: string;
-  /** The part of `unavailable` that says what its peer lacks. */
+  /** The part of `unavailable` that says why the API server or the runtime cannot be used. */
   readonly reason?: string;
 }
 
@@ -132,7 +133,7 @@ export function fallbackEvictors(
   ];
 }
 
-/** What `eviction.evictor: auto` means for a pod source. */
+/** The evictor that `eviction.evictor: auto` selects for a pod source. */
 function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (isClusterSource(podSource)) {
     return 'api';
@@ -141,8 +142,8 @@ function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
 }
 
 /**
- * The remedy for the evictor `api` without credentials. `ofKubelet` is the running kubelet's `--kubeconfig`. On a host without a
- * kubelet, a kubeconfig would turn evictions off.
+ * The remedy if the evictor `api` has no credentials. `ofKubelet` is the running kubelet's `--kubeconfig`. No kubeconfig is
+ * suggested on a host without a kubelet, because configuring one there would turn evictions off.
  */
 export function missingApiRemedy(hasKubelet: boolean, ofKubelet: string | undefined): string {
   if (!hasKubelet) return 'this host has no kubelet, so delete eviction.evictor: api';

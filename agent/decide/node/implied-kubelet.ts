@@ -9,20 +9,20 @@ import { greatest, MIB, roundedUpTo } from '#config/numbers/bytes.ts';
 import { quantityOf } from '#config/numbers/quantity.ts';
 import type { Threshold } from '#config/signal.ts';
 
-/** The memory that a kubelet keeps from pods. */
-export interface Withheld {
+/** The memory that a kubelet excludes from the node's allocatable memory. */
+export interface UnallocatableMemory {
   /** kubeReserved and systemReserved together. */
   readonly reservedBytes: bigint;
   /** The hard threshold of memory.available; 0 if there is none. */
   readonly thresholdBytes: bigint;
 }
 
-export interface Disagreement {
-  readonly configured: Withheld;
-  readonly implied: Withheld;
+export interface NodeSettingsMismatch {
+  readonly configured: UnallocatableMemory;
+  readonly implied: UnallocatableMemory;
 }
 
-/** What a Node shows of its kubelet's configuration. */
+/** Extracts what a Node object reveals about its kubelet's configuration. */
 export function publishedKubeletOf(node: NodeObject): PublishedKubelet {
   const { memoryCapacityBytes: capacityBytes, memoryAllocatableBytes: allocatableBytes = 0n } = node;
   return {
@@ -36,7 +36,7 @@ export function publishedKubeletOf(node: NodeObject): PublishedKubelet {
   };
 }
 
-/** Limits are rounded to pages, and percentages are computed in floating point. */
+/** Differences below this are ignored, because limits are rounded to pages and percentages are computed in floating point. */
 const TOLERANCE_BYTES = MIB;
 
 /** How the Node contradicts the settings; undefined if it does not. `podsLimitBytes` is the memory.max of kubepods. */
@@ -44,7 +44,7 @@ export function nodeSettingsDisagreement(
   kubelet: KubeletSettings,
   node: PublishedMemory,
   podsLimitBytes: bigint | undefined,
-): Disagreement | undefined {
+): NodeSettingsMismatch | undefined {
   const { capacityBytes, allocatableBytes, hugepagesBytes } = node;
   const absoluteBytes = absoluteAllocatableBytes(capacityBytes, kubelet);
   const leftBytes = statusAllocatableBytes(capacityBytes, kubelet, kubelet.evictionThresholds, 0n);
@@ -52,8 +52,8 @@ export function nodeSettingsDisagreement(
     reservedBytes: capacityBytes - absoluteBytes,
     thresholdBytes: absoluteBytes - leftBytes,
   };
-  // The limit of kubepods is capacity less the reservations alone, so it separates them from the threshold. A limit below
-  // allocatable was set by another program.
+  // The limit of kubepods is the capacity minus the reservations only, so it shows how the total divides into reservations and
+  // threshold. Ignore a limit below allocatable, since another program must have set it.
   const usableBytes = allocatableBytes + hugepagesBytes;
   const limitBytes =
     kubelet.enforceNodeAllocatable.includes('pods') &&
@@ -72,23 +72,33 @@ export function nodeSettingsDisagreement(
   return agrees ? undefined : { configured, implied };
 }
 
-/** The settings with at least the implied threshold. Either side may be the stale one, and the lower threshold comes too late. */
+/**
+ * Raises the hard memory threshold to the one that the Node implies, if that is higher. Either the files or the Node may be stale,
+ * and with the lower threshold nodeqos would act too late.
+ */
 export function withHigherThreshold(
   kubelet: KubeletSettings,
-  { configured, implied }: Disagreement,
+  { configured, implied }: NodeSettingsMismatch,
 ): KubeletSettings {
   return implied.thresholdBytes > configured.thresholdBytes
     ? withThreshold(kubelet, implied.thresholdBytes)
     : kubelet;
 }
 
-/** The settings with the Node's amounts in place of the defaults that stand in for files out of sight. */
-export function withImpliedAmounts(kubelet: KubeletSettings, { implied }: Disagreement): KubeletSettings {
+/**
+ * Replaces the default threshold and reservations, which are assumed when the kubelet's files cannot be read, with those that the
+ * Node implies.
+ */
+export function withImpliedAmounts(
+  kubelet: KubeletSettings,
+  { implied }: NodeSettingsMismatch,
+): KubeletSettings {
   const systemReserved = new Map(kubelet.systemReserved);
   systemReserved.delete('memory');
   return {
     ...withThreshold(kubelet, implied.thresholdBytes),
-    // The Node shows only the sum, which must not become the protection of either cgroup.
+    // The Node shows only the sum of both reservations. Store it without a cgroup, so that no reserved cgroup is protected by that
+    // amount.
     kubeReserved: new Map(kubelet.kubeReserved).set('memory', quantityOf(implied.reservedBytes)),
     kubeReservedCgroup: undefined,
     systemReserved,

@@ -1,4 +1,4 @@
-// What the containers' samples say of the minute before an OOM kill or an eviction.
+// Summarises the containers' memory samples from the minute before an OOM kill or an eviction.
 
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { GrownPod, OomFigures } from '#agent/model/oom.ts';
@@ -9,20 +9,20 @@ import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { podName } from '../pods/pod.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
-import { heldBytes, lastMinute } from '../sizing/samples.ts';
+import { lastMinute, unreclaimableBytes } from '../sizing/samples.ts';
 
-/** Smaller growth is normal for a healthy program between two garbage collections. */
+/** A pod is named only if it grew by this much. Less is normal for a healthy program between two garbage collections. */
 const MIN_GROWTH_BYTES = 8n * MIB;
 const MAX_NAMED = 3;
-/** A container that ended longer ago is an earlier run of the victim. */
+/** A container that ended longer ago than this is taken to be an earlier instance, not the one that was just killed. */
 const JUST_ENDED_MS = 5000;
 
 function grownBytes({ minute, latest }: WatchedContainer, nowMs: number): bigint {
   const first = minute.findLast(({ atMs }) => atMs <= nowMs - MINUTE_MS) ?? minute[0] ?? latest;
-  return heldBytes(latest) - heldBytes(first);
+  return unreclaimableBytes(latest) - unreclaimableBytes(first);
 }
 
-/** The pods that account for a tenth or more of what all pods have taken in the last minute, fastest first. */
+/** The pods that account for a tenth or more of all pods' growth in the last minute, fastest first. */
 export function grownPods(containers: readonly WatchedContainer[], nowMs: number): readonly GrownPod[] {
   const pods = new Map<string, GrownPod>();
   for (const one of containers.filter(({ endedAtMs }) => endedAtMs === undefined)) {
@@ -65,21 +65,21 @@ export function withOomFigures(
       container.name === kill.container &&
       nowMs - endedAtMs <= JUST_ENDED_MS,
   );
-  const victim = watched && atItsFullest(watched, earlier, nowMs);
+  const victim = watched && atPeakUsage(watched, earlier, nowMs);
   const { limit } = kill;
   const isShared = limit?.of === 'node' || limit?.of === 'kubepods' || limit?.of === 'tier';
   const others = containers.filter((one) => one !== watched);
-  const statedBytes =
+  const declaredBytes =
     limit?.of === 'container' && victim !== undefined ? memoryLimitBytes(victim.container) : null;
   return {
     ...kill,
-    limit: limit && { of: limit.of, bytes: limit.bytes ?? statedBytes ?? undefined },
+    limit: limit && { of: limit.of, bytes: limit.bytes ?? declaredBytes ?? undefined },
     ...(watched && victim && figuresOf(watched, victim, nowMs)),
     growing: isShared ? grownPods(victim === undefined ? others : [...others, victim], nowMs) : undefined,
   };
 }
 
-function atItsFullest(
+function atPeakUsage(
   watched: WatchedContainer,
   earlier: readonly WatchedContainer[],
   nowMs: number,
@@ -88,7 +88,7 @@ function atItsFullest(
   const recent = watched.minute.filter(({ atMs }) => nowMs - atMs <= MINUTE_MS);
   const [latest = watched.latest] = [...recent, ...displaced].sort(
     orderedBy(
-      byNumber((sample) => -heldBytes(sample)),
+      byNumber((sample) => -unreclaimableBytes(sample)),
       byNumber(({ atMs }) => -atMs),
     ),
   );

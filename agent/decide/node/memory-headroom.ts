@@ -4,10 +4,10 @@ import { greatest, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
 
-/** What memory.available counts as free on a node although no pod can have it. */
+/** The memory that memory.available counts as free although no pod can use it. */
 export interface HiddenMemory {
   readonly capacityBytes: bigint;
-  /** Unreclaimable kernel memory and the free pages that the kernel keeps for itself; absent if the node does not say. */
+  /** Unreclaimable kernel memory and the free pages that the kernel reserves for itself; absent if unknown. */
   readonly kernelBytes?: bigint;
   /** The agent's own page cache that memory.min protects; absent if no agent runs with such protection. */
   readonly ownProtectedBytes?: bigint;
@@ -18,10 +18,7 @@ export interface MemoryHeadroom extends Omit<HiddenMemory, 'capacityBytes'> {
   readonly thresholdBytes: bigint;
   /** The lowest level to which `profile: protect` lets a leak take available memory: normally the kubelet's hard threshold. */
   readonly floorBytes?: bigint;
-  /**
-   * The memory left between an eviction and an OOM kill. It is an upper bound, since drivers hold memory that /proc/meminfo
-   * omits.
-   */
+  /** The memory left between an eviction and an OOM kill. It is an upper bound, since drivers use memory that /proc/meminfo omits. */
   readonly roomBytes: bigint;
   /** Set with `eviction.availability: honest`, under which available memory already excludes `kernelBytes`. */
   readonly isHonest?: true;
@@ -62,9 +59,10 @@ export function headroomText(headroom: MemoryHeadroom): string {
   const { thresholdBytes, floorBytes, roomBytes, growsForMs } = headroom;
   const level = floorBytes === undefined ? 'hard memory threshold' : 'memory floor';
   const lasts = humanDuration(Math.round(Number(roomBytes) / LEAK_BYTES_PER_MS));
-  const room = roomBytes === 0n ? 'no room' : `at most ${humanBytes(roomBytes)} (${lasts} at 100 MB/s)`;
+  const headroomPhrase =
+    roomBytes === 0n ? 'no room' : `at most ${humanBytes(roomBytes)} (${lasts} at 100 MB/s)`;
   return [
-    `the ${level} of ${humanBytes(floorBytes ?? thresholdBytes)} leaves ${room} before the kernel's OOM killer`,
+    `the ${level} of ${humanBytes(floorBytes ?? thresholdBytes)} leaves ${headroomPhrase} before the kernel's OOM killer`,
     ...hiddenParts(headroom),
     ...(growsForMs === undefined
       ? []

@@ -1,15 +1,15 @@
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 
-/** Why the kubelet's pods are not, or not all, in the kubepods that nodeqos uses. */
-export type Misplaced =
+/** Why some or all of the kubelet's pods are outside the kubepods cgroup that nodeqos uses. */
+export type MisplacedPods =
   | { readonly cause: 'no-pod-cgroups' }
   | { readonly cause: 'both-drivers'; readonly driver: CgroupDriver }
   | { readonly cause: 'other-root'; readonly cgroupRoot: string };
 
 /** The warning about misplaced pods, split into the fields of a `doctor` check. */
 export function misplacedText(
-  misplaced: Misplaced,
+  misplaced: MisplacedPods,
 ): Readonly<Record<'found' | 'consequence' | 'remedy', string>> {
   const consequence = 'no pod is measured, and none gets a value';
   switch (misplaced.cause) {
@@ -34,7 +34,7 @@ export function misplacedText(
   }
 }
 
-export function misplacedWarnings(misplaced: Misplaced | undefined): readonly Warning[] {
+export function misplacedWarnings(misplaced: MisplacedPods | undefined): readonly Warning[] {
   if (misplaced === undefined) return [];
   const { found, consequence, remedy } = misplacedText(misplaced);
   return [warning('pods-misplaced', `${found}, so ${consequence}; ${remedy}`)];

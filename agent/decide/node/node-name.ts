@@ -2,7 +2,7 @@ import type { Pod } from '#agent/model/pod.ts';
 
 /** The sources of a node's name. */
 export interface NodeNaming {
-  /** Given explicitly or by a Node object. */
+  /** The name that was given explicitly or read from a Node object. */
   readonly named: string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The name in the kubelet's client certificate, if one can be read. */
@@ -39,7 +39,7 @@ export interface ExpectedNode {
  * The error for statistics from another node. This node's name is the explicit one, else the only one the pods name.
  * Undefined if the names match or either is unknown.
  */
-export function foreignStatistics(
+export function wrongNodeStatisticsError(
   ofNode: string | undefined,
   { pods, nodeName }: ExpectedNode,
 ): string | undefined {

@@ -3,7 +3,7 @@ import { byText } from '#agent/text/ordered-by.ts';
 import type { Amount, NodeCondition, Signal, ThresholdBasis } from '#config/signal.ts';
 import { amountsOf } from '../signals/accounting.ts';
 
-/** One observed signal. Bytes, or a count. */
+/** One observed signal. Its amounts are bytes, or counts for inodes and process IDs. */
 export interface SignalEntry extends SignalAmounts {
   readonly signal: Signal;
   readonly source: string;
@@ -15,13 +15,13 @@ export interface ThresholdEntry {
   readonly type: 'hard' | 'soft';
   readonly value: Amount;
   readonly met: boolean;
-  /** null: not met. Absent: met, but no running agent has reported since when. */
+  /** When the threshold was first met; null if it is not met. Absent if it is met, but no running agent has reported the time. */
   readonly metSinceMs?: number | null;
   /** Met, but still in its grace period. */
   readonly inGrace: boolean;
   /** The signal is below the threshold, but that does not count as met, since nothing confirms a shortage. */
   readonly deferred?: true;
-  /** Set if the profile supplies it. */
+  /** How the threshold was derived; set only if the profile supplies it. */
   readonly basis?: ThresholdBasis;
 }
 
@@ -41,7 +41,7 @@ function taintKey(condition: NodeCondition): string {
   }
 }
 
-/** Sorted by name. */
+/** One entry for each observed signal, sorted by signal name. */
 export function signalEntries(readings: Readings): readonly SignalEntry[] {
   return [...readings]
     .map(([signal, reading]) => ({ signal, ...amountsOf(reading), source: reading.source }))

@@ -6,9 +6,9 @@ import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 
-/** A rise of `oom_kill` in a cgroup that none of its children accounts for. */
+/** An increase in a cgroup's `oom_kill` counter that none of its children accounts for. */
 export interface OomCount extends Pick<OomKill, 'cgroup' | 'processes'> {
-  /** Existing cgroups: its children, and the siblings along the path from kubepods. */
+  /** The nearby cgroups that still exist: this cgroup's children, and the siblings along its path from kubepods. */
   readonly existing: ReadonlySet<string>;
 }
 
@@ -41,19 +41,22 @@ export function oomVictim(count: OomCount, pods: readonly Pod[], layout: CgroupL
   return { cgroup, processes, qosClass, pod, container, isInferred };
 }
 
-/** A rise of `oom` in a cgroup that none of its children accounts for. */
-export interface Breach {
+/** An increase in a cgroup's `oom` counter that none of its children accounts for. It means that a memory limit was reached. */
+export interface LimitBreach {
   readonly cgroup: string;
   readonly times: number;
-  /** Whether it was at this cgroup's limit, and not at that of a child that is gone. */
+  /** Whether this cgroup's own limit was reached, rather than the limit of a child that has since been removed. */
   readonly isOwn: boolean;
   readonly limitBytes?: bigint;
 }
 
-/** Which limit led to an OOM kill: that of the first breach that can have caused it. Without a breach, the node itself ran out. */
+/**
+ * Finds the limit that led to an OOM kill, from the first breach that can have caused it. If there is none, the node itself ran out
+ * of memory.
+ */
 export function oomLimit(
   { cgroup, existing }: OomCount,
-  breaches: readonly Breach[],
+  breaches: readonly LimitBreach[],
   layout: CgroupLayout,
 ): OomKill['limit'] {
   const breach = breaches.find(
@@ -70,7 +73,7 @@ export function oomLimit(
   const [pod, container, ...below] = breach.cgroup.split('/').slice(parent.split('/').length);
   if (!breach.isOwn) {
     if (pod === undefined) return { of: 'container-or-pod' };
-    // Where the container is still there, the cgroup that is gone was inside it.
+    // If the container's cgroup still exists, the removed cgroup that reached its limit was inside the container.
     return { of: container !== undefined && existing.has(breach.cgroup) ? 'inner' : 'container' };
   }
   if (pod === undefined) return { of: parent === kubepods ? 'kubepods' : 'tier', bytes };

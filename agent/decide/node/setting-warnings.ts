@@ -1,5 +1,5 @@
-// The warnings about settings that are valid by themselves, but do not suit each other or the node. Every command and the agent
-// take them from here. Mistakes within one file are found when it is read, in config/.
+// Warns about settings that are each valid, but do not suit each other or the node. The agent and all commands get these warnings
+// from here. Mistakes within one file are found when it is read, in config/.
 
 import { type ConfigProblem, problemIf } from '#config/diagnostic.ts';
 import {
@@ -16,7 +16,7 @@ import { amountIn } from '#config/numbers/percent.ts';
 import { evictionThresholds, ignoresUsableSwap, type WhatIf } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { alwaysMetWarnings } from '../eviction/thresholds/thresholds.ts';
-import { ROOM_DIVISOR } from '../memory-qos/keep-free/room.ts';
+import { MAX_FREE_DIVISOR } from '../memory-qos/keep-free/unprotected-memory.ts';
 import { diskThresholdsBeforeKubelet, thresholdsBehindKubelet } from './behind-kubelet.ts';
 import { softThresholdWarning } from './soft-threshold.ts';
 
@@ -24,7 +24,7 @@ export interface SettingWarning extends SettingProblem {
   readonly code: string;
 }
 
-/** What the settings are compared with. */
+/** The facts about the node that the settings are checked against. */
 export interface SettingContext {
   readonly capacities: Capacities;
   readonly facts: NodeFacts;
@@ -36,7 +36,7 @@ export interface SettingContext {
 const SWAP_NOT_COUNTED =
   'pods may swap, but swap is not counted, so a pod can be evicted before the kernel has swapped anything; set eviction.swap: count';
 
-/** `settings` are without the impossible amounts, which are errors. */
+/** All warnings for these settings. The caller has already removed impossible amounts from `settings`, since those are errors. */
 export function settingWarnings(settings: BothSettings, context: SettingContext): readonly SettingWarning[] {
   const { kubelet, nodeqos } = settings;
   const { capacities, facts, mayHaveKubelet = false, whatIf = {} } = context;
@@ -100,26 +100,32 @@ function alwaysMet(
   });
 }
 
-/** The agent would keep a quarter of the room free instead, which takes that much from the page cache. */
+/**
+ * Warns if memoryQos.keepFree is more than a quarter of the node's memory. The agent would instead keep a quarter of the
+ * unprotected memory free, and the page cache would lose that much.
+ */
 function excessiveKeepFree({ nodeqos }: BothSettings, { bySignal }: Capacities): readonly ConfigProblem[] {
   const { keepFree } = nodeqos.memoryQos;
   const memoryBytes = bySignal.get('memory.available');
   if (keepFree === undefined || memoryBytes === undefined) return [];
   const bytes = amountIn(keepFree, memoryBytes);
   return problemIf(
-    bytes > memoryBytes / ROOM_DIVISOR,
+    bytes > memoryBytes / MAX_FREE_DIVISOR,
     'memoryQos.keepFree',
     `${preciseBytes(bytes)} cannot be kept free: the agent keeps at most a quarter of the node's ${preciseBytes(memoryBytes)} free; check the unit, or lower it`,
   );
 }
 
-/** Values that nodeqos.yaml or an option asks for get no warning: turning the gate off is how a kubelet hands over. */
+/**
+ * Warns if nodeqos writes Memory QoS values from the KubeletConfiguration although its MemoryQoS gate is false. Values that
+ * nodeqos.yaml or an option asks for get no warning, since turning the gate off is how Memory QoS is handed over to nodeqos.
+ */
 function writtenDespiteGate(
   { kubelet, nodeqos: { memoryQos } }: BothSettings,
   whatIf: WhatIf,
 ): readonly SettingWarning[] {
   const writes = memoryQos.enabled || whatIf.withoutAgent === true;
-  if (!kubelet.memoryQosGateStatedFalse || !writes) return [];
+  if (!kubelet.isMemoryQosExplicitlyOff || !writes) return [];
   const throttles =
     kubelet.memoryThrottlingFactor !== null &&
     kubelet.memoryThrottlingFactorMayBeDefault !== true &&

@@ -5,7 +5,7 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { derivesThresholds } from '#config/policy.ts';
 import type { Amount } from '#config/signal.ts';
-import { statedText } from './behind-kubelet.ts';
+import { configuredValueText } from './behind-kubelet.ts';
 
 const NO_THRESHOLD: Amount = { quantity: 0n };
 
@@ -32,7 +32,7 @@ export function softThresholdWarning(
       : leaksByNodeSize(soft.value, hard);
   if (leaks === undefined) return undefined;
   const whose = hasKubelet ? "the kubelet's" : 'once a kubelet runs with this file, its';
-  return `${whose} soft threshold (memory.available below ${statedText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and the kubelet may then evict a pod that is not growing; to leave these leaks to nodeqos, remove memory.available from both evictionSoft and evictionSoftGracePeriod`;
+  return `${whose} soft threshold (memory.available below ${configuredValueText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and the kubelet may then evict a pod that is not growing; to leave these leaks to nodeqos, remove memory.available from both evictionSoft and evictionSoftGracePeriod`;
 }
 
 function leaksByRate(gapBytes: bigint, gracePeriodMs: number): string | undefined {
@@ -40,7 +40,10 @@ function leaksByRate(gapBytes: bigint, gracePeriodMs: number): string | undefine
   return gapBytes > 0n ? `leaks slower than about ${humanBytes(bytesPerSecond)}/s` : undefined;
 }
 
-/** Without a capacity, a percentage gives no rate, but it does tell on which nodes the soft threshold is the higher one. */
+/**
+ * Describes on which node sizes the soft threshold is above the hard one. It is used when the capacity is unknown, so that a
+ * percentage cannot be turned into a leak rate.
+ */
 function leaksByNodeSize(soft: Amount, hard: Amount): string | undefined {
   const shareOf = (amount: Amount): number => ('percentage' in amount ? amount.percentage : 0);
   const share = shareOf(soft) - shareOf(hard);

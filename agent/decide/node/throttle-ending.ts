@@ -1,4 +1,5 @@
-// When nodeqos takes its values of memory.high off again. Only a running agent relieves a container that they stall.
+// Decides when nodeqos lifts the memory.high values that it wrote. Once the agent has stopped, nothing would relieve a container
+// that they stall.
 
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type ThrottleEnd, throttleEnd } from '#config/scheme.ts';
@@ -9,8 +10,9 @@ export function liftsAtExit(mode: NodeQosSettings['mode'], end: ThrottleEnd, isO
 }
 
 /**
- * Whether `reset --after-stop` lifts the throttles of a killed agent. `settings` is undefined if the configuration cannot be loaded.
- * The agent cannot come back then, and any mistake may hide what the file was meant to say, so the throttles always go.
+ * Whether `reset --after-stop` lifts the throttles of a killed agent. `settings` is undefined if the configuration cannot be
+ * loaded. The throttles are then always lifted, because the agent cannot restart, and the error may hide what the file was meant to
+ * say.
  */
 export function liftsAfterKill(
   settings: Pick<NodeQosSettings, 'mode' | 'profile' | 'memoryQos'> | undefined,

@@ -1,4 +1,4 @@
-// Compares the directories of a tree that was made by hand with those that a kubelet would create for the pods.
+// Compares the directories of a hand-made cgroup tree with those that a kubelet would create for the pods.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
 import { isStopped } from '#agent/model/pod.ts';
@@ -13,21 +13,24 @@ const TIER_PREFIX =
   /^(?:kubepods)?(?:burstable|besteffort|guaranteed)$|^kubepods(?:burstable|besteffort|guaranteed)?/;
 
 export interface TreeRepairs {
-  /** In order: each starts from where the earlier ones have left the directories. */
+  /** The directories to move, in order. Each move's paths assume that the earlier moves have been made. */
   readonly moves: readonly { readonly from: string; readonly to: string }[];
   /** The cgroups that nodeqos would read, parents first. `foundAt` is the directory before any move, if there is one. */
   readonly cgroups: readonly { readonly cgroup: string; readonly foundAt: string | undefined }[];
-  /** The pods and containers whose cgroups cannot be named, as messages. */
+  /** A message for each pod or container that lacks the UID or ID from which its cgroup's name is derived. */
   readonly unnamed: readonly string[];
 }
 
-/** `directories` are relative to the cgroup mount, parents first. `pods` is undefined if they are not known. */
+/**
+ * Plans the moves that give the directories the kubelet's names. `directories` are relative to the cgroup mount, parents first.
+ * `pods` is undefined if the pods are not known.
+ */
 export function treeRepairs(
   directories: readonly string[],
   layout: CgroupLayout,
   pods: readonly Pod[] | undefined,
 ): TreeRepairs {
-  const tree = new Rearranged(directories);
+  const tree = new RearrangedTree(directories);
   const listed = (pods ?? []).map((pod) => ({
     pod,
     cgroup: layout.podCgroup(qosClassInForce(pod), pod.cgroupUid ?? ''),
@@ -54,10 +57,10 @@ export function treeRepairs(
 }
 
 /** The directories, as the moves so far would leave them. */
-class Rearranged {
+class RearrangedTree {
   readonly moves: { from: string; to: string }[] = [];
   readonly #required = new Set<string>();
-  /** From the path after the moves to the path on disk. */
+  /** Maps each path after the moves to its present path on disk. */
   readonly #origins: Map<string, string>;
 
   constructor(directories: readonly string[]) {
@@ -80,7 +83,7 @@ class Rearranged {
     return this.#required.has(cgroup);
   }
 
-  /** If `cgroup` is absent, the first spare directory that `isMeant` accepts is moved there. */
+  /** Marks `cgroup` as required. If it does not exist, the first unused directory that `isMeant` accepts is moved there. */
   require(cgroup: string, isMeant: (path: string) => boolean = () => false): void {
     this.#required.add(cgroup);
     if (this.#origins.has(cgroup)) return;
@@ -94,7 +97,7 @@ class Rearranged {
   }
 }
 
-function requireContainers(tree: Rearranged, layout: CgroupLayout, pod: Pod, cgroup: string): void {
+function requireContainers(tree: RearrangedTree, layout: CgroupLayout, pod: Pod, cgroup: string): void {
   const containers = runningContainers(pod);
   const children = tree.childrenOf(cgroup);
   for (const { name, containerId } of containers) {
@@ -103,7 +106,8 @@ function requireContainers(tree: Rearranged, layout: CgroupLayout, pod: Pod, cgr
       .containerLeafNames(containerId.runtime, containerId.id)
       .map((leaf) => `${cgroup}/${leaf}`);
     const wanted = paths.find((path) => children.includes(path)) ?? paths[0];
-    // A real ID is that of another container, such as the pause container in a copy of a node's tree.
+    // Match by container name or ID, or else take the only directory for the only container. Do not take it if it has a real ID,
+    // since it is then another container's, such as the pause container in a copy of a node's tree.
     const isMeant = (path: string): boolean =>
       [name, containerId.id].some(
         (word) => plainName(path).replace(RUNTIME_PREFIX, '') === plainName(word),
@@ -115,8 +119,8 @@ function requireContainers(tree: Rearranged, layout: CgroupLayout, pod: Pod, cgr
     for (const child of tree.childrenOf(cgroup)) tree.require(child);
 }
 
-/** Without a UID to go by, any directory that is named like a pod's may be one. */
-function requireOtherPods(tree: Rearranged, layout: CgroupLayout): void {
+/** Requires every directory that is named like a pod's cgroup. When pod UIDs are unknown, any of them may be a real pod's. */
+function requireOtherPods(tree: RearrangedTree, layout: CgroupLayout): void {
   for (const path of tree.paths) {
     const isKnown = tree.isRequired(path) || parsePodCgroup(parentPath(path)) !== undefined;
     const name = isKnown ? undefined : parsePodCgroup(path);

@@ -10,7 +10,7 @@ import { parseSizeOrMax } from '#config/nodeqos/value-schemas.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 
 interface Syntax<T> {
-  /** Completes "write ...". */
+  /** The valid values, worded to complete the message "write ...". */
   readonly expected: string;
   readonly parse: (text: string) => T | undefined;
 }

@@ -20,7 +20,7 @@ export function overrideOf<N extends OverrideName>(
   const value: OverrideValues[N] | undefined = settings.rules[index]?.set[name];
   if (value !== undefined) return { value, source: `overrides.rules[${index}]` };
   const annotation = readAnnotation(pod, name, settings);
-  // A rule's factor also overrules a memory-high annotation. Otherwise a pod could escape that factor by stating a size.
+  // A rule's factor also overrules a memory-high annotation. Otherwise a pod could escape that factor by declaring a size.
   const isOverruled = name === 'memory-high' && lastRuleSetting(pod, 'throttling-factor', settings) >= 0;
   return annotation?.ok === true && !isOverruled
     ? {

@@ -37,7 +37,10 @@ function problemsOf(pod: Pod, policy: MemoryQosPolicy): readonly string[] {
     : [...problems, `unknown annotation ${truncatedList(unknown)}; ${remedy(unknown)}`];
 }
 
-/** `evict-first` is the name of a permission, and easily taken for that of the annotation. */
+/**
+ * The remedy for unknown annotations. It has a special hint for keys such as `evict-first`, which is the name of a permission and
+ * easily mistaken for an annotation.
+ */
 function remedy(unknown: readonly string[]): string {
   const value = EVICT_VALUES.find((one) => unknown.includes(`${ANNOTATION_PREFIX}evict-${one}`));
   const names = `the names are ${OVERRIDE_NAMES.join(', ')}`;
@@ -55,7 +58,10 @@ function whyIneffective(pod: Pod, name: OverrideName, policy: MemoryQosPolicy): 
   return name === 'memory-high' ? whyNoContainerFits(pod, policy) : undefined;
 }
 
-/** A size that is meant for the main container rarely suits its sidecars, so one container is enough. */
+/**
+ * Why the memory-high annotation suits none of the pod's containers; undefined if it suits one. One is enough, since a size that is
+ * meant for the main container rarely suits its sidecars.
+ */
 function whyNoContainerFits(pod: Pod, { overrides }: MemoryQosPolicy): string | undefined {
   const high = overrideOf(pod, 'memory-high', overrides)?.value ?? 'max';
   const fits = pod.containers.some(

@@ -40,7 +40,7 @@ export function overviewCgroups(tree: MemoryTree): ReadonlyMap<string, OverviewC
   );
 }
 
-/** kubepods and the three classes, as far as they are in the tree. */
+/** The entries for kubepods and the three QoS classes, leaving out any whose cgroup is not in the tree. */
 export function overviewTiers(
   pods: readonly OverviewPod[],
   cgroups: ReadonlyMap<string, OverviewCgroup>,

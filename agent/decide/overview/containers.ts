@@ -1,16 +1,19 @@
 import type { OverviewContainer } from '#agent/model/overview.ts';
+import type { Container, Pod } from '#agent/model/pod.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
+import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
 import { podKey } from '../eviction/state/state.ts';
 import { withStatusLimits } from '../memory-qos/limits-in-force.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
+import { reliesOnPodRequest } from '../rereads/cause.ts';
 import { latestCause } from '../rereads/ledger.ts';
-import { heldBytes, lastMinute } from '../sizing/samples.ts';
+import { lastMinute, unreclaimableBytes } from '../sizing/samples.ts';
 import { numberOrNull, overviewLimit } from './cgroups.ts';
 import { MIN_SPAN_MS } from './rates.ts';
 
-/** A container's files; undefined for one that cannot be read. */
+/** A container's memory.min, memory.low and memory.high; undefined for a file that cannot be read. */
 export type ContainerValues = Readonly<Record<'min' | 'low' | 'high', Limit | undefined>>;
 
 /** The running containers by `podKey`. */
@@ -44,9 +47,10 @@ function overviewContainer(
   return {
     name: container.name,
     currentBytes: Number(latest.currentBytes),
-    heldBytes: Number(heldBytes(latest)),
+    heldBytes: Number(unreclaimableBytes(latest)),
     limitBytes: numberOrNull(memoryLimitBytes(container) ?? undefined),
     requestBytes: Number(memoryRequestBytes(container)),
+    sharesPodRequest: sharesPodRequest(pod, container) || undefined,
     minBytes: overviewLimit(values?.min),
     lowBytes: overviewLimit(values?.low),
     highBytes: overviewLimit(values?.high),
@@ -60,4 +64,12 @@ function overviewContainer(
     highHits: numberOrNull(latest.highEvents),
     highHitsPerMinute: perMinute(highEvents),
   };
+}
+
+/** Whether a container gets a share of a pod-level request. It gets none if the other containers' requests take up all of it. */
+function sharesPodRequest(pod: Pod, container: Container): boolean {
+  if (!reliesOnPodRequest(pod, container)) return false;
+  const running = pod.containers.filter(({ type }) => type !== 'init');
+  const containerRequestBytes = running.reduce((sum, one) => sum + memoryRequestBytes(one), 0n);
+  return quantityToInteger(pod.podLevel?.requests.get('memory') ?? ZERO) > containerRequestBytes;
 }

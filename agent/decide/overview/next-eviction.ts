@@ -2,13 +2,28 @@ import type { Readings } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { whereFirst } from '#agent/text/ordered-by.ts';
+import { truncatedList } from '#agent/text/sentences.ts';
 import { isProtectThreshold, type Signal } from '#config/signal.ts';
 import { type Headroom, kubeletThresholdBytes } from '../eviction/protect/headroom.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
+import { pendingEvictions } from '../eviction/state/record.ts';
+import type { EvictionState } from '../eviction/state/state.ts';
 import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
+import type { EvictionVerdict } from '../eviction/verdict/verdict.ts';
+import { podName } from '../pods/pod.ts';
 import { availableToKubelet } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 import { type ThresholdOutlook, untilDueAt } from './signals.ts';
+
+/** Names the pods that are being evicted, or whose resources a threshold is waiting for. undefined if there are none. */
+export function underWayText({ skipReason }: EvictionVerdict, state: EvictionState): string | undefined {
+  const victims = pendingEvictions(state).filter(({ goneAtMs }) => goneAtMs === undefined);
+  if (victims.length > 0)
+    return `${truncatedList(victims.map(podName))} ${victims.length === 1 ? 'is' : 'are'} being evicted`;
+  return skipReason?.kind === 'being-freed'
+    ? `Waiting for the resources of ${truncatedList(skipReason.pods)} to be freed`
+    : undefined;
+}
 
 /** Says when a threshold will cause an eviction. Only a running agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
@@ -65,7 +80,7 @@ function notDueText(outlook: ThresholdOutlook, headroom: Headroom): string {
     : `in about ${timeLeftText(evictsInMs)}, when ${signal} is ${CLOSE_TO[before]}`;
 }
 
-/** Why a derived threshold is met. */
+/** Says why a threshold that `protect` has derived is met. */
 function dueText(outlook: ThresholdOutlook, headroom: Headroom): string {
   const { threshold, amount, confirmedBy, ratePerMinute } = outlook;
   const { signal } = threshold;
@@ -87,7 +102,7 @@ function withReserve({ threshold: { signal }, reserve }: ThresholdOutlook): stri
   return reserve === 0 ? signal : `${signal} (with its reserve of ${signalAmountText(signal, reserve)})`;
 }
 
-/** What `eviction.lookahead` adds to the time of a threshold that is still ahead. */
+/** A clause that says how much sooner `eviction.lookahead` may evict, for a hard threshold that is not met yet. */
 export function lookaheadText(
   outlook: ThresholdOutlook | undefined,
   readings: Readings,
@@ -123,7 +138,7 @@ export function kubeletCaveat(
   return null;
 }
 
-/** Several caveats as one; null if there is none. */
+/** Joins several caveats; null if there is none. */
 export function joinedCaveats(...caveats: readonly (string | null)[]): string | null {
   const given = caveats.filter((caveat) => caveat !== null);
   return given.length === 0 ? null : given.join('; ');

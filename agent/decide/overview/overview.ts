@@ -1,4 +1,4 @@
-import type { Withheld } from '#agent/model/eviction.ts';
+import type { WithheldEviction } from '#agent/model/eviction.ts';
 import type { Pressure } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type {
@@ -26,30 +26,30 @@ import { availableForThresholds } from '../signals/own-pages.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
 import { type ContainerValues, overviewContainers } from './containers.ts';
-import { joinedCaveats, kubeletCaveat, lookaheadText, whenText } from './next-eviction.ts';
+import { joinedCaveats, kubeletCaveat, lookaheadText, underWayText, whenText } from './next-eviction.ts';
 import { overStorageLimit } from './over-storage-limit.ts';
 import {
   type DecisionInputs,
   type EvictionQueue,
+  type EvictionSituation,
   evictionQueue,
   queueEntries,
-  type Situation,
   situationOf,
   verdictEntry,
   whyBefore,
 } from './queue.ts';
-import { changePerMinute, MIN_LEAK_SPAN_MS, type Sample, samplesMatchingRate } from './rates.ts';
+import { changePerMinute, MIN_LEAK_SPAN_MS, type OverviewSample, samplesMatchingRate } from './rates.ts';
 import { overviewSignals, type Trends } from './signals.ts';
 
-/** What an overview is made from. One line of a trace is enough; what is left out is shown as unknown. */
+/** The inputs of an overview. One line of a trace is enough, since missing inputs are shown as unknown. */
 export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTrend'> {
   readonly wallMs: number;
   readonly nodeName?: string;
   /** The evictions that the agent's tick withheld. */
-  readonly withheld?: readonly Withheld[];
+  readonly withheld?: readonly WithheldEviction[];
   readonly assumes?: readonly Assumption[];
   readonly agent?: OverviewAgent;
-  /** Whether a kubelet evicts by the thresholds of `policy`. It counts only without an agent. */
+  /** Whether a kubelet evicts by the thresholds of `policy`. Used only if no agent is running. */
   readonly isKubeletsPolicy?: boolean;
   readonly psi?: Pressure | null;
   readonly tree?: MemoryTree;
@@ -60,7 +60,7 @@ export interface OverviewInputs extends DecisionInputs, Omit<Trends, 'memoryTren
   readonly warnings?: readonly string[];
 }
 
-/** A node at a glance. The next victim is chosen by the code that evicts. */
+/** Builds the overview of a node. The next victim is chosen by the same code that evicts. */
 export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const { policy, tree, assumes = [] } = inputs;
   const situation = situationOf(inputs);
@@ -73,7 +73,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const signals = overviewSignals(observation.readings, outlooks, inputs);
   const pods = overviewPods(queue, cgroups, inputs, growthRates(signals, signal, inputs));
   const ofKubelet = kubeletCaveat(outlooks, observation, policy);
-  const blindness = blindnessOf(situation);
+  const blindness = missingInputText(situation);
   const isFarFromAll = outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok');
   return {
     ...givenFields(inputs),
@@ -84,6 +84,7 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
       signal,
       severity: queue.outlook?.severity ?? 'ok',
       pod,
+      underWay: pod === null ? underWayText(queue, situation.state) : undefined,
       why,
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(
@@ -103,13 +104,16 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   };
 }
 
-function blindnessOf({ observation: { readings, podsAgeMs = 0 }, policy }: Situation): string | undefined {
+function missingInputText({
+  observation: { readings, podsAgeMs = 0 },
+  policy,
+}: EvictionSituation): string | undefined {
   if (!readings.has('memory.available')) return 'there is no current reading of memory.available';
   return podsAgeMs > policy.maxPodListAgeMs ? 'there is no current list of pods' : undefined;
 }
 
 /** The conditions that are still set although their thresholds are no longer met. They last for the pressure transition period. */
-function clearingConditions(situation: Situation): Pick<NodeOverview, 'clearing'> {
+function clearingConditions(situation: EvictionSituation): Pick<NodeOverview, 'clearing'> {
   const { conditions, conditionSeenMs, observation, policy } = situation;
   const clearing = conditions.flatMap((condition) => {
     const sinceMs = observation.atMs - (conditionSeenMs.get(condition) ?? observation.atMs);
@@ -118,7 +122,7 @@ function clearingConditions(situation: Situation): Pick<NodeOverview, 'clearing'
   return clearing.length === 0 ? {} : { clearing };
 }
 
-/** A pod's change in a minute, by its cgroup UID. */
+/** Returns the change in a pod's usage per minute, given its cgroup UID. */
 type GrowthRates = (uid: string) => number | null;
 
 /**
@@ -138,7 +142,7 @@ function growthRates(
     values: { get: (name: string) => (name === signal ? leftBytes.get(signal) : heldBytes.get(name)) },
   }));
   const window = samplesMatchingRate(ratePerMinute, signal, [samples, ofAgent]);
-  // The pods have not been read often enough since the fall began.
+  // Show no rates if the pods have not been sampled often enough since the fall began.
   if ((changePerMinute(window, signal, MIN_LEAK_SPAN_MS) ?? ratePerMinute) > ratePerMinute / 2)
     return () => null;
   return (uid) => changePerMinute(window, uid, MIN_LEAK_SPAN_MS) ?? changePerMinute(samples, uid);
@@ -148,7 +152,7 @@ function growthRates(
  * The eviction order to show. A full disk for which no pod can be evicted may last for days, and must not hide which pod is next
  * for memory.
  */
-function shownQueue(served: EvictionQueue, situation: Situation): EvictionQueue {
+function shownQueue(served: EvictionQueue, situation: EvictionSituation): EvictionQueue {
   if (served.skipReason === undefined || starvedResource(served.rules.signal) === 'memory') return served;
   const memory = evictionQueue(situation, 'memory.available');
   return memory.skipReason === undefined && memory.outlook !== undefined ? memory : served;
@@ -250,7 +254,7 @@ function cgroupFields(
   pod: Pod,
   tree: MemoryTree | undefined,
   cgroups: ReadonlyMap<string, OverviewCgroup>,
-  samples: readonly Sample[],
+  samples: readonly OverviewSample[],
 ): Pick<OverviewPod, 'cgroup' | 'highHits' | 'highHitsPerMinute'> {
   const path =
     pod.cgroupUid === undefined ? undefined : tree?.layout.podCgroup(qosClassInForce(pod), pod.cgroupUid);
@@ -259,17 +263,20 @@ function cgroupFields(
   return {
     cgroup: cgroups.get(path) ?? null,
     highHits: numberOrNull(tree?.byCgroup.get(path)?.highHits),
-    // The counter starts again when a cgroup is recreated.
+    // A negative rate means that the cgroup was recreated, which resets the counter.
     highHitsPerMinute: rate !== null && rate < 0 ? null : rate,
   };
 }
 
-/** The values whose change is shown: signals by name, usage as the ranking counts it by UID, and memory.high hits by cgroup. */
+/**
+ * Samples the values whose rates are shown: each signal (keyed by name), each pod's usage as the ranking counts it (by UID), and
+ * memory.high events (by cgroup).
+ */
 export function overviewSample(
   { atMs, readings, usage }: Observation,
   tree: MemoryTree | undefined,
   accounting?: MemoryAccounting,
-): Sample {
+): OverviewSample {
   const values = new Map<string, bigint>();
   for (const [signal, reading] of readings) values.set(signal, availableForThresholds(reading));
   for (const [uid, ofPod] of usage ?? []) {

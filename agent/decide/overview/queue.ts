@@ -4,7 +4,7 @@ import type { Observation } from '#agent/model/observation.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import type { NodeCondition, Signal } from '#config/signal.ts';
 import { withDeletions } from '../eviction/pending/deletions.ts';
-import type { Candidate, RankingRules } from '../eviction/ranking/candidate.ts';
+import type { RankedCandidate, RankingRules } from '../eviction/ranking/candidate.ts';
 import { cacheText, groundsOf, type RankedPod, rankingEntries } from '../eviction/ranking/entries.ts';
 import { evictionOrder } from '../eviction/ranking/rank.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
@@ -12,10 +12,10 @@ import { type EvictionState, INITIAL_EVICTION_STATE } from '../eviction/state/st
 import { evaluateThresholds } from '../eviction/thresholds/evaluate.ts';
 import type { Context } from '../eviction/verdict/context.ts';
 import { withheldFor } from '../eviction/verdict/reasons.ts';
-import { type Verdict, verdict } from '../eviction/verdict/verdict.ts';
+import { type EvictionVerdict, verdict } from '../eviction/verdict/verdict.ts';
 import { podName } from '../pods/pod.ts';
 import { countedReadings } from '../signals/accounting.ts';
-import { amountText, holdsImages, isInBytes, starvedResource } from '../signals/usage.ts';
+import { amountText, isImageFilesystem, isInBytes, starvedResource } from '../signals/usage.ts';
 import { type ThresholdOutlook, type Trends, thresholdOutlooks } from './signals.ts';
 
 const PROMOTIONS = {
@@ -34,8 +34,8 @@ export interface DecisionInputs {
   readonly policy: EvictionPolicy;
 }
 
-/** A node at one moment, and where its thresholds stand. */
-export interface Situation extends Context {
+/** A node at one moment, with the state and outlook of each threshold. */
+export interface EvictionSituation extends Context {
   readonly outlooks: readonly ThresholdOutlook[];
   readonly conditions: readonly NodeCondition[];
   /** When a threshold of each condition was last met. */
@@ -43,7 +43,7 @@ export interface Situation extends Context {
 }
 
 /** Without an agent's state, the observation is treated as an agent's first tick. */
-export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>): Situation {
+export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>): EvictionSituation {
   const { policy, state: before = INITIAL_EVICTION_STATE } = inputs;
   const observation = countedObservation(inputs);
   const { statuses, conditions, conditionSeenMs, firstSeenMs, pastGrace, history } = evaluateThresholds(
@@ -58,13 +58,13 @@ export function situationOf(inputs: DecisionInputs & Omit<Trends, 'memoryTrend'>
   return { state, observation, policy, outlooks, conditions, conditionSeenMs };
 }
 
-/** The observation with its memory counted as the policy says. */
+/** The observation with available memory computed by the policy's accounting. */
 export function countedObservation({ observation, policy }: DecisionInputs): Observation {
   return { ...observation, readings: countedReadings(observation.readings, policy.accounting) };
 }
 
-/** The pods in the order in which the agent would take them at one threshold. */
-export interface EvictionQueue extends Verdict {
+/** The pods in the order in which the agent would evict them for one threshold. */
+export interface EvictionQueue extends EvictionVerdict {
   /** undefined: the signal has no threshold, or no reading. */
   readonly outlook: ThresholdOutlook | undefined;
   readonly noThreshold?: VerdictEntry['noThreshold'];
@@ -74,7 +74,7 @@ export interface EvictionQueue extends Verdict {
  * The eviction order at the most urgent threshold of `signal`, or of any signal. Like the agent, it moves on to the next threshold
  * if that one evicts no pod.
  */
-export function evictionQueue(situation: Situation, signal?: Signal): EvictionQueue {
+export function evictionQueue(situation: EvictionSituation, signal?: Signal): EvictionQueue {
   const [mostUrgent, ...others] = situation.outlooks.filter(
     ({ threshold }) => signal === undefined || threshold.signal === signal,
   );
@@ -100,13 +100,13 @@ function whoLacksThreshold(
   { thresholds, hasOwnThresholds }: EvictionPolicy,
 ): VerdictEntry['noThreshold'] {
   if (thresholds.some((one) => one.signal === signal)) return undefined;
-  // The kubelet derives the thresholds of containerfs from those of the other filesystems.
+  // The kubelet may have a containerfs threshold even if none is configured, since it derives those from the other filesystems.
   return hasOwnThresholds === true || signal.startsWith('containerfs.') ? 'nodeqos' : 'node';
 }
 
 /**
- * Whether another threshold may be shown instead. While one is met, the answer has to be about that shortage and not about a later
- * one.
+ * Whether another threshold may be shown instead of the most urgent one. While a threshold is met, the answer has to be about that
+ * shortage and not about a future one.
  */
 function isAlternative(outlook: ThresholdOutlook, state: VerdictEntry['state']): boolean {
   if (state !== 'ahead') return stateOf(outlook) === state;
@@ -151,17 +151,17 @@ export function verdictEntry({
     next.firstBy !== 'growth' &&
     next.firstBy !== 'stand-in';
   const why = `${whyFirst(next, others, rules)}${isPlainOrder ? '; a pod that grows beyond its request would come first' : ''}`;
-  const imagesFirst = holdsImages(rules.signal, rules.layout) ? true : undefined;
+  const imagesFirst = isImageFilesystem(rules.signal, rules.layout) ? true : undefined;
   return { ...occasion, pod: podName(next.pod), reason: null, why, imagesFirst };
 }
 
 /** The queue as ranking entries. If the verdict evicts no pod, no entry claims that its pod will be evicted. */
-export function queueEntries({ queue, rules, skipReason }: Verdict): readonly RankedPod[] {
+export function queueEntries({ queue, rules, skipReason }: EvictionVerdict): readonly RankedPod[] {
   return rankingEntries(queue, rules, skipReason !== undefined);
 }
 
-/** Names what sets the victim apart from the other evictable pods. Where no single number does, it is the sentence of `rank`. */
-function whyFirst(victim: Candidate, others: readonly Candidate[], rules: RankingRules): string {
+/** Says what sets the victim apart from the other evictable pods. If no single number does, returns the same sentence as `rank`. */
+function whyFirst(victim: RankedCandidate, others: readonly RankedCandidate[], rules: RankingRules): string {
   const { usage, request = 0n } = victim;
   const distinction =
     victim.firstBecause === undefined ? distinctionOf(victim, others) : `; ${victim.firstBecause}`;
@@ -177,8 +177,8 @@ function whyFirst(victim: Candidate, others: readonly Candidate[], rules: Rankin
 
 /** The clause that sets the victim apart from the other pods, including its conjunction. */
 function distinctionOf(
-  { exceeds, priority, over }: Candidate,
-  others: readonly Candidate[],
+  { exceeds, priority, over }: RankedCandidate,
+  others: readonly RankedCandidate[],
 ): string | undefined {
   if (others.length === 0) return '; no other pod can be evicted';
   if (!exceeds && others.some((one) => one.exceeds)) return undefined;
@@ -198,8 +198,8 @@ function distinctionOf(
 
 /** Names the ranking criterion that puts a pod before the next one in the order. */
 export function whyBefore(
-  own: Candidate,
-  after: Candidate | undefined,
+  own: RankedCandidate,
+  after: RankedCandidate | undefined,
   position: number,
   signal: Signal,
 ): string {

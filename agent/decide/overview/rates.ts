@@ -2,7 +2,7 @@ import { MINUTE_MS } from '#config/numbers/duration.ts';
 
 /** The shortest time over which a rate is measured. Over less, noise would be magnified when scaled up to a minute. */
 export const MIN_SPAN_MS = 2000;
-/** A fast leak stands out from noise sooner. */
+/** A shorter span for a fast leak, which stands out from noise sooner. */
 export const MIN_LEAK_SPAN_MS = 250;
 const KEEP_EVERY_MS = 5000;
 /** It takes this many samples to see that a value keeps falling, so the first ones are kept closer together. */
@@ -10,13 +10,16 @@ const FIRST_SAMPLES = 4;
 const KEEP_FIRST_EVERY_MS = 1000;
 
 /** Named values at one moment. */
-export interface Sample {
+export interface OverviewSample {
   readonly atMs: number;
   readonly values: Pick<ReadonlyMap<string, bigint>, 'get'>;
 }
 
 /** Adds a sample to those of about the last minute, oldest first. The previous sample is always kept, however old it is. */
-export function withOverviewSample(samples: readonly Sample[], sample: Sample): readonly Sample[] {
+export function withOverviewSample(
+  samples: readonly OverviewSample[],
+  sample: OverviewSample,
+): readonly OverviewSample[] {
   const [before, last] = [samples.at(-2), samples.at(-1)];
   const everyMs = samples.length <= FIRST_SAMPLES ? KEEP_FIRST_EVERY_MS : KEEP_EVERY_MS;
   const isDense = before !== undefined && last !== undefined && last.atMs - before.atMs < everyMs;
@@ -26,7 +29,7 @@ export function withOverviewSample(samples: readonly Sample[], sample: Sample): 
 
 /** How much a value changes in a minute; null until it has been seen for long enough. */
 export function changePerMinute(
-  samples: readonly Sample[],
+  samples: readonly OverviewSample[],
   name: string,
   minSpanMs = MIN_SPAN_MS,
 ): number | null {
@@ -37,7 +40,7 @@ export function changePerMinute(
   return Math.round((Number(to - from) * MINUTE_MS) / (last.atMs - first.atMs));
 }
 
-/** Rates that differ by less than this share read as the same. */
+/** Rates that differ by less than this share are treated as equal. */
 const TOLERANCE = 0.1;
 
 /**
@@ -47,8 +50,8 @@ const TOLERANCE = 0.1;
 export function samplesMatchingRate(
   ratePerMinute: number,
   name: string,
-  series: readonly (readonly Sample[])[],
-): readonly Sample[] {
+  series: readonly (readonly OverviewSample[])[],
+): readonly OverviewSample[] {
   const windows = series.flatMap((samples) => samples.map((_, from) => samples.slice(from)));
   const errors = windows.map((window) =>
     Math.abs((changePerMinute(window, name, MIN_LEAK_SPAN_MS) ?? Infinity) - ratePerMinute),
@@ -58,12 +61,15 @@ export function samplesMatchingRate(
 }
 
 /** Whether a value keeps falling, however unevenly: no one step makes up most of its fall, no rise undoes much of it, and it has not stopped. */
-export function keepsFalling(samples: readonly Sample[], name: string): boolean {
+export function keepsFalling(samples: readonly OverviewSample[], name: string): boolean {
   const series = samples.flatMap(({ values }) => values.get(name) ?? []);
   return series.length >= FIRST_SAMPLES && isLastingFall(series) && !hasLevelledOff(series);
 }
 
-/** Whether the present pause has outlasted every earlier one. The newest step may be very short, so it gets one step of grace. */
+/**
+ * Whether the current pause in the fall has outlasted every earlier pause. One extra step is allowed, since the newest may be very
+ * short.
+ */
 function hasLevelledOff(series: readonly bigint[]): boolean {
   const drops = dropsOf(series);
   const leastDrop = (0.1 * drops.reduce((sum, drop) => sum + drop, 0)) / drops.length;
@@ -76,8 +82,11 @@ function dropsOf(series: readonly bigint[]): readonly number[] {
   return series.slice(1).map((value, index) => Number((series[index] ?? value) - value));
 }
 
-/** How much one value has risen for each unit that another has fallen, since both were first seen; 0 if that has not fallen. */
-export function shareOfFall(samples: readonly Sample[], rising: string, falling: string): number {
+/**
+ * How much `rising` has risen for each unit that `falling` has fallen, since both were first sampled; 0 if `falling` has not
+ * fallen.
+ */
+export function shareOfFall(samples: readonly OverviewSample[], rising: string, falling: string): number {
   const both = samples.filter(
     ({ values }) => values.get(rising) !== undefined && values.get(falling) !== undefined,
   );

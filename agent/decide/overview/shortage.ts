@@ -16,13 +16,13 @@ import type { DecisionInputs } from './queue.ts';
 type Ending = Omit<ShortageOutcome, 'evictions' | 'notes'>;
 
 const SIGNAL = 'memory.available';
-/** Each one costs a ranking of all pods. */
+/** A cap on simulated evictions, since each one ranks all pods. */
 const MAX_EVICTIONS = 20;
 
 /**
- * Runs the agent's decision on a node whose memory.available has fallen to `availableBytes` while its pods use what they use
- * now. Each eviction succeeds and frees the pod's memory; those under way have ended before. Yields one eviction at a
- * time, so that the caller can pause, and returns why there are no more.
+ * Runs the agent's decision on a node whose memory.available has fallen to `availableBytes` while its pods keep their current
+ * usage. Each eviction succeeds and frees the pod's memory, and evictions already under way count as finished. Yields one eviction
+ * at a time, so that the caller can pause, and returns why there are no more.
  */
 export function* simulateShortage(
   { state: current = INITIAL_EVICTION_STATE, observation, policy }: DecisionInputs,
@@ -71,10 +71,10 @@ export function* simulateShortage(
   }
 }
 
-/** The inputs of a what-if. A trace says nothing of who evicts. */
+/** The inputs of a what-if. A trace does not record whether nodeqos or the kubelet evicts, so those fields are optional. */
 export type ShortageInputs = DecisionInputs & Pick<OverviewInputs, 'agent' | 'isKubeletsPolicy'>;
 
-/** What a reader has to know beside the simulated evictions. */
+/** The notes shown beside the simulated evictions: who would evict, and what the simulation assumes. */
 export function shortageNotes(inputs: ShortageInputs): readonly string[] {
   return [
     ...evictorNote(inputs),
@@ -117,7 +117,10 @@ function cacheOf({ usage }: PressureOrder): bigint {
   return usage?.activeFileBytes ?? 0n;
 }
 
-/** Infinity if no threshold is in its grace period. One millisecond late, so that rounding cannot leave it unexpired. */
+/**
+ * When the next grace period ends; Infinity if none is running. One millisecond is added, so that rounding cannot leave it
+ * unexpired.
+ */
 function nextGraceEndMs({ thresholds }: EvictionDecision): number {
   return Math.min(
     ...thresholds.flatMap(({ inGrace, metSinceMs, threshold }) =>
@@ -129,7 +132,8 @@ function nextGraceEndMs({ thresholds }: EvictionDecision): number {
 function endingOf({ withheld, thresholds }: EvictionDecision, available: bigint, evicted: number): Ending {
   const left = humanBytes(available);
   const blocker = withheld.find(({ signal }) => signal === SIGNAL);
-  // The simulated fall belongs to no pod, which does not mean that a service is growing.
+  // Replace the usual message for `outside-pods`: no pod accounts for the simulated fall, but that does not mean that a service is
+  // growing.
   const why = blocker?.reason === 'outside-pods' ? 'no pod is left that may be evicted' : blocker?.why;
   if (blocker !== undefined)
     return { conclusion: `Memory stays short at ${left}: ${why}.`, reason: blocker.reason };

@@ -1,4 +1,4 @@
-import type { Confirmation, ThresholdStatus } from '#agent/model/eviction.ts';
+import type { ShortageConfirmation, ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Forecast } from '#agent/model/forecast.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
@@ -18,7 +18,7 @@ import { type MemoryAccounting, residentOnly } from '../signals/accounting.ts';
 import { type MemoryTrend, NOISE_BYTES } from '../signals/memory-trend.ts';
 import { availableForThresholds } from '../signals/own-pages.ts';
 import { measuredUsage, starvedResource } from '../signals/usage.ts';
-import { changePerMinute, isLastingFall, keepsFalling, type Sample, shareOfFall } from './rates.ts';
+import { changePerMinute, isLastingFall, keepsFalling, type OverviewSample, shareOfFall } from './rates.ts';
 
 /** A threshold is near within this share of the capacity, or within this time at the present rate. */
 const NEAR_SHARE = 0.05;
@@ -32,29 +32,29 @@ export interface Trends {
   /** Only a steadily falling signal has a forecast. If a threshold has several, the first counts. */
   readonly forecasts?: readonly Forecast[];
   /** Made by `overviewSample`, the last one from the present observation. */
-  readonly samples?: readonly Sample[];
+  readonly samples?: readonly OverviewSample[];
   /**
    * The agent's samples of the last few seconds under `availability: honest`. They show a leak to a viewer who has just connected.
    */
   readonly memoryTrend?: MemoryTrend;
 }
 
-/** Trends, with the pods whose limits may stop them. */
+/** Trends, plus the pods, whose limits may stop their growth. */
 interface PodTrends extends Trends {
   readonly observation: Pick<Observation, 'pods' | 'usage' | 'layout'>;
   readonly accounting?: MemoryAccounting;
 }
 
-/** Where a threshold stands and where it is heading. */
+/** A threshold's current state and forecast. */
 export interface ThresholdOutlook extends OverviewThreshold {
   readonly threshold: Threshold;
   /** How far the signal is above the threshold. */
   readonly distance: number;
   /** Set only for a threshold that `protect` has derived. */
   readonly headroom: Headroom | undefined;
-  /** What the kernel can still swap out or reclaim before an OOM kill, beyond what the signal shows. */
+  /** The memory that the kernel can still swap out or reclaim before an OOM kill, beyond what the signal shows. */
   readonly reserve: number;
-  readonly confirmedBy: Confirmation | undefined;
+  readonly confirmedBy: ShortageConfirmation | undefined;
   /** The signal's rate of change, from which the predicted times are computed. */
   readonly ratePerMinute: number | null;
 }
@@ -150,9 +150,9 @@ function timeAtRateMs(distance: number, ratePerMinute: number): number {
 }
 
 /**
- * The time until a threshold is crossed. It never exceeds what the shown amount and rate imply, since a forecast at first takes a
- * sudden drop for a spike. A fall that is too uneven for a forecast gets a time once the threshold is near.
- * Pods stop growing at their limits, which can put the crossing off, or rule it out.
+ * The time until a threshold is crossed. It never exceeds what the shown amount and rate imply, since a forecast at first mistakes
+ * a sudden drop for a spike. A fall that is too uneven for a forecast gets a time once the threshold is near. Pods stop growing at
+ * their limits, which can delay the crossing or rule it out.
  */
 function timeToCrossMs(
   {
@@ -172,7 +172,7 @@ function timeToCrossMs(
   return delayMs === Infinity ? null : Math.min(forecast?.timeLeftMs ?? Infinity, atRateMs) + delayMs;
 }
 
-/** Each pod is taken to keep the share of the fall that it has had in the samples. */
+/** How much the pods' limits delay the crossing. Each pod is assumed to keep the share of the fall that it had in the samples. */
 function limitDelayMs(signal: Signal, distance: number, fallPerMs: number, trends: PodTrends): number {
   if (starvedResource(signal) !== 'memory' || fallPerMs <= 0) return 0;
   const { samples = [], observation, accounting } = trends;
@@ -190,7 +190,10 @@ export function untilDueAt(headroom: Headroom, ratePerMinute: number | null): Re
   return untilDue(headroom, Math.max(0, -(ratePerMinute ?? 0)) / MINUTE_MS);
 }
 
-/** A forecast ends at the threshold, but growth may continue below a derived one until an eviction is due. */
+/**
+ * The time until an eviction is due. That can be later than the forecast crossing, since growth may continue below a derived
+ * threshold.
+ */
 function timeUntilDueMs(
   outlook: Omit<ThresholdOutlook, 'severity' | 'evictsInMs'>,
   headroom: Headroom,
@@ -207,7 +210,7 @@ function timeUntilDueMs(
 
 const isMemory = ({ threshold }: ThresholdOutlook): boolean => starvedResource(threshold.signal) === 'memory';
 
-/** On a calm node memory comes first, so that a disk that is written to now and then does not reorder the pods. */
+/** Orders thresholds by urgency. While none is near, memory comes first, so that occasional disk writes do not reorder the pods. */
 const byUrgency = orderedBy<ThresholdOutlook>(
   whereFirst(({ severity }) => severity !== 'ok'),
   whereFirst((outlook) => outlook.severity !== 'ok' || isMemory(outlook)),

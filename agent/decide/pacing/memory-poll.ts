@@ -4,7 +4,7 @@
 import type { TickRecord } from '#agent/model/tick.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { type HardMemoryThreshold, hardMemoryThresholds } from '../eviction/thresholds/thresholds.ts';
-import { correctedMemAvailableBytes } from '../signals/honest.ts';
+import { correctedMemAvailableBytes } from '../signals/kernel-availability.ts';
 import { NOISE_BYTES } from '../signals/memory-trend.ts';
 import { bytesLeftBeforeOom } from '../signals/own-pages.ts';
 
@@ -27,7 +27,7 @@ export interface MemoryPoll {
 /** The fastest leak that polling is designed to catch: 6 GB/s, as from several cores that do nothing but fault pages in. */
 const FASTEST_BYTES_PER_MS = 6_000_000;
 const SHORTEST_INTERVAL_MS = 20;
-/** A leak causes a tick each time that it has used an eighth of the memory left above the threshold. */
+/** A leak triggers a tick each time it has used an eighth of the headroom above the threshold. */
 const HEADROOM_PARTS = 8n;
 
 /** Plans polling until the next tick; undefined if MemAvailable is unknown, or no leak could reach a hard threshold by then. */

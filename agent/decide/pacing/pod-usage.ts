@@ -1,18 +1,18 @@
-// When a tick reads the pods' usage. That is expensive, so it happens mainly when available memory changes.
+// Decides when a tick reads the pods' usage. That is expensive, so it happens mainly when available memory changes.
 
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { UsageDetail } from '#agent/model/pod.ts';
-import { atRest } from '#config/eviction/derived.ts';
+import { idleThreshold } from '#config/eviction/derived.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
-import type { GrowthSample, History } from '../eviction/history/history.ts';
+import type { GrowthSample, MemoryHistory } from '../eviction/history/history.ts';
 import { cacheInUseBytes } from '../eviction/history/samples.ts';
 import { aboutToBeCrossed, nextSampleInMs } from '../eviction/lookahead.ts';
 import { headroomOf } from '../eviction/protect/headroom.ts';
-import { withinMargin } from '../eviction/protect/overruns.ts';
+import { crossedProtectThresholds } from '../eviction/protect/overruns.ts';
 import { untilDue } from '../eviction/protect/rule.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
 import { pendingEvictions } from '../eviction/state/record.ts';
@@ -23,8 +23,8 @@ import { NOISE_BYTES, timeToFallMs } from '../signals/memory-trend.ts';
 import { availableForThresholds, bytesLeftBeforeOom } from '../signals/own-pages.ts';
 
 /** Under `profile: protect`, pod usage is read at least this often, even if available memory does not change. */
-const RESTING_INTERVAL_MS = MINUTE_MS;
-const PARTS_OF_THE_WAY = 8n;
+const IDLE_INTERVAL_MS = MINUTE_MS;
+const HEADROOM_DIVISOR = 8n;
 /** Without `profile: protect`, sampling of pod usage starts this long before a threshold is expected to be crossed. */
 const BEFORE_CROSSING_MS = 2000;
 const CROSSING_INTERVAL_MS = 1000;
@@ -48,14 +48,14 @@ export function neededUsage(
     nextSampleInMs(history, { readings, atMs }, policy) === 0;
   if (!isDue && !isAnyTerminating) return undefined;
   const mayEvict =
-    (isDue && withinMargin(history.samples, readings, policy).length > 0) ||
+    (isDue && crossedProtectThresholds(history.samples, readings, policy).length > 0) ||
     aboutToBeCrossed(history.trend, readings, policy).length > 0;
   return mayEvict ? 'totals' : 'memory';
 }
 
 /** Whether this tick has to read the pods' usage in order to measure growth. */
 function needsGrowthSample(
-  { samples, trend }: History,
+  { samples, trend }: MemoryHistory,
   { atMs, readings }: Pick<Observation, 'atMs' | 'readings'>,
   policy: EvictionPolicy,
 ): boolean {
@@ -70,7 +70,7 @@ function needsGrowthSample(
       )
     );
   return (
-    ageMs >= RESTING_INTERVAL_MS ||
+    ageMs >= IDLE_INTERVAL_MS ||
     hasEvictionBecomeDue(samples, readings, policy) ||
     thresholds.some((threshold) => {
       const reading = readings.get(threshold.signal);
@@ -84,8 +84,8 @@ function needsGrowthSample(
 }
 
 /**
- * Whether an eviction is due that was not at the last sample. That can happen while available memory stands still, as when page
- * cache turns active and the kubelet counts it as used.
+ * Whether an eviction has become due since the last sample. That can happen while available memory is unchanged, as when page cache
+ * turns active and the kubelet counts it as used.
  */
 function hasEvictionBecomeDue(
   samples: readonly GrowthSample[],
@@ -93,7 +93,7 @@ function hasEvictionBecomeDue(
   policy: EvictionPolicy,
 ): boolean {
   const isDueAt = (readings: Readings): boolean =>
-    withinMargin(samples, readings, policy).some(
+    crossedProtectThresholds(samples, readings, policy).some(
       ({ threshold, reading }) => untilDue(headroomOf(threshold, reading, samples), 0).bytes < 0n,
     );
   const last = samples.at(-1);
@@ -101,12 +101,13 @@ function hasEvictionBecomeDue(
 }
 
 /**
- * How far available memory may drop before pods are sampled again. The step shrinks as memory runs low, so that a slow leak
- * shows.
+ * How far available memory may drop before pods are sampled again. The step shrinks as memory runs low, so that a slow leak is
+ * detected.
  */
 function samplingStepBytes(threshold: Threshold, reading: SignalReading, cacheBytes: bigint): bigint {
-  const partOfWayTo = ({ value }: Threshold): bigint =>
-    (availableForThresholds(reading) - cacheBytes - amountIn(value, reading.capacity)) / PARTS_OF_THE_WAY;
-  const aboveFloorBytes = bytesLeftBeforeOom(reading) - amountIn(atRest(threshold).value, reading.capacity);
-  return greatest(MIB, partOfWayTo(threshold), least(NOISE_BYTES, aboveFloorBytes / PARTS_OF_THE_WAY));
+  const headroomShareTo = ({ value }: Threshold): bigint =>
+    (availableForThresholds(reading) - cacheBytes - amountIn(value, reading.capacity)) / HEADROOM_DIVISOR;
+  const aboveFloorBytes =
+    bytesLeftBeforeOom(reading) - amountIn(idleThreshold(threshold).value, reading.capacity);
+  return greatest(MIB, headroomShareTo(threshold), least(NOISE_BYTES, aboveFloorBytes / HEADROOM_DIVISOR));
 }

@@ -1,16 +1,16 @@
 import type { ThresholdStatus } from '#agent/model/eviction.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
-import { atRest } from '#config/eviction/derived.ts';
+import { idleThreshold } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Threshold } from '#config/signal.ts';
-import { correctedMemAvailableBytes } from '../signals/honest.ts';
+import { correctedMemAvailableBytes } from '../signals/kernel-availability.ts';
 import { availableForThresholds, bytesLeftBeforeOom } from '../signals/own-pages.ts';
 
 /** The bounds of the time between ticks. */
 export interface TickIntervals {
   readonly intervalMs: number;
   readonly minIntervalMs: number;
-  /** Whether memory is polled between ticks, so that a fall starts the next tick early. */
+  /** Whether memory is polled between ticks, so that a drop in available memory starts the next tick early. */
   readonly pollMemory?: boolean;
 }
 
@@ -60,7 +60,8 @@ function waitFor(status: ThresholdStatus, samples: LastTwoSamples, rules: TickIn
   // the distance to the lower level at which an eviction becomes likely.
   const reserveBytes = status.isDeferred === true ? (reading.reserveBytes ?? 0n) : 0n;
   const headroom =
-    headroomOf(status.isDeferred === true ? atRest(threshold) : threshold, reading) + Number(reserveBytes);
+    headroomOf(status.isDeferred === true ? idleThreshold(threshold) : threshold, reading) +
+    Number(reserveBytes);
   // A signal near its threshold needs no faster ticks if the cheaper memory poll is watching it.
   const isPolled = rules.pollMemory === true && threshold.type === 'hard' && reading.isHonest === true;
   const narrow =

@@ -1,4 +1,10 @@
-import type { Claiming, Pod, ResourceRequirements, Resources, StatusRequests } from '#agent/model/pod.ts';
+import type {
+  ClaimedResources,
+  Pod,
+  ResourceRequirements,
+  Resources,
+  StatusRequests,
+} from '#agent/model/pod.ts';
 import {
   compareQuantities,
   isPositive,
@@ -12,18 +18,18 @@ import { defined } from '#config/text/defined.ts';
 /** The resources that can be resized in place (KEP-1287). */
 const RESIZABLE = ['cpu', 'memory'] as const;
 
-/** The resources of a container, or of a pod as a whole, with what the status reports of them. */
-type Resizable = ResourceRequirements & StatusRequests & Claiming;
+/** The resources of a container or of a whole pod, from both its spec and its status. */
+type Resizable = ResourceRequirements & StatusRequests & ClaimedResources;
 
 /**
- * The pod with the resources that the kubelet has allocated in place of those that its spec asks for: a resize that is
- * proposed, deferred or infeasible has not happened (kubelet: getAllocatedPods). A container whose status reports no
- * allocation keeps its spec. Where nothing changes the result is the same object, so that caches keyed by it stay valid.
+ * Returns the pod with the resources that the kubelet has allocated, rather than those in its spec: a resize that is proposed,
+ * deferred or infeasible has not happened (kubelet: getAllocatedPods). A container whose status reports no allocation keeps its
+ * spec. If nothing changes, the same object is returned, so that caches keyed by it stay valid.
  */
 export function asAllocated(pod: Pod): Pod {
   const podLevel = podLevelWithStatus(pod);
   const parts = podLevel === undefined ? pod.containers : [...pod.containers, podLevel];
-  // The kubelet grants the resize of a pod as a whole: one request that waits holds back every new limit too.
+  // The kubelet grants a pod's resize as a whole, so while one new request is pending, no new limit applies either.
   const isPending =
     pod.isResizeInfeasible === true ||
     pod.isResizeDeferred === true ||
@@ -61,15 +67,18 @@ function allocation(part: Resizable): ResourceRequirements {
  */
 function allocatedLimit(part: Resizable, name: string): Quantity | undefined {
   const request = part.allocatedRequests?.get(name);
-  const limit = (unclaimedLimits(part) ?? part.limits).get(name);
+  const limit = (limitsWithoutDraClaims(part) ?? part.limits).get(name);
   if (request === undefined || limit === undefined || !isPositive(limit)) return undefined;
   const followsRequest =
     part.actualLimits === undefined && compareQuantities(limit, part.requests.get(name) ?? ZERO) === 0;
   return followsRequest ? request : maxQuantity(limit, request);
 }
 
-/** The limits in force as a spec would state them: a container's status includes what its DRA claims add. */
-export function unclaimedLimits({ actualLimits, claimed }: StatusRequests & Claiming): Resources | undefined {
+/** The limits in force as a spec would declare them, without the amounts that DRA claims add to a container's status. */
+export function limitsWithoutDraClaims({
+  actualLimits,
+  claimed,
+}: StatusRequests & ClaimedResources): Resources | undefined {
   if (actualLimits === undefined || claimed === undefined) return actualLimits;
   return resized(actualLimits, (name) => {
     const limit = actualLimits.get(name);
@@ -78,7 +87,10 @@ export function unclaimedLimits({ actualLimits, claimed }: StatusRequests & Clai
   });
 }
 
-/** A pod's own status includes its overhead and what only its containers state; `spec.resources` includes neither. */
+/**
+ * The pod-level resources, with the amounts from the pod's status made comparable to `spec.resources`. The status includes the
+ * overhead, and resources that only containers declare, so both are removed.
+ */
 export function podLevelWithStatus({
   podLevel,
   overhead,
@@ -86,17 +98,17 @@ export function podLevelWithStatus({
   actualLimits,
 }: Pod): Resizable | undefined {
   if (podLevel === undefined || allocatedRequests === undefined) return podLevel;
-  const asStated = (stated: Resources, reported: Resources): Resources =>
-    resized(stated, (name) => {
+  const asDeclared = (declared: Resources, reported: Resources): Resources =>
+    resized(declared, (name) => {
       const amount = reported.get(name);
-      return amount === undefined || !stated.has(name)
-        ? stated.get(name)
+      return amount === undefined || !declared.has(name)
+        ? declared.get(name)
         : maxQuantity(subtractQuantities(amount, overhead.get(name) ?? ZERO), ZERO);
     });
   return {
     ...podLevel,
-    allocatedRequests: asStated(podLevel.requests, allocatedRequests),
-    ...defined({ actualLimits: actualLimits && asStated(podLevel.limits, actualLimits) }),
+    allocatedRequests: asDeclared(podLevel.requests, allocatedRequests),
+    ...defined({ actualLimits: actualLimits && asDeclared(podLevel.limits, actualLimits) }),
   };
 }
 

@@ -1,4 +1,5 @@
-// Pods that end without nodeqos. The agent's pod sources leave out finished pods, so it seldom learns why one has ended.
+// Reports pods that end without an eviction by nodeqos. The agent's pod sources leave out finished pods, so it seldom learns why
+// one has ended.
 
 import type { PageDecision } from '#agent/model/page.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -15,7 +16,7 @@ export function endedPods(before: readonly Pod[], now: readonly Pod[]): readonly
   });
 }
 
-/** The page's entry for a pod whose status says that the kubelet has evicted it; undefined for any other pod. */
+/** The web page's entry for a pod whose status says that the kubelet has evicted it; undefined for any other pod. */
 export function kubeletEvictionEntry(pod: Pod, atMs: number | undefined): PageDecision | undefined {
   const eviction = kubeletEviction(pod);
   if (eviction === undefined || eviction.kind === 'rejected') return undefined;
@@ -23,7 +24,7 @@ export function kubeletEvictionEntry(pod: Pod, atMs: number | undefined): PageDe
   return { atMs, text: `${podName(pod)} was evicted by the kubelet${why}` };
 }
 
-/** The entry for a pod that has ended in a shortage for a reason that is not known. */
+/** The web page's entry for a pod that has ended during a shortage for an unknown reason. */
 export function endedInShortageEntry(pod: Pod, atMs: number, hasKubelet: boolean): PageDecision {
   const name = podName(pod);
   const next = hasKubelet ? `; nodeqos explain ${name} says whether the kubelet evicted it` : '';

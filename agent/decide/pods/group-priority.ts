@@ -32,11 +32,11 @@ export function resolvedGroup<T extends AnyGroup>(group: T, classes: readonly Pr
 }
 
 function byDefault(
-  stated: AnyGroup,
+  declared: AnyGroup,
   { priority, priorityClassName }: AnyGroup,
   called: string,
 ): readonly Warning[] {
-  if (stated.priority !== undefined || stated.priorityClassName !== undefined) return [];
+  if (declared.priority !== undefined || declared.priorityClassName !== undefined) return [];
   if (priority === undefined || priorityClassName === undefined) return [];
   const message = `${called}: it states no priority, so that of the global default counts (${priority}, PriorityClass ${priorityClassName}), as admission gives it`;
   return [warning('priority-by-default', message)];
@@ -49,10 +49,10 @@ function tooHigh({ priority }: AnyGroup, called: string): readonly Warning[] {
   return [warning('group-priority-too-high', message)];
 }
 
-/** Whether a pod in a group counts with the priority of its group. */
+/** The settings that decide whether a pod in a group is ranked by its group's priority. */
 export interface GroupRules {
   readonly groups: 'ignore' | 'count';
-  /** The kubelet knows no groups. */
+  /** Groups are ignored under `--compat kubelet`, since the kubelet does not know about them. */
   readonly compat: Compatibility;
 }
 
@@ -91,7 +91,7 @@ export function podGroupWarnings(pods: readonly Pod[], rules: GroupRules): reado
   return [...missingGroups(pods), ...brokenGroups(pods)];
 }
 
-/** One warning for the pods in groups that the input does not hold: each counts with its own priority. */
+/** One warning for all pods whose groups are missing from the input. Such pods are ranked by their own priority. */
 function missingGroups(pods: readonly Pod[]): readonly Warning[] {
   const missing = pods.filter(({ podGroupName, group }) => podGroupName !== undefined && group === undefined);
   if (missing.length === 0) return [];

@@ -1,4 +1,4 @@
-// Why the kubelet evicted a pod. Only the message of the pod's status tells.
+// Parses why the kubelet evicted a pod. Only the message in the pod's status gives that reason.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
@@ -7,13 +7,13 @@ import type { StarvedResource } from '../signals/usage.ts';
 export type KubeletEviction =
   /** The kubelet did not admit the pod, so it never ran. */
   | { readonly kind: 'rejected'; readonly conditions: readonly string[] }
-  /** `usedBytes` has the containers that were over their requests. */
+  /** The node was short of a resource. `usedBytes` has the usage of the containers that were over their requests. */
   | {
       readonly kind: 'shortage';
       readonly resource: StarvedResource;
       readonly usedBytes: ReadonlyMap<string, bigint>;
     }
-  /** `volume-limit` is the sizeLimit of an emptyDir, which may be in memory. */
+  /** The pod exceeded a storage limit. `volume-limit` is the sizeLimit of an emptyDir, which may be memory-backed. */
   | { readonly kind: 'storage-limit' | 'volume-limit' }
   | { readonly kind: 'unknown' };
 
@@ -24,7 +24,7 @@ const RESOURCES: ReadonlyMap<string, StarvedResource> = new Map([
   ['pids', 'pids'],
 ]);
 
-/** Undefined if the kubelet has not evicted the pod. */
+/** The reason for the kubelet's eviction of the pod; undefined if the kubelet has not evicted it. */
 export function kubeletEviction({ disruption }: Pick<Pod, 'disruption'>): KubeletEviction | undefined {
   if (disruption?.reason !== 'Evicted') return undefined;
   const { message = '' } = disruption;

@@ -4,11 +4,11 @@ import { counted } from '#agent/text/human.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { areSamePods, isFinished } from './pod.ts';
 
-/** The pods that a node shows, by cgroup UID. */
+/** The pods that are observed on a node, by cgroup UID. */
 export interface ObservedPods {
-  /** All that have a cgroup or statistics. */
+  /** All pods that have a cgroup or statistics. */
   readonly here: ReadonlySet<string>;
-  /** Those of them that have processes. */
+  /** The pods that also have processes. */
   readonly running: ReadonlySet<string>;
 }
 
@@ -20,7 +20,10 @@ export interface ListCoverage {
   readonly unlisted: readonly string[];
 }
 
-/** Compares the pods that count on a node with those observed on it. `finished` pods are listed, though they do not count. */
+/**
+ * Compares a node's active pods with those observed on it. A `finished` pod is not active, but does not count as missing from the
+ * list.
+ */
 export function listCoverage(
   pods: readonly Pod[],
   observed: ObservedPods,
@@ -34,7 +37,7 @@ export function listCoverage(
   return { foreign: pods.length === 0 ? empty : whyPodListIsForeign(pods, observed), unlisted };
 }
 
-/** The warning for a list that is not this node's; none for any other. */
+/** Warns if the pod list is not this node's. */
 export function foreignListWarnings({ foreign }: ListCoverage): readonly Warning[] {
   return foreign === undefined ? [] : [warning('pods-of-another-node', foreign)];
 }

@@ -7,7 +7,7 @@ export function podName(pod: Pick<Pod, 'namespace' | 'name'>): string {
   return `${pod.namespace}/${pod.name}`;
 }
 
-/** The same for the pod that a cgroup belongs to. */
+/** `namespace/name` of the pod that a cgroup belongs to. */
 export function ownerName(owner: { readonly namespace: string | null; readonly pod: string | null }): string {
   return podName({ namespace: owner.namespace ?? '', name: owner.pod ?? '' });
 }
@@ -21,8 +21,8 @@ export function isStaticOrMirror(pod: Pod): boolean {
 }
 
 /**
- * Whether the kubelet counts the pod as critical: static, mirror, or of a priority of at least 2000000000 (kubelet:
- * IsCriticalPod). Defaulting has given that to a pod that names a system class.
+ * Whether the kubelet counts the pod as critical: it is a static or mirror pod, or its priority is at least 2000000000 (kubelet:
+ * IsCriticalPod). A pod that names a system class has already got that priority from `withDefaults`.
  */
 export function isCritical(pod: Pod): boolean {
   return isStaticOrMirror(pod) || (pod.priority !== undefined && isCriticalPriority(pod.priority));
@@ -38,7 +38,7 @@ export function isFinished(pod: Pod): boolean {
   return pod.phase === 'Succeeded' || pod.phase === 'Failed';
 }
 
-/** By namespace, name and UID. */
+/** Orders pods by namespace, name and UID. */
 export function comparePods(a: Pod, b: Pod): number {
   return (
     compareBytewise(a.namespace, b.namespace) ||
@@ -47,7 +47,7 @@ export function comparePods(a: Pod, b: Pod): number {
   );
 }
 
-/** Whether two lists hold the very same objects. */
+/** Whether two lists contain the same objects, in the same order. */
 export function areSamePods(a: readonly Pod[], b: readonly Pod[]): boolean {
   return a.length === b.length && a.every((pod, index) => pod === b[index]);
 }
@@ -63,7 +63,10 @@ export function wasOomKilled(container: Container): boolean {
   return oomExit(container) !== undefined;
 }
 
-/** A memory-backed volume keeps its memory after the containers have exited, until the kubelet unmounts it. */
+/**
+ * Whether the pod has a memory-backed volume. Its memory stays in use after the containers have exited, until the kubelet unmounts
+ * it.
+ */
 export function hasMemoryVolume({ volumes }: Pod): boolean {
   return volumes.some(({ memoryBacked }) => memoryBacked);
 }

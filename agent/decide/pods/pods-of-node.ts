@@ -43,7 +43,7 @@ export function podsOfNode(pods: readonly Pod[], nodeName: string | undefined): 
   });
 }
 
-/** The pods that are on a node of this name, and those that name none. */
+/** The pods whose spec.nodeName is this node or is not set. */
 export function podsNamingNode(pods: readonly Pod[], nodeName: string): readonly Pod[] {
   return pods.filter((pod) => pod.nodeName === undefined || pod.nodeName === nodeName);
 }
@@ -116,7 +116,7 @@ export function distinctPods(pods: readonly Pod[]): Parsed<readonly Pod[]> {
   return parsed(distinct);
 }
 
-/** Captures by earlier versions hold a static pod once for each copy of its manifest; the first one counts. */
+/** Keeps only the first copy of each static pod. Captures by earlier versions list such a pod once for each copy of its manifest. */
 export function withoutManifestCopies({ pods, warnings }: PodSnapshot): PodSnapshot {
   const manifests = pods.filter(({ isStatic, isMirror }) => isStatic && !isMirror);
   const copies = sharing(manifests, podName).flatMap(([, group]) =>
@@ -134,7 +134,7 @@ function mirrorOfPair(group: readonly Pod[]): Pod | undefined {
   return isPair ? group.find((pod) => pod.isMirror) : undefined;
 }
 
-/** The groups of two and more pods that share a UID on one node, in the order of the input. */
+/** The groups of two or more pods that share a UID on one node, in input order. */
 function sharing(
   pods: readonly Pod[],
   uidOf: (pod: Pod) => string | undefined,
@@ -168,7 +168,8 @@ export function podWarnings(pod: Pod): readonly Warning[] {
   const name = podName(pod);
   const warnings: Warning[] = [];
   const computed = computeQosClass(pod);
-  // A container runtime reports possibly critical and static pods without their requests.
+  // Do not compare the QoS class of static and possibly critical pods, since a container runtime reports them without their
+  // requests.
   const isWhole = pod.mayBeCritical !== true && !pod.isStatic;
   if (isWhole && pod.reportedQosClass !== undefined && pod.reportedQosClass !== computed) {
     const message = `pod ${name}: its status says ${pod.reportedQosClass}, its resources make it ${computed}; plan and rank use the status`;

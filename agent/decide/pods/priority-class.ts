@@ -2,7 +2,7 @@ import type { PreemptionPolicy, PriorityClass } from '#agent/model/cluster.ts';
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 
 /** The highest value that is not reserved for the two system classes. */
-const HIGHEST_USER_PRIORITY = 1_000_000_000;
+export const HIGHEST_USER_PRIORITY = 1_000_000_000;
 export const HIGHEST_PRIORITY = 2_000_001_000;
 
 const SYSTEM_PREFIX = 'system-';
@@ -13,7 +13,7 @@ export const SYSTEM_CLASSES: readonly PriorityClass[] = [
   { name: 'system-node-critical', value: HIGHEST_PRIORITY, globalDefault: false },
 ];
 
-/** The built-in class of a name; it exists whether or not an input holds it. */
+/** The built-in class with this name. It exists whether or not the input contains it. */
 export function systemClass(name: string | undefined): PriorityClass | undefined {
   return SYSTEM_CLASSES.find((one) => one.name === name);
 }

@@ -8,7 +8,7 @@ import { podName } from './pod.ts';
 import { policyOf, SYSTEM_CLASSES, systemClass } from './priority-class.ts';
 
 /** The priority fields of a pod or group spec. */
-export interface StatedPriority {
+export interface DeclaredPriority {
   readonly priorityClassName?: string;
   readonly priority?: number;
   readonly preemptionPolicy?: PreemptionPolicy;
@@ -16,7 +16,7 @@ export interface StatedPriority {
 
 /** The priority fields after admission. */
 export interface AdmittedPriority {
-  /** Absent if nothing is named and there is no global default. */
+  /** Absent if the spec names no class and there is no global default. */
   readonly priorityClassName?: string;
   readonly priority: number;
   readonly preemptionPolicy: PreemptionPolicy;
@@ -27,10 +27,10 @@ export interface AdmittedPriority {
  * Rejects an unknown class, and a conflicting priority or policy. `classes` must be complete.
  */
 export function admitPriority(
-  stated: StatedPriority,
+  declared: DeclaredPriority,
   classes: readonly PriorityClass[],
 ): Parsed<AdmittedPriority> {
-  const { priorityClassName: wanted } = stated;
+  const { priorityClassName: wanted } = declared;
   const found = wanted === undefined ? globalDefault(classes) : classes.find(({ name }) => name === wanted);
   if (wanted !== undefined && found === undefined) {
     return refused(`there is no PriorityClass ${wanted}`);
@@ -39,21 +39,21 @@ export function admitPriority(
     found === undefined
       ? { priority: 0, preemptionPolicy: 'PreemptLowerPriority' }
       : { priorityClassName: found.name, priority: found.value, preemptionPolicy: policyOf(found) };
-  const conflict = conflictOf(stated, admitted);
+  const conflict = conflictOf(declared, admitted);
   return conflict === undefined ? parsed(admitted) : refused(conflict);
 }
 
-function conflictOf(stated: StatedPriority, admitted: AdmittedPriority): string | undefined {
+function conflictOf(declared: DeclaredPriority, admitted: AdmittedPriority): string | undefined {
   const by =
     admitted.priorityClassName === undefined
       ? 'without a PriorityClass'
       : `by the PriorityClass ${admitted.priorityClassName}`;
-  if (stated.priority !== undefined && stated.priority !== admitted.priority) {
-    return `it states the priority ${stated.priority}, and ${by} it is ${admitted.priority}`;
+  if (declared.priority !== undefined && declared.priority !== admitted.priority) {
+    return `it states the priority ${declared.priority}, and ${by} it is ${admitted.priority}`;
   }
-  return stated.preemptionPolicy === undefined || stated.preemptionPolicy === admitted.preemptionPolicy
+  return declared.preemptionPolicy === undefined || declared.preemptionPolicy === admitted.preemptionPolicy
     ? undefined
-    : `it states the preemption policy ${stated.preemptionPolicy}, and ${by} it is ${admitted.preemptionPolicy}`;
+    : `it states the preemption policy ${declared.preemptionPolicy}, and ${by} it is ${admitted.preemptionPolicy}`;
 }
 
 /** The global default class. If a race created several, the lowest value wins. */
@@ -68,7 +68,10 @@ function globalDefault(classes: readonly PriorityClass[]): PriorityClass | undef
     )[0];
 }
 
-/** Admission allows one global default, but concurrent creation can leave several, so this is no error. */
+/**
+ * Warns if several classes are the global default. It is not an error: admission allows only one, but concurrent creation can leave
+ * several.
+ */
 export function defaultClassWarnings(classes: readonly PriorityClass[]): readonly Warning[] {
   const names = classes.filter((one) => one.globalDefault).map(({ name }) => name);
   const used = globalDefault(classes);
@@ -88,12 +91,12 @@ export function priorityOf({ priority }: Pick<Pod, 'priority'>): number {
   return priority ?? 0;
 }
 
-/** Whether a pod names a class that no input resolves, so that its priority could be any. */
-export function hasUnresolvedClass({ priority, priorityClassName }: StatedPriority): boolean {
+/** Whether a pod names a class that is missing from the input, so that its priority is unknown. */
+export function hasUnresolvedClass({ priority, priorityClassName }: DeclaredPriority): boolean {
   return priority === undefined && priorityClassName !== undefined;
 }
 
-/** Why the API would not create a pod: its manifest is invalid, or its class does not exist, which a static pod does not need. */
+/** Why the API would not create a pod: its manifest is invalid, or its PriorityClass does not exist. A static pod needs no class. */
 export function whyCreationIsRefused(pod: SchedulingPod): string | undefined {
   if (pod.refusal !== undefined) return pod.refusal;
   return hasUnresolvedClass(pod) && !pod.isStatic
@@ -107,9 +110,9 @@ export interface Resolved<T> {
   readonly warnings: readonly Warning[];
 }
 
-/** What resolving needs to know of a pod or group besides its priority. */
+/** The facts about a pod or group that `resolvePriority` needs besides its priority fields. */
 export interface PriorityHolder {
-  /** For messages: `pod team/web`. */
+  /** The object's name for messages, such as `pod team/web`. */
   readonly called: () => string;
   /** Whether the API has not seen it yet, so that admission is still to come. */
   readonly isNew: boolean;
@@ -120,7 +123,7 @@ export interface PriorityHolder {
  * or has its class looked up without the global default. If that fails it is returned unchanged, with a warning.
  * `classes` come from `knownClasses`; an empty list means they are unknown.
  */
-export function resolvePriority<T extends StatedPriority>(
+export function resolvePriority<T extends DeclaredPriority>(
   holder: T,
   { called, isNew }: PriorityHolder,
   classes: readonly PriorityClass[],
@@ -142,8 +145,8 @@ export function resolvePriority<T extends StatedPriority>(
 }
 
 /**
- * Resolves a pod's priority. An unbound pod counts as new if it has no UID, or neither class nor priority, which admission
- * never leaves. The global default then applies, with a warning if the pod seems to be admitted. A bound pod keeps its
+ * Resolves a pod's priority. An unbound pod counts as new if it has no UID, or has neither a class nor a priority, since admission
+ * always sets a priority. The global default then applies, with a warning if the pod seems to be admitted. A bound pod keeps its
  * priority: classes created later do not change it. A static pod never passes through admission.
  */
 export function resolvedPod<P extends Pod>(pod: P, classes: readonly PriorityClass[]): Resolved<P> {
@@ -174,7 +177,10 @@ function notResolved(called: string, className: string): Warning {
  * A pod's grace period in a graceful node shutdown (KEP-2712): the entry with the highest priority not above its own,
  * else the lowest entry. Undefined if there are no entries.
  */
-export function shutdownGraceSeconds(priority: number, stated: readonly ShutdownGrace[]): number | undefined {
-  const ascending = stated.toSorted(byNumber((one) => one.priority));
+export function shutdownGraceSeconds(
+  priority: number,
+  declared: readonly ShutdownGrace[],
+): number | undefined {
+  const ascending = declared.toSorted(byNumber((one) => one.priority));
   return (ascending.findLast((one) => one.priority <= priority) ?? ascending[0])?.seconds;
 }

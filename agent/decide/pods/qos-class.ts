@@ -16,17 +16,17 @@ const CLASSIFYING = ['cpu', 'memory'] as const;
  */
 export function computeQosClass(pod: Pod): QosClass {
   if (pod.isBestEffortByPodLevel === true) return 'BestEffort';
-  const stated =
+  const declared =
     pod.podLevel === undefined
       ? pod.containers.filter((container) => container.type !== 'ephemeral')
       : [pod.podLevel];
-  const requests = positiveSums(stated.map((one) => one.requests));
-  const limits = positiveSums(stated.map((one) => one.limits));
+  const requests = positiveSums(declared.map((one) => one.requests));
+  const limits = positiveSums(declared.map((one) => one.limits));
   if (requests.size === 0 && limits.size === 0) {
     return 'BestEffort';
   }
   const guaranteed =
-    stated.every(hasBothLimits) && CLASSIFYING.every((resource) => isEqual(requests, limits, resource));
+    declared.every(hasBothLimits) && CLASSIFYING.every((resource) => isEqual(requests, limits, resource));
   return guaranteed ? 'Guaranteed' : 'Burstable';
 }
 

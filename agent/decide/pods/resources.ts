@@ -1,4 +1,4 @@
-import type { Claiming, Container, Pod } from '#agent/model/pod.ts';
+import type { ClaimedResources, Container, Pod } from '#agent/model/pod.ts';
 import {
   addQuantities,
   isPositive,
@@ -11,10 +11,9 @@ import {
 /** Selects nodeqos' own behaviour, or the kubelet's with its known bugs. */
 export type Compatibility = 'nodeqos' | 'kubelet';
 
-/** Which half of a container's or pod's resources. */
 export type ResourceKind = 'requests' | 'limits';
 
-/** Whether a resource may be stated for a whole pod: cpu, memory and huge pages (KEP-2837). */
+/** Whether a resource may be declared for a whole pod: cpu, memory and huge pages (KEP-2837). */
 export function isPodLevelResource(resource: string): boolean {
   return resource === 'cpu' || resource === 'memory' || isHugePages(resource);
 }
@@ -55,10 +54,13 @@ export function aggregateResource(
   return maxQuantity(addQuantities(regular, sidecars), startPeak);
 }
 
-/** An amount of a container, or the containers' aggregate, with what DRA claims add. They raise a limit, but create none. */
+/**
+ * Adds the resources of DRA claims to a container's amount, or to the containers' aggregate. Claims raise a limit, but never create
+ * one.
+ */
 export function withClaimed(
   amount: Quantity,
-  { claimed }: Claiming,
+  { claimed }: ClaimedResources,
   kind: ResourceKind,
   resource: string,
 ): Quantity {
@@ -69,12 +71,12 @@ export function withClaimed(
 }
 
 /**
- * The pod's exact request: the pod-level one if set, else the containers' aggregate and its claims, always plus RuntimeClass overhead
- * (kubelet: PodRequests). The pod must be defaulted.
+ * The pod's exact request: the pod-level one if set, else the containers' aggregate plus its DRA claims. RuntimeClass overhead is
+ * always added (kubelet: PodRequests). The pod must be defaulted.
  */
 export function podRequest(pod: Pod, resource: string): Quantity {
   const overhead = pod.overhead.get(resource) ?? ZERO;
-  return addQuantities(statedRequest(pod, resource), overhead);
+  return addQuantities(declaredRequest(pod, resource), overhead);
 }
 
 /** The pod's memory request, rounded up to whole bytes. */
@@ -88,9 +90,9 @@ export function podMemoryRequestBytes(pod: Pod): bigint {
  * declared).
  */
 export function podMemoryLimitBytes(pod: Pod): bigint | null {
-  const stated = pod.podLevel?.limits.get('memory') ?? ZERO;
-  const limit = isPositive(stated)
-    ? stated
+  const declared = pod.podLevel?.limits.get('memory') ?? ZERO;
+  const limit = isPositive(declared)
+    ? declared
     : withClaimed(aggregateLimit(pod.containers, 'memory') ?? ZERO, pod, 'limits', 'memory');
   return isPositive(limit)
     ? quantityToInteger(addQuantities(limit, pod.overhead.get('memory') ?? ZERO))
@@ -103,7 +105,10 @@ export function memoryOverheadBytes({ overhead }: Pod): bigint | undefined {
   return amount && quantityToInteger(amount);
 }
 
-/** The sum of the containers' limits of a resource, or undefined unless every one but ephemeral ones has a positive one. */
+/**
+ * The containers' aggregate limit for a resource; undefined unless every container, apart from ephemeral ones, has a positive
+ * limit.
+ */
 export function aggregateLimit(containers: readonly Container[], resource: string): Quantity | undefined {
   const counted = containers.filter((container) => container.type !== 'ephemeral');
   const allLimited = counted.every((container) => isPositive(container.limits.get(resource) ?? ZERO));
@@ -115,7 +120,8 @@ export function aggregateLimit(containers: readonly Container[], resource: strin
  * resources the kubelet ignores the containers, and so misses their ephemeral-storage requests; nodeqos counts them.
  */
 export function rankingRequest(pod: Pod, resource: string, compatibility: Compatibility): Quantity {
-  const request = compatibility === 'kubelet' ? rankedByKubelet(pod, resource) : statedRequest(pod, resource);
+  const request =
+    compatibility === 'kubelet' ? rankedByKubelet(pod, resource) : declaredRequest(pod, resource);
   return isPositive(request) ? addQuantities(request, pod.overhead.get(resource) ?? ZERO) : request;
 }
 
@@ -123,17 +129,17 @@ function rankedByKubelet(pod: Pod, resource: string): Quantity {
   if (pod.podLevel !== undefined) return pod.podLevel.requests.get(resource) ?? ZERO;
   return pod.hasUnrankedClaims === true
     ? aggregateResource(pod.containers, 'requests', resource)
-    : statedRequest(pod, resource);
+    : declaredRequest(pod, resource);
 }
 
-/** The container's own memory request with its claims in bytes, rounded up; 0 where it has none. */
+/** The container's own memory request plus its DRA claims, rounded up to whole bytes; 0 if it has none. */
 export function memoryRequestBytes(container: Container): bigint {
   return quantityToInteger(
     withClaimed(container.requests.get('memory') ?? ZERO, container, 'requests', 'memory'),
   );
 }
 
-/** The container's own memory limit with its claims in bytes, rounded up; null if it has none. A limit of 0 is none. */
+/** The container's own memory limit plus its DRA claims, rounded up to whole bytes; null if it has no limit, or a limit of 0. */
 export function memoryLimitBytes(container: Container): bigint | null {
   const limit = withClaimed(container.limits.get('memory') ?? ZERO, container, 'limits', 'memory');
   return isPositive(limit) ? quantityToInteger(limit) : null;
@@ -145,7 +151,7 @@ export function podLevelMemoryLimitBytes(pod: Pod): bigint | null {
   return isPositive(limit) ? quantityToInteger(limit) : null;
 }
 
-function statedRequest(pod: Pod, resource: string): Quantity {
+function declaredRequest(pod: Pod, resource: string): Quantity {
   return (
     pod.podLevel?.requests.get(resource) ??
     withClaimed(aggregateResource(pod.containers, 'requests', resource), pod, 'requests', resource)

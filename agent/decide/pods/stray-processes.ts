@@ -3,7 +3,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 /** Processes of pods that are not in their pods' cgroups. */
 export interface StrayProcesses {
   readonly cause: 'runtime-driver' | 'kata';
-  /** One of the cgroups that hold them. */
+  /** One of the cgroups in which they run. */
   readonly cgroup: string;
 }
 
@@ -13,7 +13,7 @@ interface StrayText {
   readonly remedy: string;
 }
 
-/** The cause, what follows from it and how to end it, for a warning and for `doctor`. */
+/** The cause, its consequence and the remedy, for a warning and for `doctor`. */
 export function strayText({ cause, cgroup }: StrayProcesses): StrayText {
   const consequence =
     'pods whose own cgroups are empty are unmeasured, and no limit written there reaches them';
@@ -31,7 +31,7 @@ export function strayText({ cause, cgroup }: StrayProcesses): StrayText {
       };
 }
 
-/** None if all processes of pods are where they belong. */
+/** Warns if pods have processes outside their cgroups. */
 export function strayWarnings(stray: StrayProcesses | undefined): readonly Warning[] {
   if (stray === undefined) return [];
   const { found, consequence, remedy } = strayText(stray);

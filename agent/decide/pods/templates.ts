@@ -10,7 +10,7 @@ const INTERMEDIATE_KINDS: ReadonlyMap<string | undefined, string> = new Map([
   ['CronJob', 'Job'],
 ]);
 
-/** The label by which each kind tells the pods of one template from those of another. A Job's is its UID. */
+/** The label that each kind of workload uses to tell the pods of one template from those of another. A Job uses its UID. */
 export const REVISION_LABELS: ReadonlyMap<string | undefined, string> = new Map([
   ['Deployment', 'pod-template-hash'],
   ['StatefulSet', 'controller-revision-hash'],
@@ -22,7 +22,7 @@ export const REVISION_LABELS: ReadonlyMap<string | undefined, string> = new Map(
 /** The labels that a controller adds, whose values differ from pod to pod. */
 const ADDED_LABEL = /(?:^|\/)(?:[a-z-]+-hash|controller-uid|job-name|pod-name|[a-z-]+-index)$/;
 
-/** Whether the template's workload created the pod. Labels alone do not tell: a chart's test pod has them too. */
+/** Whether the template's workload created the pod. Labels alone are not enough, since a Helm chart's test pod has them too. */
 export function isReplicaOf(pod: Pod, template: Pod): boolean {
   const { namespace, controllerKind: kind, controllerName: name = '' } = template;
   if (pod.namespace !== namespace) return false;
@@ -50,7 +50,7 @@ export function workloadLabel(template: Pod): string {
   return `${template.controllerKind ?? 'Pod'} ${podName(template)}`;
 }
 
-/** `web.deployment`, which tells a workload from other objects named `web`. */
+/** A name such as `web.deployment`, which tells a workload from other objects named `web`. */
 export function qualifiedName({ name, controllerKind = 'Pod' }: Pod): string {
   return `${name}.${controllerKind.toLowerCase()}`;
 }

@@ -1,64 +1,146 @@
-// Why a container lost page cache. The kernel does not say, but its usage and the counters that rise together with `pgsteal` do.
+// Works out why a container lost page cache. The kernel does not record the cause, so it is inferred from the container's usage
+// and from the counters that rise together with `pgsteal`.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { LimitEvents, Turnover } from '#agent/model/rereads.ts';
-import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
+import type { CacheTurnover, LedgerReading, LedgerSample, LimitEvents } from '#agent/model/rereads.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
+import { likelyCause, type RecentReclaimConditions, wasLowWeakened } from './conditions.ts';
 
-/** Reclaim works in batches, so it can take a container a little below its request although the protection works. */
+/**
+ * A loss this far below the request is tolerated. Reclaim works in batches, so it can overshoot a little even when protection
+ * works.
+ */
 const MARGIN = { divisor: 10n, maxBytes: 32n * MIB } as const;
-/** Nearly every container rereads a few pages. */
+/** Smaller rereads are ignored, since nearly every container rereads a few pages. */
 export const LEAST_REREAD_BYTES = MIB;
 
-type Reading = Pick<WatchedContainer, 'latest' | 'podSample' | 'terms'>;
+/** Facts about the interval between two readings, other than the container's counters. */
+export interface ReclaimCauseContext {
+  /** Whether the container's memory.low covers its request, and every cgroup above it has one. */
+  readonly isLowWritten?: boolean;
+  /** Absent outside an agent. */
+  readonly conditions?: RecentReclaimConditions;
+}
 
-/** What a container has lost, by cause, and reread between two readings. */
-export function turnoverBetween(before: Reading, after: Reading): Turnover {
+/** The page cache that a container lost between two readings, by cause, and the amount that it reread. */
+export function cacheTurnoverBetween(
+  before: LedgerReading,
+  after: LedgerReading,
+  context: ReclaimCauseContext = {},
+): CacheTurnover {
   const { atMs, refaultedBytes } = after.latest;
   if (before.latest.lacksCounters || after.latest.lacksCounters)
     return { reclaimed: [], rereadBytes: 0n, atMs };
   return {
-    reclaimed: reclaimByCause(before, after).filter(({ bytes }) => bytes > 0n),
+    reclaimed: reclaimByCause(before, after, context).filter(({ bytes }) => bytes > 0n),
     rereadBytes: refaultedBytes - before.latest.refaultedBytes,
     atMs,
   };
 }
 
-function reclaimByCause(before: Reading, after: Reading): Turnover['reclaimed'] {
+function reclaimByCause(
+  before: LedgerReading,
+  after: LedgerReading,
+  context: ReclaimCauseContext,
+): CacheTurnover['reclaimed'] {
   if (!wasReclaimed(before.latest, after.latest)) return [];
   const bytes = after.latest.reclaimedBytes - before.latest.reclaimedBytes;
-  // A pod's limit is the sum of its containers', and also covers the pause container. So the pod usually meets it first.
+  // Check the pod's events too. Its limit is the sum of its containers' but also covers the pause container, so the pod usually
+  // hits its limit first.
   const hasMet = (events: keyof LimitEvents): boolean =>
     hasRisen(before.latest[events], after.latest[events]) ||
     hasRisen(before.podSample?.[events], after.podSample?.[events]);
   if (hasMet('maxEvents')) return [{ cause: 'limit', bytes }];
   if (hasMet('highEvents')) return [{ cause: 'throttled', bytes }];
-  // A limit inside the container is none of the four causes, and no protection could have prevented its reclaim.
+  // Ignore reclaim at a limit inside the container: it is none of the four causes, and no protection could have prevented it.
   if (hasRisen(before.latest.nestedLimitEvents ?? 0n, after.latest.nestedLimitEvents)) return [];
-  const withinBytes = least(bytes, gapBelowRequestBytes(before, after, bytes));
-  return [
-    { cause: 'beyond-request', bytes: bytes - withinBytes },
-    { cause: 'within-request', bytes: withinBytes },
-  ];
+  const within = lossWithinRequest(before, after, bytes, context);
+  return [{ cause: 'beyond-request', bytes: bytes - within.bytes }, within];
 }
 
-/** How far the usage has ended up below the request, less the margin. Memory that the container freed itself is not a loss. */
-function gapBelowRequestBytes(before: Reading, after: Reading, reclaimedBytes: bigint): bigint {
+/**
+ * The part of the reclaim that was within the container's request. Both LRUs count a `low` event before they reclaim from a cgroup
+ * that is within its effective memory.low. So if that value equals the request, a container without such events was over its
+ * request when it was reclaimed, whatever it has freed since.
+ */
+function lossWithinRequest(
+  before: LedgerReading,
+  after: LedgerReading,
+  reclaimedBytes: bigint,
+  { isLowWritten = false, conditions }: ReclaimCauseContext,
+): CacheTurnover['reclaimed'][number] {
+  const cause = 'within-request';
+  const sampledAtMs = before.latest.atMs;
+  const [eventsBefore, eventsAfter] = [lowEvents(before), lowEvents(after)];
+  const hasLowEvents = hasRisen(eventsBefore, eventsAfter);
+  const isLowInFullEffect =
+    isLowWritten && !(conditions !== undefined && wasLowWeakened(conditions, sampledAtMs));
+  const areEventsKnown = eventsBefore !== undefined && eventsAfter !== undefined;
+  if (isLowInFullEffect && areEventsKnown && !hasLowEvents) return { cause, bytes: 0n };
+  const readBytes = greatest(
+    hasDeletedFiles(before.latest, after.latest) ? reclaimedBytes : 0n,
+    hasLowEvents ? 0n : estimatedReadBytes(before, after.latest.atMs),
+  );
+  const bytes = least(reclaimedBytes, gapBelowRequestBytes(before, after, reclaimedBytes - readBytes));
+  if (bytes === 0n || conditions === undefined || after.terms?.isProtected !== true) return { cause, bytes };
+  const lostAt = new Date(conditions.latest.wallMs).toISOString();
+  return { cause, bytes, loss: { lostAt, cause: likelyCause(conditions, sampledAtMs, hasLowEvents) } };
+}
+
+/** The `low` count of memory.events: the pod's if the container relies on a pod-level request, else the container's. */
+function lowEvents({ latest, podSample }: LedgerReading): bigint | undefined {
+  return podSample?.lowEvents ?? latest.lowEvents;
+}
+
+/**
+ * Whether the container has deleted cached files. That hides how much it has read, so all of the reclaim may have been caused by
+ * its own reads.
+ */
+function hasDeletedFiles(before: LedgerSample, after: LedgerSample): boolean {
+  return addedCacheBytes(before, after) < -MARGIN.maxBytes;
+}
+
+/**
+ * Estimates how much the container has read since its last sample. The kernel does not count what a cgroup adds to the page cache,
+ * so this assumes the rate of the previous interval. That is only done for a container that was beyond its request. One that was
+ * within it may just have finished warming up, and the estimate would hide its first loss.
+ */
+function estimatedReadBytes(reading: LedgerReading, untilMs: number): bigint {
+  const { minute = [], latest, terms } = reading;
+  if (usageBytes(reading) <= (terms?.requestBytes ?? 0n)) return 0n;
+  const earlier = minute.at(-2);
+  if (earlier === undefined || earlier.lacksCounters || earlier.atMs >= latest.atMs) return 0n;
+  const newBytes = addedCacheBytes(earlier, latest) - (latest.refaultedBytes - earlier.refaultedBytes);
+  const intervals = (untilMs - latest.atMs) / (latest.atMs - earlier.atMs);
+  return greatest(BigInt(Math.round(Number(newBytes) * intervals)), 0n);
+}
+
+/** The page cache that the container has read or written, less what it has deleted. */
+function addedCacheBytes(before: LedgerSample, after: LedgerSample): bigint {
+  return after.cacheBytes - before.cacheBytes + after.reclaimedBytes - before.reclaimedBytes;
+}
+
+/**
+ * How far reclaim has left the usage below the request, less the margin. `netReclaimBytes` is the reclaim less what the container
+ * has read meanwhile. Memory that the container freed itself is not a loss.
+ */
+function gapBelowRequestBytes(before: LedgerReading, after: LedgerReading, netReclaimBytes: bigint): bigint {
   const requestBytes = least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
   const marginBytes = least(requestBytes / MARGIN.divisor, MARGIN.maxBytes);
-  const allocated = ({ latest }: Reading): bigint => latest.anonBytes + latest.sharedBytes + latest.swapBytes;
+  const allocated = ({ latest }: LedgerReading): bigint =>
+    latest.anonBytes + latest.sharedBytes + latest.swapBytes;
   const freedBytes = greatest(allocated(before) - allocated(after), 0n);
-  // A fall that the reclaim cannot explain is the container's own doing too, such as a deleted file.
-  const leftBytes = greatest(usageBytes(after) + freedBytes, usageBytes(before) - reclaimedBytes);
+  // A drop in usage beyond the reclaim is not a loss either: the container caused it, for example by deleting a file.
+  const leftBytes = greatest(usageBytes(after) + freedBytes, usageBytes(before) - netReclaimBytes);
   return greatest(requestBytes - marginBytes - leftBytes, 0n);
 }
 
-export function wasReclaimed(before: ContainerSample, after: ContainerSample): boolean {
+export function wasReclaimed(before: LedgerSample, after: LedgerSample): boolean {
   return after.reclaimedBytes > before.reclaimedBytes;
 }
 
-/** Whether the container has no memory request of its own, but shares one that is stated for the whole pod. */
+/** Whether the container has no memory request of its own, but shares one that is declared for the whole pod. */
 export function reliesOnPodRequest(pod: Pod, container: Container): boolean {
   return pod.podLevel?.requests.has('memory') === true && memoryRequestBytes(container) === 0n;
 }
@@ -68,8 +150,8 @@ export function coveringRequestBytes(pod: Pod, container: Container): bigint {
   return reliesOnPodRequest(pod, container) ? podMemoryRequestBytes(pod) : memoryRequestBytes(container);
 }
 
-/** Huge pages have a request of their own. */
-function usageBytes({ latest, podSample }: Reading): bigint {
+/** Memory usage without huge pages, which are requested separately. */
+function usageBytes({ latest, podSample }: LedgerReading): bigint {
   return podSample?.usageBytes ?? latest.currentBytes - (latest.hugetlbBytes ?? 0n);
 }
 

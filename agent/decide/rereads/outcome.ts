@@ -2,6 +2,7 @@
 
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type {
+  FailureRecord,
   ProtectionLoss,
   ProtectionObstacle,
   ProtectionOutcome,
@@ -15,9 +16,13 @@ import { protectsRequests } from '#config/scheme.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
 import { coveringRequestBytes, LEAST_REREAD_BYTES } from './cause.ts';
-import { balanceBytes, recentRereadBytes } from './ledger.ts';
+import { failureHistory, recordOf } from './failures.ts';
+import { balanceBytes, mainLoss, recentRereadBytes } from './ledger.ts';
 
-/** The smallest loss that is a failure. The loss decides, because the kernel misses most rereads in a flood. */
+/**
+ * The smallest loss that counts as a failure. The loss is judged rather than the rereads, because the kernel misses most refaults
+ * during a page cache flood.
+ */
 const FAILING_LOSS = { percentOfRequest: 5n, minBytes: 4n * MIB, maxBytes: 256n * MIB } as const;
 
 /** The settings that say which containers are protected. */
@@ -56,49 +61,50 @@ export function protectionTerms(
 }
 
 /** Everything that the verdict depends on, besides the containers. */
-export interface ProtectionFacts
-  extends ProtectionSettings,
-    Pick<ProtectionOutcome, 'watchingSince' | 'lastFailure'> {
+export interface ProtectionFacts extends ProtectionSettings, Pick<ProtectionOutcome, 'watchingSince'> {
   readonly isBlind?: boolean;
-  /** When each container's last failure ended, by `namespace/pod/container`. What it had lost by then does not fail it again. */
-  readonly failureEndsMs?: ReadonlyMap<string, number>;
+  readonly failures?: readonly FailureRecord[];
   readonly obstacle?: ProtectionObstacle;
 }
 
 export function protectionOutcome(
   watched: readonly WatchedContainer[],
-  { mode, policy, isBlind, obstacle, watchingSince, lastFailure, failureEndsMs }: ProtectionFacts,
+  { mode, policy, isBlind, obstacle, watchingSince, failures = [] }: ProtectionFacts,
   nowMs: number,
 ): ProtectionOutcome {
-  if (isBlind === true) return { state: 'unknown', containers: [] };
+  const history = failureHistory(failures, nowMs);
+  if (isBlind === true) return { state: 'unknown', containers: [], ...history };
   const isCovered = (one: WatchedContainer): boolean =>
     one.endedAtMs === undefined && isProtected(one, policy);
-  if (!watched.some(isCovered)) return { state: 'none', containers: [] };
+  if (!watched.some(isCovered)) return { state: 'none', containers: [], ...history };
   const containers = watched
-    // Until its first sample under protection, a container's ledger still has the losses from before.
+    // Skip a container until its first sample under protection, since its ledger still has the losses from before.
     .filter((one) => one.rereads !== undefined && (mode === 'dry-run' || one.terms?.isProtected === true))
     .filter(isCovered)
-    .flatMap((one) => significantLoss(one, nowMs, failureEndsMs) ?? [])
+    .flatMap((one) => significantLoss(one, nowMs, failures) ?? [])
     .sort(
       orderedBy(
         byNumber(({ rereadBytes }) => -rereadBytes),
         byText(({ pod, container }) => `${pod}/${container}`),
       ),
     );
-  if (mode === 'dry-run') return { state: 'dry-run', containers };
+  if (mode === 'dry-run') return { state: 'dry-run', containers, watchingSince, ...history };
   const state = containers.length > 0 ? 'fails' : obstacle === undefined ? 'holds' : 'not-in-force';
-  return { state, containers, reason: obstacle, watchingSince, lastFailure };
+  return { state, containers, reason: obstacle, watchingSince, ...history };
 }
 
-/** What was reread over ten minutes ago no longer counts as lost, or a trickle would add up to a failure. */
+/**
+ * A container's loss within its request, if it is large enough to be a failure. Rereads older than ten minutes no longer count, or
+ * a slow trickle would add up to a failure.
+ */
 function significantLoss(
   { pod, container, rereads }: WatchedContainer,
   nowMs: number,
-  failureEndsMs: ProtectionFacts['failureEndsMs'],
+  failures: readonly FailureRecord[],
 ): ProtectionLoss | undefined {
   const rereadBytes = recentRereadBytes(rereads, 'within-request', nowMs);
   if (rereadBytes < LEAST_REREAD_BYTES) return undefined;
-  const sinceMs = failureEndsMs?.get(`${podName(pod)}/${container.name}`);
+  const sinceMs = recordOf(failures, { pod: podName(pod), container: container.name })?.endedAtMs;
   const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs, sinceMs);
   const { percentOfRequest, minBytes, maxBytes } = FAILING_LOSS;
   const shareBytes = (coveringRequestBytes(pod, container) * percentOfRequest) / 100n;
@@ -108,5 +114,6 @@ function significantLoss(
     container: container.name,
     rereadBytes: Number(rereadBytes),
     lostBytes: Number(lostBytes),
+    ...mainLoss(rereads, nowMs, sinceMs),
   };
 }

@@ -15,17 +15,17 @@ const WINDOW_MS = 1000;
 
 export const MEMORY_SIGNALS: readonly Signal[] = ['memory.available', 'allocatableMemory.available'];
 
-export interface Sample {
+export interface MemoryTrendSample {
   readonly atMs: number;
   readonly bytes: bigint;
   readonly newlyProtectedBytes?: bigint;
 }
 
 /** Recent samples of how much each memory signal had left before an OOM kill, oldest first. */
-export type MemoryTrend = ReadonlyMap<Signal, readonly Sample[]>;
+export type MemoryTrend = ReadonlyMap<Signal, readonly MemoryTrendSample[]>;
 
 /** Adds a sample and drops those outside the window, but always keeps the previous one. */
-export function withSample<T extends Pick<Sample, 'atMs'>>(
+export function withSample<T extends Pick<MemoryTrendSample, 'atMs'>>(
   samples: readonly T[],
   now: T,
   windowMs = WINDOW_MS,
@@ -40,7 +40,7 @@ export function withSamples(
   nowMs: number,
   windowMs = WINDOW_MS,
 ): MemoryTrend {
-  const next = new Map<Signal, readonly Sample[]>();
+  const next = new Map<Signal, readonly MemoryTrendSample[]>();
   for (const signal of MEMORY_SIGNALS) {
     const reading = readings.get(signal);
     if (reading === undefined) continue;
@@ -67,7 +67,10 @@ export function withSamples(
  * Adjusts an earlier sample as if the current memory.min had already applied then. Otherwise, raising memory.min would lower
  * available memory and look like a leak.
  */
-function asProtectedAt({ newlyProtectedBytes }: Sample, earlier: Sample): Sample {
+function asProtectedAt(
+  { newlyProtectedBytes }: MemoryTrendSample,
+  earlier: MemoryTrendSample,
+): MemoryTrendSample {
   const stepBytes = (newlyProtectedBytes ?? 0n) - (earlier.newlyProtectedBytes ?? 0n);
   return stepBytes > 0n ? { ...earlier, bytes: earlier.bytes - stepBytes, newlyProtectedBytes } : earlier;
 }
@@ -116,11 +119,14 @@ export function timeLeftMs(trend: MemoryTrend, signal: Signal): number {
   return timeToFallMs(trend, signal, Number(bytesLeft(trend, signal) ?? 0n));
 }
 
-/** A steady fall shows in every slice of this length, for at least STEADY_MS and two slices. A single step does not. */
+/**
+ * A decline is steady if memory fell in every slice of this length, over at least STEADY_MS and two slices. A single drop does not
+ * qualify.
+ */
 const SLICE_MS = 200;
 const STEADY_MS = 600;
 
-/** How long a memory signal takes to reach 0 at the rate that it has just kept up; Infinity unless it is falling steadily. */
+/** How long a memory signal takes to reach 0 at the rate that it has just sustained; Infinity unless it is falling steadily. */
 export function steadyTimeLeftMs(trend: MemoryTrend, signal: Signal): number {
   const [now, ...earlier] = (trend.get(signal) ?? []).toReversed();
   if (now === undefined) return Infinity;
@@ -137,12 +143,15 @@ export function steadyTimeLeftMs(trend: MemoryTrend, signal: Signal): number {
   return Infinity;
 }
 
-/** Steps that lie further apart than this are not one continuing fall. A freeze can stretch their distance by 5 s. */
+/** Drops that are further apart than this do not count as one continuing decline. A freeze can add 5 s to the time between them. */
 const STEPS_WINDOW_MS = 15_000;
 
-/** Keeps the samples at which the last two steps of each signal ended. Drops less than SLICE_MS apart are one step. */
+/**
+ * Tracks memory that falls in steps, by keeping the sample after each of a signal's last two drops. Drops less than SLICE_MS apart
+ * count as one.
+ */
 export function withSteps(steps: MemoryTrend, trend: MemoryTrend): MemoryTrend {
-  const next = new Map<Signal, readonly Sample[]>();
+  const next = new Map<Signal, readonly MemoryTrendSample[]>();
   for (const [signal, samples] of trend) {
     const [before, now] = [samples.at(-2), samples.at(-1)];
     if (before === undefined || now === undefined) continue;

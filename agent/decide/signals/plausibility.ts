@@ -78,8 +78,8 @@ export function memoryCapacityIn(readings: Readings): bigint | undefined {
 }
 
 /**
- * Whether the pods' usage is fresh enough to evict on. It comes with the readings, and is as old as that of memory.available, or as
- * the oldest if there is none of that.
+ * Whether the pods' usage is fresh enough to evict on. It comes from the same source as the readings, so it is taken to be as old
+ * as the memory.available reading or, without one, as the oldest reading.
  */
 export function isUsageFresh(readings: Readings, fresh: Readings): boolean {
   return readings.has('memory.available') ? fresh.has('memory.available') : fresh.size === readings.size;

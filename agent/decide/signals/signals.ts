@@ -20,7 +20,7 @@ interface RootMemory {
   readonly inactiveFileBytes?: bigint;
 }
 
-/** The cgroup that holds all pods. */
+/** The memory counters of kubepods, the parent cgroup of all pods. */
 export interface KubepodsMemory {
   readonly max?: bigint | 'max';
   readonly currentBytes?: bigint;
@@ -29,7 +29,7 @@ export interface KubepodsMemory {
 
 /** One sample of a node's raw counters; an absent field was missing or unreadable. */
 export interface NodeCounters {
-  /** The node's memory capacity: a stated one, as by `--memory-capacity`, or else MemTotal of /proc/meminfo. */
+  /** The node's memory capacity: the explicit one, as from `--memory-capacity`, or else MemTotal of /proc/meminfo. */
   readonly memTotalBytes?: bigint;
   readonly hugepages?: HugepageReservation;
   readonly root?: RootMemory;
@@ -101,8 +101,8 @@ function sameInodes(a: PartialFilesystemStats, b: PartialFilesystemStats): boole
 }
 
 /**
- * Computes memory.available. Unless one is stated, the capacity is MemTotal, even if the node is a container with a lower limit,
- * because that is what cAdvisor's raw handler reports for the root cgroup.
+ * Computes memory.available. Unless a capacity is given explicitly, it is MemTotal, even if the node is a container with a lower
+ * limit, because that is what cAdvisor's raw handler reports for the root cgroup.
  */
 function nodeMemory({ memTotalBytes: capacity, root, nested }: NodeCounters): SignalReading | undefined {
   const { currentBytes, anonBytes, fileBytes, inactiveFileBytes } = root ?? {};

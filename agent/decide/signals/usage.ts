@@ -3,11 +3,12 @@ import type { Pod, PodUsage } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { sumOfKnown } from '#config/numbers/bytes.ts';
 import { quantityToInteger } from '#config/numbers/quantity.ts';
-import { type Amount, conditionOf, type Signal } from '#config/signal.ts';
+import { type Amount, conditionOf, isSignal, type Signal } from '#config/signal.ts';
+import type { Open } from '#config/text/open-enum.ts';
 import { type Compatibility, rankingRequest } from '../pods/resources.ts';
 import { countedMemoryBytes, type MemoryAccounting } from './accounting.ts';
 
-/** What runs out when a signal falls. */
+/** The resource that runs out when a signal falls. */
 export type StarvedResource = 'memory' | 'pids' | 'disk' | 'inodes';
 
 /** The resource behind a signal (kubelet: signalToResource). */
@@ -35,7 +36,7 @@ export function isDiskSignal(signal: Signal): boolean {
 }
 
 /** Whether images are on the signal's filesystem, so that a kubelet deletes unused ones first (buildSignalToNodeReclaimFuncs). */
-export function holdsImages(signal: Signal, layout: FilesystemLayout): boolean {
+export function isImageFilesystem(signal: Signal, layout: FilesystemLayout): boolean {
   switch (layout) {
     case 'single':
       return isDiskSignal(signal);
@@ -138,19 +139,20 @@ function localStorage(
 }
 
 /** Formats an amount of a signal: bytes in binary units, inodes and PIDs as plain numbers. */
-export function amountText(signal: Signal, amount: bigint): string {
+export function amountText(signal: Open<Signal>, amount: bigint): string {
   return isInBytes(signal) ? humanBytes(amount) : String(amount);
 }
 
 /** Formats a threshold's value. The kubelet keeps percentages as float32, so 0.10000000149 is rounded back to 10%. */
-export function valueText(signal: Signal, value: Amount): string {
+export function valueText(signal: Open<Signal>, value: Amount): string {
   return 'quantity' in value
     ? amountText(signal, value.quantity)
     : `${Number((value.percentage * 100).toPrecision(6))}%`;
 }
 
-/** Whether a signal counts bytes, as opposed to inodes or process IDs. */
-export function isInBytes(signal: Signal): boolean {
+/** Whether a signal counts bytes, as opposed to inodes or process IDs. False for an unknown signal from a newer agent. */
+export function isInBytes(signal: Open<Signal>): boolean {
+  if (!isSignal(signal)) return false;
   const resource = starvedResource(signal);
   return resource === 'memory' || resource === 'disk';
 }

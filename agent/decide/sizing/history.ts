@@ -1,14 +1,14 @@
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { ContainerHistory, Size, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { ContainerHistory, ContainerSize, WorkloadContainer } from '#agent/model/sizing.ts';
 import { byNumber, byText, orderedBy, reversed, whereFirst } from '#agent/text/ordered-by.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import type { ContainerNeed } from './need.ts';
 import { sizeOf, workloadContainer, workloadKey } from './workload.ts';
 
-/** The history is kept by the day in UTC: today, and the seven days before. */
+/** The history is stored per UTC day, for today and the seven days before. */
 export const KEPT_DAYS = 8;
-/** The most containers that a day keeps. */
+/** The maximum number of containers in one day's history. */
 export const MAX_CONTAINERS = 2000;
 const DAY_MS = 86_400_000;
 
@@ -19,12 +19,14 @@ export function dayOf(wallMs: number, daysAgo = 0): string {
 interface Described {
   readonly names: WorkloadContainer;
   readonly key: string;
-  readonly size: Size;
+  readonly size: ContainerSize;
 }
 
 const describedIn = oncePerPod(() => new Map<Container, Described>());
 
-/** What a pod's spec says about a container. Every sample and every scrape needs it, so it is computed once. */
+/**
+ * A container's workload names and size, from its pod's spec. The result is cached, since every sample and every scrape needs it.
+ */
 export function describeContainer(pod: Pod, container: Container): Described {
   const known = describedIn(pod).get(container);
   if (known !== undefined) return known;
@@ -35,7 +37,7 @@ export function describeContainer(pod: Pod, container: Container): Described {
 }
 
 /** The history of a single reading. */
-export function seenOnce(
+export function historyOfOneReading(
   pod: Pod,
   container: Container,
   need: ContainerNeed,
@@ -76,7 +78,7 @@ export function joinHistories(earlier: ContainerHistory, later: ContainerHistory
   const isAnotherRun = earlier.run !== undefined && later.run !== undefined && earlier.run !== later.run;
   return {
     ...later,
-    // A reading in a capture has no time of its own.
+    // A `firstSeenMs` of 0 marks a reading from a capture, which has no time.
     firstSeenMs:
       earlier.firstSeenMs === 0 ? later.firstSeenMs : Math.min(earlier.firstSeenMs, later.firstSeenMs),
     watchedMs: earlier.watchedMs + later.watchedMs,

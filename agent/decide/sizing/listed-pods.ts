@@ -1,5 +1,5 @@
-// What the current pods add to the history: their OOM kills, their present requests and limits, and the node's room for a larger
-// size.
+// Adds facts about the current pods to the history: their OOM kills, their current requests and limits, and the largest request
+// that fits the node.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory, ListedReplicas } from '#agent/model/sizing.ts';
@@ -8,7 +8,7 @@ import { greatest } from '#config/numbers/bytes.ts';
 import { oncePerPod } from '../pods/per-pod.ts';
 import { isStaticOrMirror, oomExit } from '../pods/pod.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
-import { dayOf, describeContainer, KEPT_DAYS, seenOnce } from './history.ts';
+import { dayOf, describeContainer, historyOfOneReading, KEPT_DAYS } from './history.ts';
 import { NO_NEED } from './need.ts';
 import { workloadKey } from './workload.ts';
 
@@ -57,7 +57,7 @@ function killedByStatus(
 ): ContainerHistory | undefined {
   const exit = oomExit(container);
   if (exit === undefined) return undefined;
-  const seen = seenOnce(pod, container, NO_NEED, seenMs);
+  const seen = historyOfOneReading(pod, container, NO_NEED, seenMs);
   const isDown = exit === container.past?.exit || container.past?.isBackingOff === true;
   const isOld = Date.parse(exit.finishedAt ?? '') < Date.parse(dayOf(todayMs, KEPT_DAYS - 1));
   return isDown || (!isOld && pod.isSpecChanged === undefined)
@@ -83,7 +83,7 @@ export function withListedPods(
       const history = histories.get(key);
       if (history === undefined) continue;
       const podBytes = podRequestBytes(pod);
-      // An init container runs before the others.
+      // An init container runs before the others, so their requests do not compete with its own.
       const siblingBytes = container.type === 'init' ? 0n : podBytes - memoryRequestBytes(container);
       const takenBytes = siblingBytes + daemonBytes - (isOnEveryNode(pod) ? podBytes : 0n);
       const listed = joinedReplicas(newest.get(key)?.listed, {

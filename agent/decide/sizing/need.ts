@@ -1,17 +1,21 @@
-// What one running container needs. Page cache that is read once stays inactive and is never read back, so it raises no size.
+// Estimates the memory that one running container needs. Page cache that is read only once stays inactive and is never reread, so
+// it does not raise the estimate.
 
 import type { Lru } from '#agent/model/node.ts';
 import type { LimitEvents } from '#agent/model/rereads.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { memoryLimitBytes } from '../pods/resources.ts';
-import { heldBytes, lastMinute } from './samples.ts';
+import { lastMinute, unreclaimableBytes } from './samples.ts';
 
 /** A container is thrashing if in one minute it rereads a quarter of its page cache, and at least `leastBytes`. */
 const THRASHING = { cacheDivisor: 4n, leastBytes: 8n * MIB } as const;
-/** A single reading has only the totals of the container's whole life, so it takes this many times its page cache. */
+/** A single reading has only lifetime totals, so it counts as thrashing only if the rereads are this many times the page cache. */
 const LIFETIME_THRASHING_TIMES = 8n;
-/** Refaults show that page cache is missing, and only roughly how much. The next week of history corrects the guess. */
+/**
+ * Caps the estimate of missing page cache, since refaults show only roughly how much is missing. The next week of history corrects
+ * it.
+ */
 const MISSING = { timesCache: 3n, orBytes: 256n * MIB } as const;
 
 /** The part of a history that one reading gives. */
@@ -41,7 +45,7 @@ export function needOf(
   refaultedBytes: bigint = lastMinute(container, container.latest.atMs).refaultedBytes,
 ): ContainerNeed {
   const { latest, peakBytes, inheritedBytes = 0n, missedBytes = 0n } = container;
-  const shown = shownNeed(latest, refaultedBytes);
+  const shown = demonstratedNeed(latest, refaultedBytes);
   const inactiveBytes = latest.cacheBytes - latest.activeCacheBytes;
   const keptBytes = latest.currentBytes + latest.swapBytes - (lru === 'classic' ? inactiveBytes : 0n);
   return {
@@ -55,8 +59,8 @@ export function needOf(
 }
 
 /**
- * What stands in for the recent rereads of a container that no agent has watched: those of its whole life, if it is at its limit now,
- * it or its pod has been held at that limit, and it has reread its page cache many times over. Otherwise 0.
+ * A substitute for the recent rereads of a container that no agent has watched. Returns its lifetime rereads if it is at its limit
+ * now, it or its pod has hit that limit before, and it has reread its page cache many times over. Otherwise returns 0.
  */
 export function rereadsAtLimit({ container, latest }: WatchedContainer, ofPod: LimitEvents): bigint {
   const { currentBytes, cacheBytes, refaultedBytes, maxEvents = 0n } = latest;
@@ -67,26 +71,31 @@ export function rereadsAtLimit({ container, latest }: WatchedContainer, ofPod: L
   return isAtLimit && hasMetLimit && isOften ? refaultedBytes : 0n;
 }
 
-function shownNeed(latest: ContainerSample, refaultedBytes: bigint): ContainerNeed {
+function demonstratedNeed(latest: ContainerSample, refaultedBytes: bigint): ContainerNeed {
   const { cacheBytes, activeCacheBytes, reclaimedBytes, currentBytes } = latest;
-  // What is in swap needs a request, but does not count towards the limit.
-  const total = heldBytes(latest);
-  const held = total - latest.swapBytes;
+  // Swapped memory needs a request, but does not count towards the limit.
+  const total = unreclaimableBytes(latest);
+  const unreclaimable = total - latest.swapBytes;
   const rereadBytes = least(refaultedBytes, reclaimedBytes);
   const isThrashing =
     rereadBytes >= greatest(cacheBytes / THRASHING.cacheDivisor, THRASHING.leastBytes) && reusesFiles(latest);
-  if (!isThrashing) return { heldBytes: held, neededBytes: total + activeCacheBytes };
+  if (!isThrashing) return { heldBytes: unreclaimable, neededBytes: total + activeCacheBytes };
   const missingBytes = least(
     evictedCacheBytes(latest) ?? cacheBytes / 2n,
     rereadBytes,
     greatest(cacheBytes * MISSING.timesCache, MISSING.orBytes),
   );
-  return { heldBytes: held, neededBytes: total + cacheBytes + missingBytes, thrashedAtBytes: currentBytes };
+  return {
+    heldBytes: unreclaimable,
+    neededBytes: total + cacheBytes + missingBytes,
+    thrashedAtBytes: currentBytes,
+  };
 }
 
 /**
- * A file also refaults if another cgroup had it before, as last night's backup did. So refaults count only for a container
- * that has much active page cache, has read all its files several times over, or has too little cache to show either.
+ * Whether refaults show that the container reuses its files. A file also refaults if another cgroup had cached it, such as last
+ * night's backup. So refaults count only for a container that has much active page cache, has read all its files several times
+ * over, or has too little cache to show either.
  */
 function reusesFiles(sample: ContainerSample): boolean {
   const { currentBytes, cacheBytes, activeCacheBytes, refaultedBytes } = sample;
@@ -115,19 +124,19 @@ export interface StepwiseGrowth {
 
 const STEP_DIVISOR = 20n;
 const GROWING = { leastSteps: 3, leastAgeMs: 30_000, lastShareOfAge: 1 / 4 } as const;
-/** The last readings of a container can be those of its emptied cgroup. */
+/** A drop in usage this close to a container's end is ignored, since its last readings can be of its already empty cgroup. */
 const DYING_MS = 5000;
 
 export function nextStepwiseGrowth(
   growth: StepwiseGrowth | undefined,
-  held: bigint,
+  unreclaimable: bigint,
   atMs: number,
 ): StepwiseGrowth {
-  if (growth === undefined) return { sinceMs: atMs, steps: 0, stepBytes: held, stepAtMs: atMs };
+  if (growth === undefined) return { sinceMs: atMs, steps: 0, stepBytes: unreclaimable, stepAtMs: atMs };
   const { sinceMs, steps, stepBytes, fellAtMs = atMs } = growth;
-  if (held > stepBytes + stepBytes / STEP_DIVISOR)
-    return { sinceMs, steps: steps + 1, stepBytes: held, stepAtMs: atMs };
-  return { ...growth, fellAtMs: held < stepBytes - stepBytes / STEP_DIVISOR ? fellAtMs : undefined };
+  if (unreclaimable > stepBytes + stepBytes / STEP_DIVISOR)
+    return { sinceMs, steps: steps + 1, stepBytes: unreclaimable, stepAtMs: atMs };
+  return { ...growth, fellAtMs: unreclaimable < stepBytes - stepBytes / STEP_DIVISOR ? fellAtMs : undefined };
 }
 
 /**
@@ -140,7 +149,7 @@ export function isGrowingStepwise(growth: StepwiseGrowth, atMs: number): boolean
 }
 
 /** Whether a container was still growing when it was killed, however young it was. `atMs` is its last reading. */
-export function grewToItsEnd(growth: StepwiseGrowth, atMs: number): boolean {
+export function wasGrowingAtExit(growth: StepwiseGrowth, atMs: number): boolean {
   const { sinceMs, steps, fellAtMs = atMs } = growth;
   if (atMs - fellAtMs > DYING_MS) return false;
   if (fellAtMs - sinceMs < DYING_MS) return steps > 0;

@@ -10,7 +10,7 @@ import { byContainer } from './history.ts';
 import { statusKills, withListedPods } from './listed-pods.ts';
 import { workloadKey } from './workload.ts';
 
-/** For how long a workload that has left the node, or a day that is over, is still shown. */
+/** How long a workload that has left the node, or a day that has ended, is still exported. */
 export const LINGER_MS = 60 * MINUTE_MS;
 
 /** The histories to export: running containers first, then the most recent. `histories` are given oldest first. */

@@ -2,11 +2,11 @@ import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 
-/** A minute of every second's sample would take megabytes on a busy node. */
+/** The spacing of the kept samples. Keeping one per second for a minute would take megabytes on a busy node. */
 const KEPT_EVERY_MS = 5000;
 
-/** The memory that reclaim cannot take, or only to swap. */
-export function heldBytes(sample: ContainerSample): bigint {
+/** The memory that cannot be reclaimed except by swapping, including memory that is already in swap. */
+export function unreclaimableBytes(sample: ContainerSample): bigint {
   return sample.anonBytes + sample.sharedBytes + sample.lockedBytes + sample.kernelBytes + sample.swapBytes;
 }
 
@@ -22,7 +22,7 @@ export function nextMinute(
 }
 
 /** By how much the counters of a container have risen. */
-export interface Rise {
+export interface CounterIncrease {
   /** A minute, or less if the container has not been watched that long. */
   readonly overMs: number;
   readonly refaultedBytes: bigint;
@@ -35,12 +35,12 @@ export interface Rise {
 export function lastMinute(
   { minute, latest }: Pick<WatchedContainer, 'minute' | 'latest'>,
   nowMs: number,
-): Rise {
+): CounterIncrease {
   const first = minute[startOfMinute(minute, nowMs)] ?? latest;
   return { ...riseBetween(first, latest), overMs: Math.min(MINUTE_MS, nowMs - first.atMs) };
 }
 
-export function riseBetween(before: ContainerSample, after: ContainerSample): Rise {
+export function riseBetween(before: ContainerSample, after: ContainerSample): CounterIncrease {
   const rise = (from: bigint | undefined, to: bigint | undefined): bigint | undefined =>
     from === undefined || to === undefined ? undefined : greatest(to - from, 0n);
   return {

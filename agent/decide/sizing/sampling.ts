@@ -1,18 +1,21 @@
-// When a container is worth reading. A check reads one or two numbers. A sample also reads memory.stat and updates the history,
-// which costs many times more.
+// Decides when a container is worth reading. A check reads one or two numbers. A sample also reads memory.stat and updates the
+// history, which costs many times more.
 
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
-import { heldBytes, riseBetween } from './samples.ts';
+import { riseBetween, unreclaimableBytes } from './samples.ts';
 
-const MOVED_BYTES = 2n * MIB;
-/** Rereads are dated by their sample. If a trickle were sampled rarely, it would look like a burst. */
+const CHANGED_BYTES = 2n * MIB;
+/**
+ * Even this few rereads count as activity. Rereads get the time of their sample, so a rarely sampled trickle would look like a
+ * burst.
+ */
 const REREAD_BYTES = MIB / 4n;
 const STALLED_US = 10_000n;
 
-/** The maximum age of a sample, by what kubepods has done since it was taken. */
+/** The maximum age of a sample, depending on the activity of kubepods since it was taken. */
 const MAX_AGE_MS = {
   rested: 15 * MINUTE_MS,
   moved: MINUTE_MS,
@@ -21,55 +24,58 @@ const MAX_AGE_MS = {
 } as const;
 
 /** When the usage of kubepods last changed, when it last activated page cache, and when it last stalled or refaulted pages. */
-export interface Activity {
-  readonly movedAtMs: number;
+export interface KubepodsActivity {
+  readonly changedAtMs: number;
   readonly activatedAtMs: number;
-  readonly struggledAtMs: number;
+  readonly pressuredAtMs: number;
 }
 
-export const NO_ACTIVITY: Activity = {
-  movedAtMs: -Infinity,
+export const NO_ACTIVITY: KubepodsActivity = {
+  changedAtMs: -Infinity,
   activatedAtMs: -Infinity,
-  struggledAtMs: -Infinity,
+  pressuredAtMs: -Infinity,
 };
 
 /** Returns `activity` itself if kubepods has not changed between the two samples. */
 export function nextActivity(
-  activity: Activity,
+  activity: KubepodsActivity,
   before: ContainerSample | undefined,
   now: ContainerSample | undefined,
   atMs: number,
-): Activity {
-  if (before === undefined || now === undefined) return { ...activity, movedAtMs: atMs };
+): KubepodsActivity {
+  if (before === undefined || now === undefined) return { ...activity, changedAtMs: atMs };
   const { refaultedBytes, reclaimedBytes, stalledUs = 0n, highEvents = 0n } = riseBetween(before, now);
-  const hasStruggled = refaultedBytes >= MOVED_BYTES || stalledUs >= STALLED_US || highEvents > 0n;
+  const isUnderPressure = refaultedBytes >= CHANGED_BYTES || stalledUs >= STALLED_US || highEvents > 0n;
   const activatedBytes = now.activeCacheBytes - before.activeCacheBytes;
   const changes = [
     reclaimedBytes,
     activatedBytes,
     now.currentBytes - before.currentBytes,
-    heldBytes(now) - heldBytes(before),
+    unreclaimableBytes(now) - unreclaimableBytes(before),
   ];
-  if (!hasStruggled && refaultedBytes < REREAD_BYTES && !changes.some(hasMoved)) return activity;
+  if (!isUnderPressure && refaultedBytes < REREAD_BYTES && !changes.some(hasChanged)) return activity;
   return {
-    movedAtMs: atMs,
-    activatedAtMs: activatedBytes >= MOVED_BYTES ? atMs : activity.activatedAtMs,
-    struggledAtMs: hasStruggled ? atMs : activity.struggledAtMs,
+    changedAtMs: atMs,
+    activatedAtMs: activatedBytes >= CHANGED_BYTES ? atMs : activity.activatedAtMs,
+    pressuredAtMs: isUnderPressure ? atMs : activity.pressuredAtMs,
   };
 }
 
-/** Samples from before this time are out of date. Neither a stall nor page cache that turns active shows in memory.current. */
-export function outdatedBeforeMs(activity: Activity, atMs: number): number {
+/**
+ * Samples from before this time are out of date. They have to expire, since neither a stall nor newly active page cache shows in
+ * memory.current.
+ */
+export function outdatedBeforeMs(activity: KubepodsActivity, atMs: number): number {
   return Math.max(
     atMs - MAX_AGE_MS.rested,
-    Math.min(activity.movedAtMs, atMs - MAX_AGE_MS.moved),
+    Math.min(activity.changedAtMs, atMs - MAX_AGE_MS.moved),
     Math.min(activity.activatedAtMs, atMs - MAX_AGE_MS.activated),
-    Math.min(activity.struggledAtMs, atMs - MAX_AGE_MS.struggled),
+    Math.min(activity.pressuredAtMs, atMs - MAX_AGE_MS.struggled),
   );
 }
 
-export function hasMoved(bytes: bigint): boolean {
-  return bytes >= MOVED_BYTES || -bytes >= MOVED_BYTES;
+export function hasChanged(bytes: bigint): boolean {
+  return bytes >= CHANGED_BYTES || -bytes >= CHANGED_BYTES;
 }
 
 /**
@@ -82,45 +88,47 @@ const LEARNING_MS = { started: 10 * MINUTE_MS, found: MINUTE_MS } as const;
  * direction.
  */
 const PEAK = { keptMs: HOUR_MS, divisor: 40n } as const;
-const LARGE_MOVE = { divisor: 16n, minBytes: 16n * MIB } as const;
+const LARGE_CHANGE = { divisor: 16n, minBytes: 16n * MIB } as const;
 /** A container counts as growing for this long after a peak. */
 const GROWING_MS = 5000;
 
-/** What the samples of a container so far mean for the next one. */
+/** The state that decides when a container is sampled next. */
 export interface Sampling {
   readonly learningUntilMs: number;
   readonly peak: { readonly heldBytes: bigint; readonly atMs: number };
   /** No sample is needed while memory.current lies between these two bounds. */
   readonly lowBytes: bigint;
   readonly highBytes: bigint;
-  /** Until this time the container is checked every second, even on a node with room. */
+  /** Until this time the container is checked every second, even on a node with plenty of available memory. */
   readonly closelyUntilMs: number;
 }
 
 export function nextSampling(before: Sampling | undefined, container: WatchedContainer): Sampling {
   const { atMs, currentBytes } = container.latest;
-  const held = heldBytes(container.latest);
+  const unreclaimable = unreclaimableBytes(container.latest);
   const learningUntilMs =
     before?.learningUntilMs ?? atMs + LEARNING_MS[container.isNew === true ? 'started' : 'found'];
   const peak =
-    before !== undefined && held <= before.peak.heldBytes && atMs - before.peak.atMs <= PEAK.keptMs
+    before !== undefined && unreclaimable <= before.peak.heldBytes && atMs - before.peak.atMs <= PEAK.keptMs
       ? before.peak
-      : { heldBytes: held, atMs };
-  const moveBytes =
-    atMs < learningUntilMs ? MOVED_BYTES : greatest(currentBytes / LARGE_MOVE.divisor, LARGE_MOVE.minBytes);
-  const toPeakBytes = peak.heldBytes - held + greatest(peak.heldBytes / PEAK.divisor, MOVED_BYTES);
+      : { heldBytes: unreclaimable, atMs };
+  const changeBytes =
+    atMs < learningUntilMs
+      ? CHANGED_BYTES
+      : greatest(currentBytes / LARGE_CHANGE.divisor, LARGE_CHANGE.minBytes);
+  const toPeakBytes = peak.heldBytes - unreclaimable + greatest(peak.heldBytes / PEAK.divisor, CHANGED_BYTES);
   return {
     learningUntilMs,
     peak,
-    lowBytes: currentBytes - moveBytes,
-    highBytes: currentBytes + least(moveBytes, toPeakBytes),
+    lowBytes: currentBytes - changeBytes,
+    highBytes: currentBytes + least(changeBytes, toPeakBytes),
     closelyUntilMs: needsEveryPeak(container) ? Infinity : Math.max(learningUntilMs, peak.atMs + GROWING_MS),
   };
 }
 
 /**
- * memory.peak makes up for rare checks, but old kernels lack it, and it disappears with its container. That is not enough for a
- * Guaranteed pod, the only kind whose limit advice lowers.
+ * Whether a container must always be checked every second. memory.peak normally makes up for rare checks, but old kernels lack it.
+ * It also disappears with its container, which matters for a Guaranteed pod, the only kind whose limit `advise` lowers.
  */
 function needsEveryPeak({ pod, peakBytes }: WatchedContainer): boolean {
   return peakBytes === undefined || qosClassInForce(pod) === 'Guaranteed';

@@ -1,12 +1,12 @@
 // The containers of a pod template as one string, which fits both a metric's label and a line of the history.
 // "certs,tunnel/api,logs" lists the init containers and then the others, in order. In "?/api" the init containers are not known.
 import type { Pod } from '#agent/model/pod.ts';
-import type { Size } from '#agent/model/sizing.ts';
+import type { ContainerSize } from '#agent/model/sizing.ts';
 
 const UNKNOWN = '?';
 const VALID = /^(?=.{0,253}$)(?:\?|[a-z\d,-]*)\/[a-z\d,-]+$/;
 
-/** undefined if the pod has no template, or does not show it. */
+/** The pod template's containers in that form; undefined if the pod has no template, or if its containers are not known. */
 export function templateOf({
   controllerKind,
   labels,
@@ -21,7 +21,10 @@ export function templateOf({
   return VALID.test(text ?? '') ? text : undefined;
 }
 
-/** Every template has a regular container, so a pod's only one cannot have been injected. */
+/**
+ * Infers the template of a pod with one regular container. Every template has such a container, so this one cannot have been
+ * injected.
+ */
 function impliedTemplate(regular: readonly string[]): string | undefined {
   return regular.length === 1 ? `${UNKNOWN}/${regular.join()}` : undefined;
 }
@@ -30,7 +33,7 @@ function impliedTemplate(regular: readonly string[]): string | undefined {
 export function templateContainers({
   template = '',
   isInit,
-}: Pick<Size, 'template' | 'isInit'>): readonly string[] | undefined {
+}: Pick<ContainerSize, 'template' | 'isInit'>): readonly string[] | undefined {
   const list = VALID.test(template) ? template.split('/')[isInit === true ? 0 : 1] : undefined;
   return list === UNKNOWN ? undefined : list?.split(',');
 }

@@ -4,33 +4,39 @@ import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory, ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
-import { byContainer, joinHistories, MAX_CONTAINERS, mostWorthKeeping, seenOnce } from './history.ts';
 import {
-  grewToItsEnd,
+  byContainer,
+  historyOfOneReading,
+  joinHistories,
+  MAX_CONTAINERS,
+  mostWorthKeeping,
+} from './history.ts';
+import {
   isGrowingStepwise,
   NO_NEED,
   needOf,
   nextStepwiseGrowth,
   type StepwiseGrowth,
+  wasGrowingAtExit,
 } from './need.ts';
 import { riseBetween } from './samples.ts';
-import { nextIntake, type PageCacheReadTotal, settledBytes } from './settled-cache.ts';
+import { nextReadTotal, type PageCacheReadTotal, settledBytes } from './settled-cache.ts';
 import { isJob, workloadKey } from './workload.ts';
 
 /** A moment in monotonic time and in wall-clock time. */
-export interface Moment {
+export interface ClockTimes {
   readonly atMs: number;
   readonly wallMs: number;
 }
 
 /** A running container as it was last added to the history. */
-interface Noted {
+interface RecordedContainer {
   readonly key: string;
   readonly pod: string;
   readonly container: Container;
   readonly sample: ContainerSample;
   readonly growth: StepwiseGrowth;
-  readonly intake: PageCacheReadTotal;
+  readonly readTotal: PageCacheReadTotal;
   readonly atMs: number;
 }
 
@@ -40,20 +46,20 @@ interface Noted {
  */
 const LONGEST_GAP_MS = 30 * MINUTE_MS;
 /** A peak that is 5% above the saved one is worth saving early. */
-const NEWS_DIVISOR = 20n;
+const SAVE_EARLY_DIVISOR = 20n;
 
-/** memory.max is a limit in whole pages of up to this size. */
+/** The largest page size. memory.max is rounded down to whole pages, so it can be up to this much below the declared limit. */
 const LARGEST_PAGE_BYTES = 65_536n;
 
-/** Sums the samples of containers up into the history of one day. */
-export class Today {
+/** Aggregates container samples into the history of one day. */
+export class DailyHistory {
   #histories: Map<string, ContainerHistory>;
   /** By cgroup. */
-  #noted = new Map<string, Noted>();
+  #noted = new Map<string, RecordedContainer>();
   /** Until when the watched time of each workload's container has been counted. It counts once, however many replicas there are. */
   readonly #watchedUntilMs = new Map<string, number>();
   #taken: ReadonlyMap<string, ContainerHistory>;
-  #hasNews = false;
+  #needsSaving = false;
   /** The node's LRU mode; undefined while it is not known. */
   lru: Lru | undefined;
 
@@ -63,8 +69,8 @@ export class Today {
   }
 
   /** Whether there was an OOM kill or a higher peak since the last `take`. */
-  get hasNews(): boolean {
-    return this.#hasNews;
+  get needsSaving(): boolean {
+    return this.#needsSaving;
   }
 
   get histories(): readonly ContainerHistory[] {
@@ -72,8 +78,8 @@ export class Today {
   }
 
   /** Adds the containers that have changed or ended to the history, or all containers if `isComplete` is set. */
-  note(containers: readonly WatchedContainer[], now: Moment, isComplete = false): void {
-    const noted = new Map<string, Noted>();
+  note(containers: readonly WatchedContainer[], now: ClockTimes, isComplete = false): void {
+    const noted = new Map<string, RecordedContainer>();
     for (const one of containers) {
       // Ephemeral containers are for debugging, and are in no workload's template.
       if (one.container.type === 'ephemeral') continue;
@@ -86,9 +92,9 @@ export class Today {
     if (this.#histories.size > MAX_CONTAINERS * 1.25) this.#prune();
   }
 
-  noteOomKill(pod: Pod, container: Container, limit: OomFigures['limit'], { wallMs }: Moment): void {
+  noteOomKill(pod: Pod, container: Container, limit: OomFigures['limit'], { wallMs }: ClockTimes): void {
     if (container.type === 'ephemeral') return;
-    const seen = seenOnce(pod, container, NO_NEED, wallMs);
+    const seen = historyOfOneReading(pod, container, NO_NEED, wallMs);
     const key = workloadKey(seen);
     const victim = [...this.#noted.values()].findLast((one) => one.key === key && one.pod === pod.name);
     const whose = whoseLimit(limit, pod, seen.limitBytes);
@@ -100,7 +106,7 @@ export class Today {
       ...seen,
       oomKills: 1,
       oomLimitBytes: whose === 'own' ? seen.limitBytes : undefined,
-      wasCutShort: (victim !== undefined && grewToItsEnd(victim.growth, victim.sample.atMs)) || undefined,
+      wasCutShort: (victim !== undefined && wasGrowingAtExit(victim.growth, victim.sample.atMs)) || undefined,
     });
   }
 
@@ -108,7 +114,7 @@ export class Today {
   take(): readonly ContainerHistory[] {
     this.#prune();
     this.#taken = new Map(this.#histories);
-    this.#hasNews = false;
+    this.#needsSaving = false;
     return this.histories;
   }
 
@@ -117,32 +123,36 @@ export class Today {
     this.#histories = byContainer(stored);
   }
 
-  #note(one: WatchedContainer, known: Noted | undefined, { atMs, wallMs }: Moment): Noted {
+  #note(
+    one: WatchedContainer,
+    known: RecordedContainer | undefined,
+    { atMs, wallMs }: ClockTimes,
+  ): RecordedContainer {
     const { pod, container, latest } = one;
     const need = needOf(one, this.lru);
-    const seen = seenOnce(pod, container, need, wallMs);
+    const seen = historyOfOneReading(pod, container, need, wallMs);
     const key = known?.key ?? workloadKey(seen);
     const growth = nextStepwiseGrowth(known?.growth, need.heldBytes, latest.atMs);
-    const intake = nextIntake(known?.intake, one);
+    const readTotal = nextReadTotal(known?.readTotal, one);
     const { refaultedBytes, stalledUs, highEvents } = riseBetween(known?.sample ?? latest, latest);
     const hasStart = known === undefined && one.isNew === true;
     this.#add(key, {
       ...seen,
-      // The list of pods can name a container only some time after its start.
+      // Include memory.peak for a new container, since the pod list can report it only some time after its start.
       mostBytes: hasStart ? greatest(need.mostBytes ?? 0n, need.peakBytes ?? 0n) : need.mostBytes,
-      settledBytes: this.lru === 'classic' ? undefined : settledBytes(intake, one, atMs),
+      settledBytes: this.lru === 'classic' ? undefined : settledBytes(readTotal, one, atMs),
       hasStart: hasStart || undefined,
       watchedMs: this.#countWatchedMs(key, known, atMs),
-      ...signsOfLeak(one, seen, growth, atMs),
+      ...leakEvidence(one, seen, growth, atMs),
       refaultedBytes,
       stalledUs,
       highEvents,
     });
-    return { key, pod: pod.name, container, sample: latest, growth, intake, atMs };
+    return { key, pod: pod.name, container, sample: latest, growth, readTotal, atMs };
   }
 
-  /** The time since a container was last noted, less what another replica has counted. */
-  #countWatchedMs(key: string, known: Noted | undefined, atMs: number): number {
+  /** The time since a container was last added to the history, less any of it that was already counted for another replica. */
+  #countWatchedMs(key: string, known: RecordedContainer | undefined, atMs: number): number {
     const sinceMs = Math.max(known?.atMs ?? atMs, this.#watchedUntilMs.get(key) ?? 0);
     if (known !== undefined) this.#watchedUntilMs.set(key, atMs);
     return atMs - sinceMs > LONGEST_GAP_MS ? 0 : Math.round(atMs - sinceMs);
@@ -152,11 +162,11 @@ export class Today {
     const before = this.#histories.get(key);
     this.#histories.set(key, before === undefined ? addition : joinHistories(before, addition));
     const { heldBytes = 0n, neededBytes = 0n, hasOtherOomKill } = this.#taken.get(key) ?? {};
-    this.#hasNews ||=
+    this.#needsSaving ||=
       addition.oomKills > 0 ||
       (addition.hasOtherOomKill === true && hasOtherOomKill === undefined) ||
-      addition.heldBytes > heldBytes + heldBytes / NEWS_DIVISOR ||
-      addition.neededBytes > neededBytes + neededBytes / NEWS_DIVISOR;
+      addition.heldBytes > heldBytes + heldBytes / SAVE_EARLY_DIVISOR ||
+      addition.neededBytes > neededBytes + neededBytes / SAVE_EARLY_DIVISOR;
   }
 
   #prune(): void {
@@ -178,12 +188,13 @@ function whoseLimit(
 ): 'own' | 'node' | 'other' {
   if (limit === undefined || limit.of === 'inner') return 'other';
   if (limit.of === 'node' || limit.of === 'kubepods' || limit.of === 'tier') return 'node';
-  // The limit of a pod is the sum of its containers', unless it has one of its own.
+  // A kill at the pod's limit counts as the container's, since that limit is the sum of its containers', unless the pod has a
+  // pod-level limit.
   if (ownBytes === undefined || (limit.of !== 'container' && podLevel !== undefined)) return 'other';
   return (limit.bytes ?? ownBytes) + LARGEST_PAGE_BYTES > ownBytes ? 'own' : 'other';
 }
 
-function signsOfLeak(
+function leakEvidence(
   { pod, container, latest, endedAtMs }: WatchedContainer,
   seen: ContainerHistory,
   growth: StepwiseGrowth,
@@ -192,8 +203,8 @@ function signsOfLeak(
   const endsByItself = (isJob(seen) || container.type === 'init') && pod.disruption === undefined;
   if (endedAtMs === undefined || endsByItself)
     return { isGrowing: isGrowingStepwise(growth, atMs), wasCutShort: undefined };
-  const wasGrowing = grewToItsEnd(growth, latest.atMs);
-  // A container that a rollout ends while it is warming up within its request is no sign of a leak.
+  const wasGrowing = wasGrowingAtExit(growth, latest.atMs);
+  // Growth within the request is no evidence of a leak: a rollout may have ended the container while it was warming up.
   const isOverRequest = growth.stepBytes > (seen.requestBytes ?? 0n);
   return { isGrowing: wasGrowing, wasCutShort: (wasGrowing && isOverRequest) || undefined };
 }

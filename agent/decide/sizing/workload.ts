@@ -1,17 +1,20 @@
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { Size, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { ContainerSize, WorkloadContainer } from '#agent/model/sizing.ts';
 import { isCritical, isStaticOrMirror } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, memoryRequestBytes } from '../pods/resources.ts';
 import { templateOf } from './template.ts';
 
-/** A CronJob names each Job after the minute of its start, counted from 1970. A date such as 20260301 is less. */
+/**
+ * Matches a CronJob's Job, which is named after its start time in minutes since 1970. A date such as 20260301 is too small to
+ * match.
+ */
 export const JOB_OF_CRONJOB: RegExp = /^(.+)-(?:2[5-9]|[3-9]\d)\d{6}$/;
 
 /** The template hash in a ReplicaSet's name, for pods whose labels were left out. Argo names its ReplicaSets in the same way. */
 const HASH = /-([b-df-hj-np-tv-xz2-9]{8,10})$/;
 
-/** The longest name that Kubernetes gives an object, and a namespace, container or kind. */
+/** The maximum lengths in Kubernetes of an object's name, and (LABEL_LENGTH) of a namespace, container or kind. */
 export const NAME_LENGTH = 253;
 const LABEL_LENGTH = 63;
 const PLAIN = /^[ !#-[\]-~]*$/;
@@ -29,7 +32,10 @@ function bounded(name: string, length = NAME_LENGTH): string {
 
 /** The API groups of Kubernetes' own controllers. Other groups can have kinds with the same names. */
 const BUILT_IN_GROUPS: readonly string[] = ['', 'apps', 'batch'];
-/** A container runtime reports no controller, but controllers leave these on their pods. */
+/**
+ * Labels that controllers put on their pods. They identify a replica when the pod comes from a container runtime, which reports no
+ * controller.
+ */
 export const CONTROLLER_LABELS: readonly string[] = [
   'controller-revision-hash',
   'job-name',
@@ -54,7 +60,7 @@ export function workloadContainer(pod: Pod, container: string): WorkloadContaine
     rolloutHash ??
     labels.get('pod-template-hash') ??
     (controllerKind === 'ReplicaSet' ? HASH.exec(controllerName ?? '')?.[1] : undefined);
-  // A container runtime reports labels and no controller.
+  // Without a controller, as for a pod from a container runtime, derive the ReplicaSet's name from the pod's.
   const replicaSet =
     controllerKind === 'ReplicaSet' ? controllerName : name.slice(0, Math.max(0, name.lastIndexOf('-')));
   if (hash !== undefined && replicaSet?.endsWith(`-${hash}`) === true)
@@ -81,7 +87,7 @@ function isFromHelm({ labels }: Pod): boolean {
   );
 }
 
-export function sizeOf(pod: Pod, container: Container): Size {
+export function sizeOf(pod: Pod, container: Container): ContainerSize {
   const hasClaim =
     container.claimed?.requests.has('memory') === true || container.claimed?.limits.has('memory') === true;
   const isShared = pod.podLevel?.requests.has('memory') === true;

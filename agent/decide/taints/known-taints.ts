@@ -5,7 +5,7 @@ import { formatDuration } from '#config/numbers/duration.ts';
 
 /** Taints as they were read. */
 interface ReadTaints {
-  /** undefined: never read, or they belong to another node. */
+  /** Undefined if the taints were never read, or belong to another node. */
   readonly taints: readonly Taint[] | undefined;
   /** The time since the last successful read; 0 while reads succeed. */
   readonly ageMs: number;
@@ -15,7 +15,7 @@ interface ReadTaints {
 
 /** The taints that decisions may rely on. */
 export interface KnownTaints {
-  /** undefined: unknown, so no pod is evicted and no toleration expires. */
+  /** Undefined if the taints are unknown. No pod is then evicted for them, and no toleration expires. */
   readonly taints: readonly Taint[] | undefined;
   readonly ageMs: number;
   /** The source's error and its consequence. Changes only when either does, so that it is logged once. */
@@ -38,7 +38,7 @@ export function knownTaints(
   return { taints, ageMs, whyUnavailable: withClauses(whyUnavailable, [follows]) };
 }
 
-/** The consequence of an unreadable source. */
+/** Describes what it means for taint evictions that their source cannot be read. */
 function consequence(taints: readonly Taint[] | undefined, ageMs: number, maxAgeMs: number): string {
   if (taints === undefined) return 'no pod is evicted for taints until those of this node are known';
   const limit = `${formatDuration(maxAgeMs)} (pods.maxAge)`;

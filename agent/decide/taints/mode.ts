@@ -3,14 +3,14 @@ import type { EvictionMode } from '../node/eviction-mode.ts';
 /** Whether taint evictions are enforced, and if not, why. */
 export interface TaintEvictionMode {
   readonly evictions: 'on' | 'dry';
-  /** Absent when they are on. */
+  /** Why evictions are dry-run only; absent when they are on. */
   readonly because?: string;
 }
 
 /**
- * Decides whether NoExecute evictions are enforced. A cluster's controller deletes such pods on its own clock, so there
- * they are dry-run only regardless of `eviction.alongsideKubelet`: two agents can divide thresholds between them, but
- * not taints. `kubelet` says why the node is a kubelet's.
+ * Decides whether NoExecute evictions are enforced. In a cluster, a controller deletes such pods on its own schedule, so nodeqos
+ * only logs them, regardless of `eviction.alongsideKubelet`: thresholds can be divided between two evictors, but taints cannot.
+ * `kubelet` is the evidence that the node has a kubelet.
  */
 export function taintEvictionMode(mode: EvictionMode, kubelet: string | undefined): TaintEvictionMode {
   if (kubelet !== undefined) {

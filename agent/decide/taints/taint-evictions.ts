@@ -85,7 +85,7 @@ const LONGEST_OVERDUE_FIRST = orderedBy<{ readonly pod: Pod; readonly deadlineMs
   byText(({ pod }) => pod.uid ?? ''),
 );
 
-/** `scheduledMs` is the deadline set at an earlier tick. */
+/** When the pod is to be evicted for a taint; undefined if it may stay. `scheduledMs` is the deadline set at an earlier tick. */
 function deadlineOf(
   pod: Pod,
   taints: readonly Taint[],
@@ -100,7 +100,7 @@ function deadlineOf(
   return scheduledMs ?? atMs + Number(evictAfterSeconds ?? 0n) * MS_PER_SECOND;
 }
 
-/** A pod that is recreated under the same name gets a new deadline. */
+/** The key of a pod's deadline. It prefers the UID, so that a pod that is recreated under the same name gets a new deadline. */
 function identityOf(pod: Pod): string {
   return pod.uid ?? podName(pod);
 }
@@ -115,17 +115,17 @@ export interface TaintChoiceRules {
 
 /** One tick's taint eviction, and those withheld. */
 export interface TaintChoice {
-  /** One pod at most. */
+  /** The eviction to start, if any. A tick evicts at most one pod for a taint. */
   readonly order: EvictionOrder<TaintTrigger> | undefined;
   readonly withheld: readonly WithheldForTaint[];
   /** Whether more pods can be evicted at the next tick. */
   readonly isMoreDue: boolean;
 }
 
-/** Reasons that the eviction's own log lines have already reported. */
+/** Skip reasons that are not reported here, because the eviction's own log lines already cover them. */
 const SILENT: readonly SkipReason['kind'][] = ['evicted', 'backoff', 'refused', 'retrying', 'still-there'];
 
-/** Picks the first due pod that nothing spares. */
+/** Picks the first due pod that has no reason to be skipped. */
 export function chooseForTaints(due: readonly Pod[], rules: TaintChoiceRules): TaintChoice {
   const withheld: WithheldForTaint[] = [];
   const orders: EvictionOrder<TaintTrigger>[] = [];
@@ -167,8 +167,9 @@ export interface FreshTaints {
 }
 
 /**
- * Rechecks a taint eviction right before it starts; undefined if it stands. It does if the pod still exists, is not terminating, and a
- * NoExecute taint still evicts it. As with the deadline, a toleration extended since then changes nothing.
+ * Rechecks a taint eviction right before it starts, and returns a reason to cancel it, if any. It goes ahead if the pod still
+ * exists, is not terminating, and a NoExecute taint still evicts it. As with the deadline, a toleration extended since then changes
+ * nothing.
  */
 export function recheckTaintEviction(
   { pod }: EvictionOrder<TaintTrigger>,

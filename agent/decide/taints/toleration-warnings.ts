@@ -23,7 +23,7 @@ export function tolerationWarnings(pod: Pod): readonly Warning[] {
   });
 }
 
-/** The code of what the check of manifests finds in a toleration's values. */
+/** The warning code that the manifest check gives to an invalid toleration. */
 export const INVALID_TOLERATION = 'manifest-invalid-toleration';
 
 /** Replaces the manifest check's warnings about tolerations with `tolerationWarnings`, which also state the consequence. */

@@ -16,7 +16,7 @@ interface TaintDecision {
   readonly toleration: TolerationEntry | null;
 }
 
-/** What a node's taints mean for one pod, as an entry of `pods` in TaintReport. */
+/** The effect of a node's taints on one pod, as an entry of `pods` in TaintReport. */
 export interface PodTaintEntry {
   readonly namespace: string;
   readonly name: string;
@@ -24,14 +24,14 @@ export interface PodTaintEntry {
   readonly firstUntolerated: Taint | null;
   readonly preferNoScheduleCount: number;
   readonly noExecute: 'stay' | 'evict-now' | 'evict-after';
-  /** Only with evict-after. */
+  /** Null unless `noExecute` is `evict-after`. */
   readonly evictAfterSeconds: bigint | null;
   readonly decidedBy: TaintDecision | null;
 }
 
 /**
- * Whether a toleration matches a taint (scheduler: ToleratesTaint, with the alpha comparison operators on). What the API
- * would refuse matches nothing: an unknown operator, or tolerationSeconds with another effect than NoExecute.
+ * Whether a toleration matches a taint (scheduler: ToleratesTaint, with the alpha comparison operators on). A toleration that the
+ * API would reject matches nothing if it has an unknown operator, or tolerationSeconds with an effect other than NoExecute.
  */
 export function tolerates(toleration: Toleration, taint: Taint): boolean {
   if (isMalformed(toleration)) return false;
@@ -79,7 +79,7 @@ export function strictInteger(text: string): bigint | undefined {
   return integer > INT64_MAX || integer < INT64_MIN ? undefined : integer;
 }
 
-/** What a node's NoExecute taints do to a pod. */
+/** The effect of a node's NoExecute taints on a pod. */
 export type NoExecuteOutcome = Pick<PodTaintEntry, 'noExecute' | 'evictAfterSeconds' | 'decidedBy'>;
 
 /**

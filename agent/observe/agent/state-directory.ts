@@ -11,15 +11,15 @@ export function stateDirectoryIn({ kind, capture, files }: NodeRoot, stateDir: s
 }
 
 /**
- * Where the service's agent notes its `stateDir` for `reset --after-stop`, since nodeqos.yaml can change or break while it runs.
- * systemd keeps the runtime directory until that command has ended. Undefined outside the service.
+ * The file in which the systemd service's agent records its `stateDir` for `reset --after-stop`, since nodeqos.yaml can change or
+ * break while the agent runs. systemd keeps the runtime directory until that command has ended. Undefined outside the service.
  */
 export function stateDirNotePath(env: Readonly<Record<string, string | undefined>>): string | undefined {
   const [directory = ''] = env['RUNTIME_DIRECTORY']?.split(':') ?? [];
   return directory === '' ? undefined : `${directory}/state-dir`;
 }
 
-/** Undefined if no agent has left that note. */
+/** The `stateDir` that the agent recorded at `stateDirNotePath`; undefined if there is no such record. */
 export function notedStateDir(env: Readonly<Record<string, string | undefined>>): string | undefined {
   const path = stateDirNotePath(env);
   try {
@@ -35,7 +35,7 @@ export function findStopFile(stateDirectory: string): string | undefined {
   return existsSync(path) ? path : undefined;
 }
 
-/** Whether this user could tell that it exists: the state directory may be root's alone. */
+/** Whether this user can check for the stop file. The state directory may be accessible only to root. */
 export function canSeeStopFile(stateDirectory: string): boolean {
   try {
     statSync(`${stateDirectory}/.`, { throwIfNoEntry: false });
@@ -46,8 +46,8 @@ export function canSeeStopFile(stateDirectory: string): boolean {
 }
 
 /**
- * The remedy if root is denied a state directory because it belongs to another user. The systemd service leaves it so, and the
- * DaemonSet has no CAP_DAC_OVERRIDE.
+ * The remedy if root cannot use a state directory because another user owns it. The systemd service leaves the directory owned by its
+ * own user, and the DaemonSet has no CAP_DAC_OVERRIDE.
  */
 export function foreignOwnerRemedy(stateDirectory: string): string | undefined {
   try {

@@ -1,7 +1,9 @@
-import type { EvictionCandidate, Promoter } from '#agent/model/eviction.ts';
+import type { EvictionCandidate, PromotionReason } from '#agent/model/eviction.ts';
 import { CAUSE, EVICTION, type RecordedEviction } from '#agent/model/recorded-eviction.ts';
 
-/** Audit logs of 0.1.0 have some facts of a ranking in words only. The wording here is that release's, and never changes. */
+/**
+ * Audit logs of 0.1.0 record some facts of a ranking only as text. This pattern matches that release's wording, so it never changes.
+ */
 const PAGE_CACHE = /\(([0-9.]+)([KMGTPE]i) of it active page cache/;
 const UNITS = ['bytes', 'Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'];
 
@@ -9,11 +11,11 @@ const UNITS = ['bytes', 'Ki', 'Mi', 'Gi', 'Ti', 'Pi', 'Ei'];
 export function recordedEviction(record: unknown): RecordedEviction | undefined {
   const eviction = EVICTION.safeParse(record).data;
   const cause = CAUSE.safeParse(record).data;
-  return eviction && cause && { ...eviction, rank: eviction.rank.map(withFieldsFromWords), cause };
+  return eviction && cause && { ...eviction, rank: eviction.rank.map(withFieldsFromLegacyText), cause };
 }
 
-/** An entry of an old record with the fields that a new one has. Only an old one lacks `reason`. */
-export function withFieldsFromWords(candidate: EvictionCandidate): EvictionCandidate {
+/** Adds the newer fields to a ranking entry of an old record by parsing its text. Only old entries lack `reason`. */
+export function withFieldsFromLegacyText(candidate: EvictionCandidate): EvictionCandidate {
   const { reason, why, firstBecause } = candidate;
   if (reason !== undefined) return candidate;
   const [, amount, unit = ''] = PAGE_CACHE.exec(why) ?? [];
@@ -26,7 +28,7 @@ export function withFieldsFromWords(candidate: EvictionCandidate): EvictionCandi
   };
 }
 
-function promoterIn(firstBecause: string): Promoter {
+function promoterIn(firstBecause: string): PromotionReason {
   if (firstBecause.startsWith('annotation ')) return 'annotation';
   return firstBecause.startsWith('overrides.rules') ? 'rule' : 'stuck';
 }

@@ -4,10 +4,10 @@ import { type ExtractEvents, extract } from 'tar-stream';
 import type { DirectoryRead, FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 
-/** What an archive may unpack to, so that a few kilobytes cannot fill the memory. */
+/** Limits on the unpacked size of an archive, so that a few compressed kilobytes cannot exhaust memory. */
 export interface ArchiveLimits {
   readonly unpackedBytes: number;
-  /** Names and contents of its entries: what stays in memory. Most of a capture is tar's padding, which does not. */
+  /** The total size of the entries' names and contents, which stay in memory. Most of a capture is tar padding, which is discarded. */
   readonly contentBytes: number;
   readonly entries: number;
 }
@@ -46,7 +46,10 @@ export async function readArchive(
   }
 }
 
-/** Inflates the archive once and keeps only its start, so that a bomb costs no memory. Throws what is wrong. */
+/**
+ * Inflates the archive to check its size, and keeps only the first bytes, so that a decompression bomb costs no memory. Throws if the
+ * archive is invalid or too large.
+ */
 async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Promise<string> {
   let start = '';
   let unpackedBytes = 0;
@@ -59,7 +62,7 @@ async function checkUnpackedSize(bytes: Uint8Array, limits: ArchiveLimits): Prom
   return start;
 }
 
-/** Fills the tree; returns the error of the first bad entry. Throws what zlib and the tar reader throw. */
+/** Fills the tree, and returns the error of the first bad entry. Errors from zlib and the tar reader are thrown. */
 async function unpack(
   bytes: Uint8Array,
   directory: MemoryTree,
@@ -93,7 +96,7 @@ async function unpack(
   }
 }
 
-/** An entry while its header has been read and its content has not. */
+/** An entry whose header has been read, but not yet its content. */
 type Entry = ExtractEvents['entry'][1];
 
 /** Adds one entry to the tree; returns the end of an error message on failure. */

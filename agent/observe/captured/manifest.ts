@@ -25,7 +25,7 @@ export type CapturedInput = z.output<typeof input>;
 const failure = z.object({ path, code: text });
 export type CapturedFailure = z.output<typeof failure>;
 
-/** What a capture knows of the kubelet besides its files. */
+/** The facts about the kubelet that a capture stores besides its configuration files. */
 export type KubeletStartup = Pick<KubeletReadOptions, 'version' | 'flags' | 'hasDropInDirectory'>;
 const kubeletStartup: z.ZodType<KubeletStartup> = z.object({
   version: lenient(
@@ -42,7 +42,7 @@ const kubeletStartup: z.ZodType<KubeletStartup> = z.object({
   hasDropInDirectory: z.boolean().catch(false),
 });
 
-/** What was given on the command line of `capture` or found by it, so that nothing has to be given again. */
+/** The inputs that `capture` was given or discovered, so that commands that read the capture need no options. */
 const inputs = z.object({
   kubeletConfig: lenient(input),
   kubeletDropIns: listOf(input),
@@ -76,9 +76,9 @@ const inputs = z.object({
 export type CapturedInputs = z.output<typeof inputs>;
 
 const MANIFEST = z.object({
-  /** What the root was called on the node: `/`, or the directory of a fake node. Names in messages start with it. */
+  /** The root's path on the node: `/`, or the directory of a fake node. File names in messages start with it. */
   root: text,
-  /** What the cgroup2 mount was called on the node. In the archive it is always at `sys/fs/cgroup`. */
+  /** The path of the cgroup2 mount on the node. In the archive it is always at `sys/fs/cgroup`. */
   cgroupRoot: text,
   /** Where the node's own /proc/mounts has that mount. */
   cgroupMountPoint: text,
@@ -132,7 +132,7 @@ function inOrderOf({ shape }: z.ZodObject, fields: Readonly<Record<string, unkno
   return Object.fromEntries(Object.keys(shape).map((key) => [key, fields[key]]));
 }
 
-/** Parses a manifest. Rejects another version, an escaping path or a wrong type, with the end of a message. */
+/** Parses a manifest. Rejects another version, an escaping path or a wrong type, with a message that follows the file's name. */
 export function readManifest(value: PlainValue): Parsed<CaptureManifest> {
   if (!isRecord(value) || value['apiVersion'] !== API_VERSION || value['kind'] !== KIND)
     return refused(`is not a ${KIND} of ${API_VERSION}; it was written by another version`);

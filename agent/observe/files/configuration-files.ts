@@ -18,11 +18,11 @@ interface ConfigurationFileOptions {
 export interface ConfigurationTexts {
   readonly main?: TextFile;
   readonly dropIns: readonly TextFile[];
-  /** What looks like a drop-in but is not read. Absent if there is none. */
+  /** Diagnostics for files that look like drop-ins but are not read. Absent if there are none. */
   readonly skipped?: readonly Diagnostic[];
 }
 
-export interface KubeletFiles extends ConfigurationTexts {
+export interface KubeletConfigurationTexts extends ConfigurationTexts {
   /** Set for a drop-in directory without drop-ins. */
   readonly hasDropInDirectory?: boolean;
 }
@@ -56,10 +56,13 @@ export function withNodeQosDropIns(main: TextFile): ConfigurationTexts {
 }
 
 /**
- * The KubeletConfiguration and its drop-ins: what the command line names, else `places` in the root. Like the
+ * Reads the KubeletConfiguration and its drop-ins from the paths on the command line, or else from `places` in the root. Like the
  * kubelet, it reads every `*.conf` at or below the drop-in directory, sorted by path. Throws Failure 66 and 77 as above.
  */
-export function readKubeletFiles(options: ConfigurationFileOptions, places: KubeletFilePaths): KubeletFiles {
+export function readKubeletFiles(
+  options: ConfigurationFileOptions,
+  places: KubeletFilePaths,
+): KubeletConfigurationTexts {
   const { root, kubeletConfig, kubeletConfigDir } = options;
   const own = (): TextFile | undefined =>
     places.file === undefined ? undefined : root && readIfThere(root, rootRelative(places.file));
@@ -106,7 +109,7 @@ const LINKED_DIRECTORY =
   'is a symbolic link to a directory, which the kubelet does not enter, so its drop-ins have no effect; use the directory itself';
 
 /** Walks a directory like Go's filepath.WalkDir; undefined if it is missing. */
-function kubeletDropIns(tree: InputTree, top: string): KubeletFiles | undefined {
+function kubeletDropIns(tree: InputTree, top: string): KubeletConfigurationTexts | undefined {
   if (list(tree, top) === undefined) return undefined;
   const skipped: Diagnostic[] = [];
   const walk = (path: string, isDirectory: boolean): readonly TextFile[] => {

@@ -69,7 +69,7 @@ function branch(trie: AmountsTrie, key: string): AmountsTrie {
  * A map in a Kubernetes object, read as the API reads JSON: null equals absent, and a wrong type is rejected, never
  * converted. Every getter throws InvalidFieldError with the field's path.
  */
-export class Fields {
+export class ObjectFields {
   readonly #record: PlainRecord | undefined;
   readonly #place: FieldPlace;
   readonly #amounts: SharedAmounts | undefined;
@@ -142,16 +142,16 @@ export class Fields {
   }
 
   /** The map below a key, empty if it is absent. */
-  map(key: string): Fields {
-    return new Fields(this.#present(key), { above: this.#place, key }, this.#amounts);
+  map(key: string): ObjectFields {
+    return new ObjectFields(this.#present(key), { above: this.#place, key }, this.#amounts);
   }
 
   /** The maps of the list below a key, none if it is absent. An item that is null is an empty map. */
-  maps(key: string): readonly Fields[] {
+  maps(key: string): readonly ObjectFields[] {
     const items = this.items(key);
     if (items.length === 0) return [];
     const above = { above: this.#place, key };
-    return items.map((item, at) => new Fields(item, { above, key: at }, this.#amounts));
+    return items.map((item, at) => new ObjectFields(item, { above, key: at }, this.#amounts));
   }
 
   /** The items of the list below a key as they are, none if it is absent. */

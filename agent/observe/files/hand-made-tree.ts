@@ -1,4 +1,5 @@
-// A kernel creates all of a cgroup's files at once. A tree that is made with mkdir and echo can lack any of them.
+// Diagnoses a cgroup tree that was made with mkdir and echo. The kernel creates all of a cgroup's files at once, but such a tree can
+// lack any of them.
 
 import { type TreeRepairs, treeRepairs } from '#agent/decide/node/tree-repairs.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -39,8 +40,8 @@ const MAX_NAMED_CGROUPS = 9;
 export const TREE_RECIPE =
   'see "A tree made by hand" in docs/reference/inputs.md, or let nodeqos fake-tree build one';
 
-/** The directory in which somebody has begun the kubelet's cgroups; undefined if there is none. */
-export function begunCgroups({ files, cgroups }: Tree): FileTree | undefined {
+/** The directory in which the user has started to create the kubelet's cgroups; undefined if there is none. */
+export function handMadeCgroupRoot({ files, cgroups }: Tree): FileTree | undefined {
   if (topsOf(cgroups).length > 0) return cgroups;
   return [files, ...WRONG_PLACES.map((place) => subtree(files, place))].find((tree) =>
     topsOf(tree).some((name) => name.startsWith('kubepods')),
@@ -48,8 +49,8 @@ export function begunCgroups({ files, cgroups }: Tree): FileTree | undefined {
 }
 
 /**
- * What to move and then what to add, one line for each directory; none for a usable tree. A pod without a directory or a name
- * for it is listed only along with other problems: that also happens on a real node, and has its own warning.
+ * Lists the directories to move and then the files to add, one line per directory; empty for a usable tree. A pod that has no cgroup,
+ * or no UID to name one, is listed only along with other problems: that also happens on a real node, and has its own warning.
  */
 export function treeProblems(
   root: Tree,
@@ -57,7 +58,7 @@ export function treeProblems(
   pods: readonly Pod[] | undefined,
 ): readonly string[] {
   const { files, cgroups } = root;
-  const begun = begunCgroups(root) ?? cgroups;
+  const begun = handMadeCgroupRoot(root) ?? cgroups;
   const layout = layoutIn(begun, configured);
   const directories = topsOf(begun).flatMap((top) => withDescendants(begun, top, MAX_DEPTH));
   const repairs = treeRepairs(directories, layout, pods);
@@ -148,7 +149,7 @@ function hasFile(tree: FileTree, file: string): boolean {
   return tree.readFile(file).kind !== 'missing';
 }
 
-/** A file that is there and cannot be read is left to its reader, which says why. */
+/** Lists the missing file or its missing keys. An unreadable file is not listed, since its reader reports the reason. */
 function missingIn(directory: FileTree, [file, ...keys]: Need): readonly string[] {
   const read = directory.readFile(file);
   if (read.kind === 'failed') return [];

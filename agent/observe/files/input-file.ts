@@ -12,7 +12,7 @@ const TOO_LARGE = 'is too large or does not end: the limit is 64 MB for YAML and
 /** The path that stands for standard input. */
 export const STANDARD_INPUT = '-';
 
-/** A file above its size limit. To `check` that is a diagnostic like any other. */
+/** A file above its size limit. `check` reports it as an ordinary diagnostic. */
 export class OversizedInput extends Failure {
   readonly diagnostic: Diagnostic;
 
@@ -22,7 +22,7 @@ export class OversizedInput extends Failure {
   }
 }
 
-/** What reading inputs needs of a tree. */
+/** The part of a FileTree that is needed to read inputs. */
 export type InputTree = Pick<FileTree, 'readFile' | 'readDirectory' | 'isLink' | 'nameOf'>;
 
 /** Host paths as given on the command line: absolute, or relative to the working directory. */
@@ -32,7 +32,7 @@ export const HOST_PATHS: InputTree = {
   nameOf: (path) => (path === STANDARD_INPUT ? 'standard input' : path),
 };
 
-/** The same for a configuration, which a reload reads again. A pipe would then be empty or block, so its first reading is kept. */
+/** Like HOST_PATHS, for configuration files, which a reload reads again. A pipe would then be empty or block, so its text is cached. */
 export const CONFIGURATION_PATHS: InputTree = { ...HOST_PATHS, readFile: readKeepingPipes };
 
 const keptPipes = new Map<string, FileRead>();
@@ -84,20 +84,20 @@ export function failedRead(file: string, code: string, instead = 'a file was exp
   }
 }
 
-/** It can be read only once, while several options may name it and `top` and `run` read their inputs again. */
+/** Cached, since standard input can be read only once, but several options may name it, and `top` and `run` reread their inputs. */
 let standardInput: string | undefined;
 
 function readKeepingPipes(path: string): FileRead {
   const kept = keptPipes.get(path);
   if (kept !== undefined) return kept;
-  // Asked first, since the writer may remove a named pipe as soon as it has written.
+  // Check before reading, since the writer may remove a named pipe as soon as it has written.
   const isOnce = isPipe(path);
   const read = readHostFile(path);
   if (isOnce) keptPipes.set(path, read);
   return read;
 }
 
-/** A terminal counts as one. */
+/** A character device, such as a terminal, counts as a pipe. */
 function isPipe(path: string): boolean {
   try {
     const stats = statSync(path);
@@ -123,7 +123,7 @@ function readHostFile(path: string): FileRead {
   }
 }
 
-/** Symbolic links count as what they lead to; pipes, sockets and devices are listed as neither file nor directory. */
+/** Symbolic links are followed. Pipes, sockets and devices are listed as neither file nor directory. */
 function readHostDirectory(path: string): DirectoryRead {
   try {
     const entries = readdirSync(path).map((name) => ({ name, stats: statOf(join(path, name)) }));

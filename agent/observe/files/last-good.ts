@@ -34,13 +34,13 @@ export class LastGood<T> {
     this.#source = source;
   }
 
-  /** As of now. Throws nothing that a source can cause. */
+  /** Returns the current value. Errors of the source are reported in the result, not thrown. */
   read(nowMs: number): CachedValue<T> {
     // Taken before reading, so that a concurrent change is seen by the next call.
     const signature = this.#source.paths.map(pathSignature).join('\n');
     if (signature !== this.#signature) {
       this.#refresh();
-      // Set afterwards: a deferred read (SlowInput) still has to be done.
+      // Store the signature only now: if the refresh throws SlowInput, the next call has to read again.
       this.#signature = signature;
     }
     if (this.#failure === undefined) this.#goodAtMs = nowMs;

@@ -10,7 +10,7 @@ import { TOO_DEEP } from '#config/text/position.ts';
 import { failedRead, HOST_PATHS, OversizedInput, readInputFile, STANDARD_INPUT } from './input-file.ts';
 import { aboutToRead } from './slow-input.ts';
 
-/** A file of Kubernetes objects. Where there are `items`, `text` is the List without them. */
+/** A file of Kubernetes objects. If `items` is set, `text` holds only the enclosing List, without its items. */
 export interface ListFile extends TextFile {
   /** Parsed lazily from the file; iterating throws Failure 65 for invalid JSON. */
   readonly items?: Iterable<PlainValue>;
@@ -65,7 +65,7 @@ function openList(path: string, stats: Stats, onProgress: TextFile['onProgress']
   const end = cuts.at(-1) ?? 0;
   if (stats.size - end > MAX_FRAME_BYTES) return undefined;
   const tail = read(end, stats.size).toString('utf8');
-  // A second list of that name would replace the first.
+  // A second `items` key would override the first, so such a file is not streamed.
   if (tail.includes('"items"')) return undefined;
   if (parseJson(head + tail) === undefined) throw damaged(path, end);
   function* items(first: number): Generator<PlainValue> {
@@ -115,7 +115,7 @@ function rangeReader(path: string, stats: Stats): (start: number, end: number) =
   };
 }
 
-/** Opens the file each time, so that no descriptor depends on all items being taken. */
+/** Opens the file on each call, so that no descriptor leaks if the caller stops iterating early. */
 function readInto(buffer: Buffer, path: string, expected: Stats, start: number): Buffer {
   let descriptor: number | undefined;
   try {

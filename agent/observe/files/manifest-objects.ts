@@ -1,22 +1,22 @@
 import type { ConfigProblem, Diagnostic } from '#config/diagnostic.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
-import { Fields, InvalidFieldError } from './fields.ts';
+import { InvalidFieldError, ObjectFields } from './fields.ts';
 
 /** One Kubernetes object of a file: its kind, and where it is. */
 export interface ManifestObject {
   readonly kind: string;
-  /** The object's own, or that of its typed list. */
+  /** The object's own apiVersion, or the one that it inherits from a typed list. */
   readonly apiVersion?: string;
   readonly value: PlainValue;
-  /** Below the document: empty for a document that is the object, `items`, 3 for one in a list. */
+  /** The object's path in its document: empty if it is the document itself, or for example `['items', 3]` in a list. */
   readonly path: KeyPath;
 }
 
 /**
- * The objects of one document: itself, or the items of a list, which may be lists in turn. Items of a typed list such as a
- * DeploymentList need no kind. `hint` tells in an error what was expected, and `streamed` are the items of a list that is read
- * item by item. Throws InvalidFieldError during iteration, where something is not a Kubernetes object.
+ * Yields the objects of one document: the document itself, or the items of a list, which may be nested. Items of a typed list such as
+ * a DeploymentList need no kind. `hint` describes the expected input in error messages, and `streamed` supplies the items of a list
+ * that is read item by item. Throws InvalidFieldError during iteration for a value that is not a Kubernetes object.
  */
 export function objectsOf(
   document: PlainValue,
@@ -28,15 +28,15 @@ export function objectsOf(
     path: KeyPath,
     implied: Partial<ManifestObject>,
   ): Generator<ManifestObject> {
-    const fields = new Fields(value, path);
+    const fields = new ObjectFields(value, path);
     const kind = fields.text('kind') ?? implied.kind;
     if (kind === undefined) throw new InvalidFieldError([...path, 'kind'], `the object has no kind; ${hint}`);
-    const stated = fields.text('apiVersion');
+    const declaredVersion = fields.text('apiVersion');
     const list = listType(value);
     if (list === undefined) {
       yield {
         kind,
-        apiVersion: stated ?? (kind === implied.kind ? implied.apiVersion : undefined),
+        apiVersion: declaredVersion ?? (kind === implied.kind ? implied.apiVersion : undefined),
         value,
         path,
       };
@@ -44,7 +44,7 @@ export function objectsOf(
     }
     let at = 0;
     for (const item of (path.length === 0 ? streamed : undefined) ?? fields.items('items')) {
-      yield* walk(item, [...path, 'items', at], { kind: list.itemKind, apiVersion: stated });
+      yield* walk(item, [...path, 'items', at], { kind: list.itemKind, apiVersion: declaredVersion });
       at += 1;
     }
   }
@@ -61,7 +61,10 @@ export function listType(value: PlainValue): { readonly itemKind?: string } | un
   return isTyped ? { itemKind: kind.slice(0, -'List'.length) } : undefined;
 }
 
-/** For fields that only a warning depends on, so that a mistake in them does not end the command. */
+/**
+ * Returns undefined instead of throwing InvalidFieldError. It is for fields that only a warning depends on, where a mistake must not
+ * end the command.
+ */
 export function unlessMalformed<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -72,7 +75,7 @@ export function unlessMalformed<T>(read: () => T): T | undefined {
 }
 
 /** Rejects an apiVersion other than v1; an absent one is accepted. */
-export function requireV1(object: Fields, kind: string): void {
+export function requireV1(object: ObjectFields, kind: string): void {
   const apiVersion = object.text('apiVersion');
   if (apiVersion !== undefined && apiVersion !== 'v1') {
     throw new InvalidFieldError(
@@ -113,7 +116,7 @@ function nearestPlace(
 }
 
 /** The name of an object; `kind` is for the message. Throws InvalidFieldError where it has none. */
-export function requiredName(object: Fields, kind: string): string {
+export function requiredName(object: ObjectFields, kind: string): string {
   const metadata = object.map('metadata');
   const name = metadata.text('name');
   if (name === undefined) throw new InvalidFieldError([...metadata.path, 'name'], `a ${kind} needs a name`);
@@ -122,7 +125,7 @@ export function requiredName(object: Fields, kind: string): string {
 
 /** Namespace and name of an object that lives in a namespace; without one it is in `default`, as for kubectl. */
 export function namespacedName(
-  object: Fields,
+  object: ObjectFields,
   kind: string,
 ): { readonly namespace: string; readonly name: string } {
   return {

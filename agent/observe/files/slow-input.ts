@@ -1,6 +1,6 @@
 import { startsLikeJson } from '#config/text/limits.ts';
 
-/** What is parsed in about a quarter of a second. */
+/** The sizes that can be parsed in about a quarter of a second. */
 const QUICK_JSON_BYTES = 8 * 1024 * 1024;
 const QUICK_YAML_BYTES = 256 * 1024;
 
@@ -10,15 +10,15 @@ const QUICK_YAML_BYTES = 256 * 1024;
  */
 export class SlowInput extends Error {}
 
-/** The share of that quarter of a second that is left; undefined while reading may take any time. */
+/** The remaining fraction of the quarter-second parsing budget; undefined while reading has no time limit. */
 let budget: number | undefined;
 
-/** Runs `read`, and throws SlowInput as soon as it comes to a pipe, or to more text than is parsed quickly. Not reentrant. */
+/** Runs `read`, and throws SlowInput as soon as it reaches a pipe, or more text than can be parsed quickly. Not reentrant. */
 export async function withQuickInputsOnly<T>(read: () => T | Promise<T>): Promise<T> {
   budget = 1;
   try {
     const result = read();
-    // A synchronous reader leaves no gap in which unrelated code would run under its budget.
+    // Do not await a synchronous result, or unrelated code could run under this budget in the meantime.
     return result instanceof Promise ? await result : result;
   } finally {
     budget = undefined;

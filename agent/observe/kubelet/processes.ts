@@ -3,11 +3,11 @@ import { parseProcs } from '#cgroup/tree/parse.ts';
 
 export interface RootProcess {
   readonly pid: number;
-  /** Its comm. */
+  /** The process name, from /proc/PID/comm. */
   readonly name: string;
 }
 
-/** The living processes of root with such a name. It goes through every process. */
+/** The live processes that run as root and whose name `isWanted` accepts. It scans all of /proc. */
 export function rootProcesses(files: FileTree, isWanted: (name: string) => boolean): readonly RootProcess[] {
   return parseProcs(directoriesIn(files, 'proc').join('\n'))
     .map((pid) => ({ pid, name: textOf(files, `proc/${pid}/comm`).trim() }))
@@ -19,8 +19,8 @@ function isLivingRoot(status: string): boolean {
 }
 
 /**
- * A kubelet's flags set eviction thresholds, so its name and UID are not enough: a container (kind, or any pod that runs as
- * root) and a user's setuid program can have both.
+ * Whether a process is a service of the node itself. A kubelet's flags set eviction thresholds, so its name and UID are not proof
+ * enough: a process in a container (kind, or any pod that runs as root) or a user's setuid program can match both.
  */
 export function isNodeService(files: FileTree, pid: number): boolean {
   const status = textOf(files, `proc/${pid}/status`);

@@ -13,7 +13,7 @@ export interface RunningKubelet {
   readonly minor: number | undefined;
 }
 
-/** The node's kubelet among the processes of that name; undefined if there is none, or more than one. */
+/** Picks the node's kubelet from the processes named kubelet; undefined if there is none, or more than one. */
 export function runningKubelet(files: FileTree, named: readonly RootProcess[]): RunningKubelet | undefined {
   const [pid, ...others] = named.map((one) => one.pid).filter((one) => isNodeService(files, one));
   if (pid === undefined || others.length > 0) return undefined;
@@ -30,7 +30,7 @@ export function runningKubelet(files: FileTree, named: readonly RootProcess[]): 
   return { pid, commandLine, flags: parseKubeletFlags(files.nameOf(file), args), kubeconfig, minor };
 }
 
-/** Whether that very process still runs, which takes one read to tell. */
+/** Whether the same process is still running. The check costs a single read. */
 export function isStillRunning(files: FileTree, { pid, commandLine }: RunningKubelet): boolean {
   return textOf(files, `proc/${pid}/cmdline`) === commandLine;
 }

@@ -8,8 +8,9 @@ const FLAGS_FIELD = 3;
 const PATH_FIELD = 7;
 
 /**
- * A socket that a kubelet listens on. It opens them before it runs pods, also where microk8s and k3s embed it under another name.
- * Each table covers one network namespace; in a hostPID pod, the node's sockets are in that of PID 1.
+ * The path of a socket that a kubelet listens on. A kubelet opens its sockets before it runs pods, even when microk8s or k3s embeds it
+ * under another name. Each net/unix table covers one network namespace; in a hostPID pod, the node's sockets are in the table of PID
+ * 1.
  */
 export function kubeletSocket(files: FileTree): string | undefined {
   return socketIn(textOf(files, 'proc/1/net/unix')) ?? socketIn(textOf(files, 'proc/net/unix'));

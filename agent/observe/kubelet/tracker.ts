@@ -1,51 +1,54 @@
 import type { Clock } from '#agent/ports.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
-import { type KubeletSighting, listeningKubelet, lookForKubelet } from './sighting.ts';
+import { detectKubelet, type KubeletDetection, listeningKubelet } from './detection.ts';
 
-/** Outlasts a kubelet that crashes in a loop, and its upgrade. */
+/** Long enough to cover a kubelet's crash loop or upgrade. */
 const LATELY_MS = 15 * MINUTE_MS;
 
-/** What a running agent has seen of its node's kubelet. */
+/** Tracks the node's kubelet for a running agent. */
 export class KubeletTracker {
   readonly #files: FileTree;
   readonly #clock: Clock;
-  #sighting: KubeletSighting;
+  #detection: KubeletDetection;
   #seenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    { files, kubelet }: { readonly files: FileTree; readonly kubelet: KubeletSighting },
+    { files, kubelet }: { readonly files: FileTree; readonly kubelet: KubeletDetection },
     clock: Clock,
   ) {
     this.#files = files;
     this.#clock = clock;
-    this.#sighting = this.#noted(kubelet);
+    this.#detection = this.#noted(kubelet);
   }
 
-  /** The result of the last look. */
-  get sighting(): KubeletSighting {
-    return this.#sighting;
+  /** The result of the last detection. */
+  get detection(): KubeletDetection {
+    return this.#detection;
   }
 
-  /** For this long, the Memory QoS values that a kubelet writes are left to it. Evictions do not depend on it. */
+  /**
+   * Whether a kubelet was seen within LATELY_MS. If so, nodeqos leaves alone the Memory QoS values that the kubelet writes. Evictions
+   * do not depend on this.
+   */
   get hasRunLately(): boolean {
     return this.#clock.nowMs() - this.#seenAtMs < LATELY_MS;
   }
 
-  look(): KubeletSighting {
-    this.#sighting = this.#noted(lookForKubelet(this.#files, this.#sighting));
-    return this.#sighting;
+  detect(): KubeletDetection {
+    this.#detection = this.#noted(detectKubelet(this.#files, this.#detection));
+    return this.#detection;
   }
 
-  /** What shows a running kubelet, by its sockets alone. */
+  /** Checks only the sockets, and returns a message with the evidence if a kubelet is running. */
   checkSockets(): string | undefined {
     const running = listeningKubelet(this.#files);
-    if (running !== undefined) this.#sighting = this.#noted({ ...this.#sighting, running, hasRun: true });
+    if (running !== undefined) this.#detection = this.#noted({ ...this.#detection, running, hasRun: true });
     return running;
   }
 
-  #noted(sighting: KubeletSighting): KubeletSighting {
-    if (sighting.running !== undefined) this.#seenAtMs = this.#clock.nowMs();
-    return sighting;
+  #noted(detection: KubeletDetection): KubeletDetection {
+    if (detection.running !== undefined) this.#seenAtMs = this.#clock.nowMs();
+    return detection;
   }
 }

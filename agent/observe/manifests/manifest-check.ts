@@ -4,12 +4,12 @@ import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, type PlainRecord, valueAt } from '#config/text/plain-value.ts';
 import { withoutPositions } from '#config/text/position.ts';
-import { Fields } from '../files/fields.ts';
+import { ObjectFields } from '../files/fields.ts';
 import { diagnosticOf, type ManifestObject } from '../files/manifest-objects.ts';
 import { templatePod } from '../pods/workloads.ts';
-import { OBJECT_SHAPES } from './object-shapes.ts';
-import { versionIndependentErrors } from './resource-shapes.ts';
-import { caught, type ManifestProblem, problemsIn } from './shape.ts';
+import { catchingInvalidField, type ManifestProblem, problemsIn } from './manifest-schema.ts';
+import { OBJECT_SCHEMAS } from './object-schemas.ts';
+import { versionIndependentErrors } from './resource-schemas.ts';
 
 /** An object with the place that it was read from. */
 export interface PlacedObject {
@@ -18,7 +18,7 @@ export interface PlacedObject {
   readonly object: ManifestObject;
 }
 
-/** Further mistakes are only counted, and get no line: finding one takes as long as the text before it. */
+/** Further mistakes are only counted, and get no line number: finding one means scanning all the text before it. */
 const MAX_WARNINGS = 20;
 
 const UNKNOWN_IN_NEWER = 'nodeqos does not know this field, which Kubernetes 1.38 or later may have';
@@ -28,22 +28,33 @@ export function possiblyNewFields(placed: PlacedObject): readonly string[] {
   return problemsOf(placed).flatMap(({ path, mayBeNew }) => (mayBeNew ? String(path.at(-1)) : []));
 }
 
-/** Finds what an API server would reject in the manifests of one input, and what cannot be meant. Throws nothing. */
+/**
+ * Finds the mistakes in one input's manifests: those that an API server would reject, and values that are valid but almost certainly
+ * unintended. Throws nothing.
+ */
 export class ManifestCheck {
-  readonly #warnings: Warning[] = [];
+  readonly #warnings: (readonly [Warning, ManifestProblem])[] = [];
   #count = 0;
   readonly #generatedNames = new Map<string, number>();
 
   get warnings(): readonly Warning[] {
+    return this.warningsGiven(new Set());
+  }
+
+  /** The warnings, without those about the overhead of a RuntimeClass that the input turned out to contain. */
+  warningsGiven(runtimeClasses: ReadonlySet<string>): readonly Warning[] {
+    const shown = this.#warnings.flatMap(([found, { uncountedRuntimeClass: name }]) =>
+      name !== undefined && runtimeClasses.has(name) ? [] : [found],
+    );
     const more = this.#count - this.#warnings.length;
     return more === 0
-      ? this.#warnings
-      : [...this.#warnings, warning('manifest-mistakes', `the manifests have ${more} more of such mistakes`)];
+      ? shown
+      : [...shown, warning('manifest-mistakes', `the manifests have ${more} more of such mistakes`)];
   }
 
   /**
-   * Notes a warning for each mistake. Returns why the API would reject the object, if it would. A release that `isNewer` than the
-   * tables may accept a field that they lack.
+   * Records a warning for each mistake, and returns why the API would reject the object, if it would. `isNewer` means that the target
+   * release is newer than these schemas, and so may accept fields that they lack.
    */
   check(placed: PlacedObject, isNewer = false): string | undefined {
     let refusal: string | undefined;
@@ -55,7 +66,7 @@ export class ManifestCheck {
         isShown ? placed : { ...placed, document: withoutPositions(null) },
         manifestError,
       );
-      if (isShown) this.#warnings.push(warning(warningCode(manifestError), message));
+      if (isShown) this.#warnings.push([warning(warningCode(manifestError), message), manifestError]);
       if (manifestError.isAccepted !== true) refusal ??= message;
       this.#count += 1;
     }
@@ -84,17 +95,20 @@ function warningCode({ path, isAccepted }: ManifestProblem): string {
 
 function problemsOf({ document, object }: PlacedObject): readonly ManifestProblem[] {
   const { kind, value, path } = object;
-  const [apiVersion, shape] = OBJECT_SHAPES.get(kind) ?? [];
-  if (shape === undefined) return [];
+  const [apiVersion, schema] = OBJECT_SCHEMAS.get(kind) ?? [];
+  if (schema === undefined) return [];
   const isAlone = path.length === 0;
-  // A single object may have been saved to be edited. A list is what a cluster runs, and can be huge.
+  // Of the objects saved from a cluster, check only single ones, which may have been edited. A list is assumed to be unedited, and can
+  // be huge.
   if (isFromCluster(object)) {
     if (!isAlone) return [];
-    const misspelt = caught(() => problemsIn(new Fields(value, path), shape)).filter(isMisspeltResource);
-    return [...misspelt, ...caught(() => versionIndependentErrors(podSpecOf(object)))];
+    const misspelt = catchingInvalidField(() => problemsIn(new ObjectFields(value, path), schema)).filter(
+      isMisspeltResource,
+    );
+    return [...misspelt, ...catchingInvalidField(() => versionIndependentErrors(podSpecOf(object)))];
   }
   if ((valueAt(asRecord(value), 'apiVersion') ?? object.apiVersion ?? apiVersion) !== apiVersion)
-    return caught(() => versionIndependentErrors(podSpecOf(object)));
+    return catchingInvalidField(() => versionIndependentErrors(podSpecOf(object)));
   const twice = (isAlone ? document.duplicates : [])
     .filter((one) => one.overridesMerge !== true)
     .map(
@@ -104,22 +118,22 @@ function problemsOf({ document, object }: PlacedObject): readonly ManifestProble
         isAccepted: true,
       }),
     );
-  return [...caught(() => problemsIn(new Fields(value, path), shape)), ...twice];
+  return [...catchingInvalidField(() => problemsIn(new ObjectFields(value, path), schema)), ...twice];
 }
 
-/** No newer release would name a field so close to `resources`, or to one in it. */
+/** Whether an unknown field is a likely typo of `resources` or of a field in it. No newer release would add so similar a name. */
 function isMisspeltResource({ path, meant }: ManifestProblem): boolean {
   return meant !== undefined && (path.includes('resources') || meant.split('.').includes('resources'));
 }
 
-function podSpecOf(object: ManifestObject): Fields {
+function podSpecOf(object: ManifestObject): ObjectFields {
   const pod = object.kind === 'Pod' ? object : templatePod(object);
-  return new Fields(pod?.value, pod?.path).map('spec');
+  return new ObjectFields(pod?.value, pod?.path).map('spec');
 }
 
 /**
- * Whether an API server or a kubelet has accepted the object. That may be of a newer release, with other fields and rules.
- * A UID alone does not tell: people add one by hand, to name the cgroup.
+ * Whether an API server or a kubelet has accepted the object. That server may be of a newer release, with other fields and rules. A
+ * UID alone is no proof: people add one by hand, to name the cgroup.
  */
 export function isFromCluster(object: ManifestObject): boolean {
   const metadata = metadataOf(object);

@@ -14,7 +14,7 @@ import { taintProblem } from '#config/taints/taint.ts';
 import { defined } from '#config/text/defined.ts';
 import { readObjectDocuments } from '#config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
-import { Fields, InvalidFieldError } from '../files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '../files/fields.ts';
 import { CONFIGURATION_PATHS, readInputFile } from '../files/input-file.ts';
 import { listType, requiredName } from '../files/manifest-objects.ts';
 
@@ -89,7 +89,7 @@ function selectNode(value: PlainValue, name: string | undefined): Parsed<PlainVa
   );
 }
 
-/** The items of a list, or the value itself. Those of a NodeList need not state their kind. */
+/** The items of a list, or the value itself. The items of a NodeList may omit their kind. */
 function itemsOf(value: PlainValue): readonly PlainValue[] {
   const list = listType(value);
   if (list === undefined) return [value];
@@ -110,7 +110,7 @@ function kindText(kind: string | undefined): string {
 }
 
 function nodeOf(value: PlainValue): NodeObject {
-  const node = new Fields(value);
+  const node = new ObjectFields(value);
   const name = node.map('metadata').text('name');
   if (name === undefined) throw new InvalidFieldError(['metadata', 'name'], 'the node has no name');
   const status = node.map('status');
@@ -146,7 +146,7 @@ function hugepages(capacity: ReadonlyMap<string, Quantity>): bigint {
     .reduce((sum, [, quantity]) => sum + quantityToInteger(quantity), 0n);
 }
 
-function conditionsOf(status: Fields): readonly ReportedCondition[] {
+function conditionsOf(status: ObjectFields): readonly ReportedCondition[] {
   return status
     .maps('conditions')
     .map((condition) => ({ type: condition.text('type') ?? '', status: condition.text('status') ?? '' }))
@@ -158,39 +158,39 @@ function conditionsOf(status: Fields): readonly ReportedCondition[] {
  * has the matching taint. Throws InvalidFieldError, also for what the API would reject: an invalid key, value or effect, or a
  * duplicate key and effect.
  */
-function readTaints(spec: Fields): readonly Taint[] {
+function readTaints(spec: ObjectFields): readonly Taint[] {
   return withCordon(listedTaints(spec), isCordoned(spec));
 }
 
 /** Whether a node is cordoned without a taint that says so. Throws InvalidFieldError. */
-function isCordonUnlisted(spec: Fields): boolean {
+function isCordonUnlisted(spec: ObjectFields): boolean {
   return isCordoned(spec) && !listedTaints(spec).some(isCordonTaint);
 }
 
-function isCordoned(spec: Fields): boolean {
+function isCordoned(spec: ObjectFields): boolean {
   return spec.flag('unschedulable') === true;
 }
 
-function listedTaints(spec: Fields): readonly Taint[] {
+function listedTaints(spec: ObjectFields): readonly Taint[] {
   const taints = spec.maps('taints').map(readTaint);
   rejectDuplicates(taints, spec);
   return taints;
 }
 
-function readTaint(fields: Fields): Taint {
+function readTaint(fields: ObjectFields): Taint {
   const taint = {
     key: fields.text('key') ?? '',
     value: fields.text('value') ?? '',
     effect: fields.text('effect') ?? '',
   };
-  // Only validated: the taint-eviction-controller counts from when it sees a taint.
+  // The time is validated but not used: the taint-eviction-controller counts from when it sees a taint.
   fields.timeMs('timeAdded');
   const problem = taintProblem(taint);
   if (problem === undefined) return taint;
   throw new InvalidFieldError([...fields.path, problem.field], problem.message);
 }
 
-function rejectDuplicates(taints: readonly Taint[], spec: Fields): void {
+function rejectDuplicates(taints: readonly Taint[], spec: ObjectFields): void {
   const second = taints.findIndex((taint, at) =>
     taints.slice(0, at).some((earlier) => isSameTaint(earlier, taint)),
   );
@@ -203,7 +203,7 @@ function rejectDuplicates(taints: readonly Taint[], spec: Fields): void {
 }
 
 /** Reads a v1 Node with what scheduling needs. Throws InvalidFieldError. */
-export function readClusterNode(node: Fields): ClusterNode {
+export function readClusterNode(node: ObjectFields): ClusterNode {
   const status = node.map('status');
   const [allocatable] = [status.quantities('allocatable'), status.quantities('capacity')].filter(
     ({ size }) => size > 0,
@@ -214,6 +214,8 @@ export function readClusterNode(node: Fields): ClusterNode {
     taints: readTaints(node.map('spec')),
     ...(isCordonUnlisted(node.map('spec')) ? { isCordonUnlisted: true } : {}),
     kubeletVersion: status.map('nodeInfo').text('kubeletVersion'),
+    operatingSystem: status.map('nodeInfo').text('operatingSystem'),
+    hasSupplementalGroupsPolicy: status.map('features').flag('supplementalGroupsPolicy'),
     allocatable,
     conditions: status
       .maps('conditions')

@@ -1,9 +1,10 @@
-import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free/room.ts';
-import { isSurveyCurrent, type Survey } from '#agent/decide/memory-qos/rest.ts';
+import type { CgroupCache, FreeMemory } from '#agent/decide/memory-qos/keep-free/unprotected-memory.ts';
+import { type CacheScan, isScanCurrent } from '#agent/decide/memory-qos/scan-schedule.ts';
 import { directoriesIn, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { type MemoryStat, readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
-import { pageCacheIn, ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
+import { ReclaimableScan } from '#cgroup/tree/reclaimable.ts';
 import { greatest, sumOf } from '#config/numbers/bytes.ts';
 import { readKswapdFloorBytes } from '../node/available-memory.ts';
 import { type Machine, readMeminfo } from '../node/machine.ts';
@@ -17,12 +18,12 @@ interface CacheNode {
   readonly layout: Pick<CgroupLayout, 'kubepods'>;
 }
 
-/** Reads what keeping memory free needs. A look at free memory is one read, and the tree is walked only when a survey is outdated. */
+/** Reads the inputs for keeping memory free. Polling free memory costs one read, and the tree is walked only when a scan is stale. */
 export class CacheReader {
   readonly #root: Pick<NodeRoot, 'files' | 'cgroups'>;
   readonly #node: () => CacheNode;
   #floor: { readonly bytes: bigint; readonly atMs: number } | undefined;
-  #surveys = new Map<string, Survey>();
+  #scans = new Map<string, CacheScan>();
 
   constructor(root: Pick<NodeRoot, 'files' | 'cgroups'>, node: () => CacheNode) {
     this.#root = root;
@@ -40,7 +41,7 @@ export class CacheReader {
     const total = (...keys: readonly string[]): bigint => sumOf(keys, meminfo.get);
     return {
       freeBytes: freeBytes - this.#floor.bytes,
-      // Most looks find enough free memory, and need no more than that.
+      // Computed lazily, since most polls find enough free memory and never use it.
       get cleanCacheBytes() {
         return total('Active(file)', 'Inactive(file)') - total('Dirty', 'Writeback');
       },
@@ -51,17 +52,17 @@ export class CacheReader {
   /** The top-level cgroups that have the memory controller. All cache in those of `exposedServices` counts as protected. */
   cgroups(atMs: number, exposedServices: ReadonlySet<string>): readonly CgroupCache[] {
     const { cgroups } = this.#root;
-    const before = this.#surveys;
-    this.#surveys = new Map();
+    const before = this.#scans;
+    this.#scans = new Map();
     return directoriesIn(cgroups, '').flatMap((cgroup): CgroupCache | readonly [] => {
-      const stat = textOf(cgroups, `${cgroup}/memory.stat`);
-      if (stat === '') return [];
-      const cache = pageCacheIn(stat);
-      const survey = exposedServices.has(cgroup)
+      const stat = readMemoryStat(cgroups, cgroup);
+      if (stat.isEmpty) return [];
+      const cache = stat.pageCache;
+      const cacheScan = exposedServices.has(cgroup)
         ? undefined
-        : this.#survey(cgroup, stat, before.get(cgroup), atMs);
-      if (survey !== undefined) this.#surveys.set(cgroup, survey);
-      const protectedCache = survey?.protectedCache ?? cache;
+        : this.#cacheScan(cgroup, stat, before.get(cgroup), atMs);
+      if (cacheScan !== undefined) this.#scans.set(cgroup, cacheScan);
+      const protectedCache = cacheScan?.protectedCache ?? cache;
       return {
         cgroup,
         cleanCacheBytes: cache.cleanBytes,
@@ -71,42 +72,46 @@ export class CacheReader {
     });
   }
 
-  /** A count that rises when a request to this top-level cgroup takes protected memory; undefined if nothing there shows that. */
+  /**
+   * The `low` event count of this top-level cgroup's sentinel, which rises when reclaim there takes protected memory; undefined if
+   * there is no sentinel.
+   */
   lowEvents(cgroup: string): bigint | undefined {
-    const witness = this.#surveys.get(cgroup)?.witness;
-    if (witness === undefined) return undefined;
-    const count = flatKeyedValue(textOf(this.#root.cgroups, `${witness}/memory.events.local`), 'low');
-    if (count === undefined) this.doubt(cgroup);
+    const sentinel = this.#scans.get(cgroup)?.sentinel;
+    if (sentinel === undefined) return undefined;
+    const count = flatKeyedValue(textOf(this.#root.cgroups, `${sentinel}/memory.events.local`), 'low');
+    if (count === undefined) this.invalidate(cgroup);
     return count;
   }
 
-  /** Has the cgroup walked again soon, even if it seems unchanged. */
-  doubt(cgroup: string): void {
-    const survey = this.#surveys.get(cgroup);
-    if (survey !== undefined) this.#surveys.set(cgroup, { ...survey, isInDoubt: true });
+  /** Marks the cgroup's scan as stale, so that it is repeated soon even if the cgroup seems unchanged. */
+  invalidate(cgroup: string): void {
+    const cacheScan = this.#scans.get(cgroup);
+    if (cacheScan !== undefined) this.#scans.set(cgroup, { ...cacheScan, isStale: true });
   }
 
-  #survey(cgroup: string, stat: string, last: Survey | undefined, atMs: number): Survey {
+  #cacheScan(cgroup: string, stat: MemoryStat, last: CacheScan | undefined, atMs: number): CacheScan {
     const { cgroups } = this.#root;
     const { machine, layout } = this.#node();
     const { pageSizeBytes, memoryRecursiveProt = false } = machine;
-    const { cleanBytes } = pageCacheIn(stat);
+    const { cleanBytes } = stat.pageCache;
     const now = {
       atMs,
-      turnoverBytes: cleanBytes + (flatKeyedValue(stat, 'pgsteal') ?? 0n) * BigInt(pageSizeBytes),
+      turnoverBytes: cleanBytes + (stat.reclaimedPages ?? 0n) * BigInt(pageSizeBytes),
       protectionBytes: sumOf(['min', 'low'], (knob) =>
         parseCounter(textOf(cgroups, `${cgroup}/memory.${knob}`)),
       ),
     };
-    if (last !== undefined && isSurveyCurrent(last, now)) return last;
+    if (last !== undefined && isScanCurrent(last, now)) return last;
     const scan = new ReclaimableScan(cgroups, memoryRecursiveProt);
-    // The surplus of kubepods is its pods' room to grow. Whoever floods the cache only borrows it.
+    // The surplus protection of kubepods does not count: it is headroom for the pods to grow into, and a pod that floods the cache
+    // only uses it temporarily.
     const protectedCache = scan.protectedPageCache(cgroup, cgroup !== layout.kubepods);
     return {
       ...now,
       protectedCache,
       unprotectedBytes: cleanBytes - protectedCache.cleanBytes,
-      witness: now.protectionBytes === 0n ? undefined : scan.lowWitness(cgroup),
+      sentinel: now.protectionBytes === 0n ? undefined : scan.lowSentinel(cgroup),
       cgroupCount: scan.cgroupCount,
     };
   }

@@ -1,6 +1,6 @@
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { ParentsReading, UsagePlan, UsageReading } from '#agent/decide/memory-qos/usage-plan.ts';
-import { type Claim, mayNeedCap, readClaims } from '#cgroup/memory-qos/cap.ts';
+import { mayNeedCap, type ProtectedUsage, readProtectedUsage } from '#cgroup/memory-qos/cap.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { Parents } from '#cgroup/memory-qos/parent-lows.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
@@ -8,14 +8,14 @@ import { parseCounter } from '#cgroup/tree/parse.ts';
 import { LastUsage } from './last-usage.ts';
 import type { UsageReader } from './usage-reader.ts';
 
-/** Reads the pods' usage that the parents' memory.low follows, but only if kubepods has moved. */
+/** Reads the pods' usage, from which the parents' memory.low is computed, but only if the usage of kubepods has changed. */
 export class LowReader implements UsageReader {
   readonly #inputs: QosInputs;
   readonly #tree: FileTree;
   #pods: readonly QosPod[] = [];
   /** The last usage of kubepods; undefined until there is a list of pods. */
   #kubepods: LastUsage | undefined;
-  #claims: Parents<Claim> | undefined;
+  #claims: Parents<ProtectedUsage> | undefined;
 
   constructor(inputs: QosInputs, tree: FileTree) {
     this.#inputs = inputs;
@@ -29,11 +29,11 @@ export class LowReader implements UsageReader {
   }
 
   read(before: UsagePlan, left: MemoryLeft): UsageReading {
-    const havePodsMoved = this.#kubepods?.update(left) === true;
+    const havePodsChanged = this.#kubepods?.update(left) === true;
     return {
       left,
-      parents: havePodsMoved ? this.#readParents(before) : undefined,
-      claims: this.#claimsFor(left, havePodsMoved),
+      parents: havePodsChanged ? this.#readParents(before) : undefined,
+      claims: this.#claimsFor(left, havePodsChanged),
     };
   }
 
@@ -47,12 +47,12 @@ export class LowReader implements UsageReader {
   }
 
   /** The pods' memory.stat is read only on a node that is close to needing the cap. */
-  #claimsFor({ cacheBudget }: MemoryLeft, havePodsMoved: boolean): UsageReading['claims'] {
+  #claimsFor({ cacheBudget }: MemoryLeft, havePodsChanged: boolean): UsageReading['claims'] {
     if (!this.#inputs.policy.scheme.capsLow) return undefined;
     const kubepods = this.#kubepods?.use;
     const isNeeded = kubepods !== undefined && cacheBudget !== undefined && mayNeedCap(kubepods, cacheBudget);
-    if (havePodsMoved || !isNeeded) this.#claims = undefined;
-    if (isNeeded) this.#claims ??= readClaims(this.#tree, this.#pods, this.#inputs);
+    if (havePodsChanged || !isNeeded) this.#claims = undefined;
+    if (isNeeded) this.#claims ??= readProtectedUsage(this.#tree, this.#pods, this.#inputs);
     return this.#claims;
   }
 

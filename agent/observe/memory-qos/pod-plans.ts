@@ -1,5 +1,5 @@
-// A cache: finds each new pod's cgroups, has the planner compute its values, memory.high among them, and keeps both from pass to
-// pass. An unchanged pod keeps its value objects, and of its limit files only memory.max is read for them, where it is throttled.
+// Caches each pod's cgroups and planned values, including memory.high, from pass to pass. An unchanged pod keeps the same value
+// objects. The only limit file that is read to plan them is memory.max, and only where throttling applies.
 
 import { plannedSizes } from '#agent/decide/memory-qos/limits-in-force.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
@@ -15,13 +15,16 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.t
 import type { Warning } from '#cgroup/warning.ts';
 import type { PlannedSize, PodSizes } from '#cgroup/write/resizes.ts';
 
-/** A resize changes the pod, so only another writer's memory.max waits this long. */
+/**
+ * How long a plan stays valid. A resize changes the pod and so applies immediately; only a memory.max changed by another writer waits
+ * this long.
+ */
 const LIMIT_TTL_MS = 25_000;
 
 type Node = Pick<PlanInputs, 'layout' | 'policy' | 'machine'>;
 
 interface PlannedPod extends PodPlan {
-  /** Whether the plan depends on what the pod's cgroups show: a memory.max in place of a limit, huge pages, or leftovers. */
+  /** Whether the plan depends on the state of the pod's cgroups: a memory.max in place of a limit, huge pages, or leftover memory. */
   readonly isAdjusted: boolean;
   readonly readAtMs: number;
 }
@@ -36,14 +39,14 @@ interface ResolvedPod {
   planned: readonly PlannedPod[];
 }
 
-/** What is planned for the pods of one pass. */
+/** The plans for the pods of one pass. */
 export interface PlannedPods extends Pick<PodSizes, 'sizeOf'> {
   readonly plans: readonly PodPlan[];
   /** The cgroups of the tiers, and of the pods that are not resolved from the list alone. */
   readonly snapshot: CgroupSnapshot;
   /** Warnings about limits that are not in force. */
   readonly ofLimits: readonly Warning[];
-  /** Warnings about pods and values that the plan cannot reach. */
+  /** Warnings about pods and values for which the plan has no effect. */
   readonly ineffective: readonly Warning[];
 }
 
@@ -111,7 +114,7 @@ export class PodPlans {
       isRecursive: this.#node.machine.memoryRecursiveProt,
     };
     const plan = planPod(listed, context, before);
-    // In every resize the cgroup is ahead of the status for a moment.
+    // Suppress these warnings during a resize, when the cgroup is always briefly ahead of the pod's status.
     const ofLimits = listed.isResizing === true ? [] : plan.ofLimits;
     return { ...plan, ofLimits, isAdjusted: plan.pod !== listed, readAtMs };
   }
@@ -151,7 +154,7 @@ function isCurrent(planned: PlannedPod | undefined, atMs: number): boolean {
   return planned !== undefined && !planned.isAdjusted && atMs - planned.readAtMs < LIMIT_TTL_MS;
 }
 
-/** Whether a container's cgroup is not there, so that the tree has yet to show where its processes go. */
+/** Whether a container's cgroup does not exist yet, so that the cgroup of its processes is still unknown. */
 function isAwaited(listed: readonly QosPod[], tree: FileTree): boolean {
   return listed.some(({ containers }) =>
     containers.some(({ cgroup }) => cgroup !== null && tree.inodeOf(cgroup) === undefined),

@@ -6,7 +6,7 @@ import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { LastUsage } from './last-usage.ts';
 import type { UsageReader } from './usage-reader.ts';
 
-/** Reads the usage of the system's services, but only if one of their top-level cgroups has moved. */
+/** Reads the usage of the system's services, but only if the usage of one of their top-level cgroups has changed. */
 export class ServiceReader implements UsageReader {
   readonly #node: ServiceNode;
   readonly #tree: FileTree;
@@ -19,7 +19,7 @@ export class ServiceReader implements UsageReader {
     this.#pageSizeBytes = pageSizeBytes;
   }
 
-  /** The top-level cgroups are looked for as often as the pods are listed. */
+  /** Finds the services' top-level cgroups again. It is called whenever the pods are listed. */
   list(): void {
     this.#groups = protectedServices(this.#node, this.#tree).map(
       (cgroup) => new LastUsage(this.#tree, cgroup, this.#pageSizeBytes),
@@ -28,8 +28,8 @@ export class ServiceReader implements UsageReader {
 
   read(before: UsagePlan, left: MemoryLeft): UsageReading {
     if (!needsServices(before, left)) return { left };
-    const moved = this.#groups.map((group) => group.update(left));
-    if (moved.length > 0 && !moved.includes(true)) return { left };
+    const changed = this.#groups.map((group) => group.update(left));
+    if (changed.length > 0 && !changed.includes(true)) return { left };
     const cgroups = this.#groups.map(({ cgroup }) => cgroup);
     return { left, services: { usage: readServices(this.#tree, cgroups, this.#pageSizeBytes) } };
   }

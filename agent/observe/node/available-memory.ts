@@ -10,8 +10,8 @@ const DEFAULT_SCALE_FACTOR = 10n;
 const DENTRY_BYTES = 2048n;
 
 /**
- * How much higher MemAvailable would be with the default watermarks; undefined if they were not widened. Wider ones make kswapd
- * start sooner, but pods can still allocate that memory. The estimate is computed anew, since the kernel's stops at zero.
+ * How much higher MemAvailable would be with the default watermarks; undefined if they were not raised. Higher ones make kswapd start
+ * sooner, but pods can still allocate that memory. The estimate is recomputed from its parts, since the kernel clamps its own at zero.
  */
 export function readWatermarkBytes(
   files: FileTree,
@@ -31,7 +31,7 @@ export function readWatermarkBytes(
 }
 
 /**
- * The free memory above which kswapd has no reason to run: each zone's high watermark, and what it keeps from ordinary allocations
+ * The free memory above which kswapd has no reason to run: the sum of each zone's high watermark and lowmem reserve
  * (calculate_totalreserve_pages). Without /proc/zoneinfo, the default watermarks are assumed.
  */
 export function readKswapdFloorBytes(files: FileTree, meminfo: Meminfo, { pageSizeBytes }: Machine): bigint {
@@ -47,8 +47,8 @@ export function gpuReclaimIn(meminfo: Meminfo): bigint | undefined {
 }
 
 /**
- * The free pages on the per-CPU lists, which MemAvailable omits. From Linux 6.7 they can be an eighth of the memory. /proc/zoneinfo
- * is long on a large machine, so they count only until an eighth is available, and above that it is not read.
+ * The free pages on the per-CPU lists, which MemAvailable omits. From Linux 6.7 they can be an eighth of the memory. /proc/zoneinfo is
+ * long on a large machine, so it is read only while less than an eighth is available, and the result is capped at the difference.
  */
 export function readCpuListBytes(
   files: FileTree,
@@ -62,9 +62,9 @@ export function readCpuListBytes(
   return positive(least(BigInt(cpuListPages(files, meminfo) * pageSizeBytes), mostBytes));
 }
 
-/** A page that joins or leaves the lists is nearly always one that leaves or joins these. */
+/** A page that joins or leaves the per-CPU lists nearly always leaves or joins one of these counters. */
 const OFF_THE_LISTS = ['MemFree', 'AnonPages', 'Cached', 'Buffers', 'Slab'] as const;
-/** A count of the lists stands while the sum of those has moved by less than `bytes`, for so many readings. */
+/** A count of the per-CPU pages is reused up to `times` times, while the sum of OFF_THE_LISTS has changed by less than `bytes`. */
 const REUSE = { bytes: 8n * MIB, times: 9 } as const;
 
 const cpuLists = new WeakMap<
@@ -87,8 +87,8 @@ export function cpuListPages(files: FileTree, meminfo: Meminfo): number {
 }
 
 /**
- * The part of `slabBytes` that reclaim cannot free, such as the inodes of open or watched files; undefined if there is no sign
- * of any. Reclaimable slab belongs to unused directory entries or to page cache, and what exceeds both is in use.
+ * The part of `slabBytes` that reclaim cannot free, such as the inodes of open or watched files; undefined if there is no evidence of
+ * any. Freeable slab belongs to unused dentries or to page cache, so any slab beyond those two is taken to be in use.
  */
 export function readSlabInUseBytes(
   files: FileTree,
@@ -100,7 +100,7 @@ export function readSlabInUseBytes(
   return unused === undefined ? undefined : positive(slabBytes - cacheBytes - BigInt(unused) * DENTRY_BYTES);
 }
 
-/** The same for the slab that MemAvailable includes. */
+/** Like `readSlabInUseBytes`, for the slab that MemAvailable includes. */
 export function readNodeSlabInUseBytes(files: FileTree, meminfo: Meminfo): bigint | undefined {
   const [slabBytes = 0n, cacheBytes] = [meminfo.get('SReclaimable'), pageCacheBytes(meminfo)];
   if (slabBytes <= cacheBytes) return undefined;
@@ -121,7 +121,7 @@ function scaleFactor(files: FileTree): bigint {
   return parseCounter(textOf(files, 'proc/sys/vm/watermark_scale_factor')) ?? DEFAULT_SCALE_FACTOR;
 }
 
-/** The sums over all zones (__setup_per_zone_wmarks). */
+/** The default low and high watermarks, summed over all zones (__setup_per_zone_wmarks). */
 function defaultWatermarks(files: FileTree, meminfo: Meminfo): Record<'lowBytes' | 'highBytes', bigint> {
   const minBytes = (parseCounter(textOf(files, 'proc/sys/vm/min_free_kbytes')) ?? 0n) * 1024n;
   const stepBytes = greatest(
@@ -134,7 +134,7 @@ function defaultWatermarks(files: FileTree, meminfo: Meminfo): Record<'lowBytes'
 /** /proc/zoneinfo has several lines for each CPU and zone, so it is read again only when the memory's size changes. */
 const lowmemReserves = new WeakMap<FileTree, Record<'totalBytes' | 'pages', bigint | undefined>>();
 
-/** What the lower zones keep from ordinary allocations; undefined if the zones are unknown. */
+/** The pages that the lower zones withhold from ordinary allocations (lowmem_reserve); undefined if the zones are unknown. */
 function lowmemReservePages(files: FileTree, totalBytes: bigint | undefined): bigint | undefined {
   const known = lowmemReserves.get(files);
   if (known?.pages !== undefined && known.totalBytes === totalBytes) return known.pages;

@@ -1,12 +1,7 @@
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
-import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { MemoryStat, type MemoryStatKey } from '#cgroup/tree/memory-stat.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import type { Warning } from '#cgroup/warning.ts';
-
-/** The required and the optional keys of memory.stat. */
-interface StatKeys<K extends string> {
-  readonly needed: readonly K[];
-  readonly wanted?: readonly K[];
-}
 
 /** Reads cgroup files and collects a warning for each unreadable or incomplete one. */
 export class CgroupReader {
@@ -38,23 +33,19 @@ export class CgroupReader {
   }
 
   /**
-   * Reads keys of memory.stat. A missing key is unknown, not 0 as in the kubelet: without inactive_file, page cache would
-   * count as working set. Missing optional keys cause no warning.
+   * Reads memory.stat, and warns if it lacks one of the `needed` keys. A missing key is unknown, not 0 as in the kubelet: without
+   * inactive_file, page cache would count as working set.
    */
-  memoryStat<K extends string>(
+  memoryStat(
     cgroup: string,
-    { needed, wanted = [] }: StatKeys<K>,
+    needed: readonly MemoryStatKey[],
     pod: string | null,
     consequence: string,
-  ): { readonly [P in K]?: bigint } {
+  ): MemoryStat {
     const text = this.text(cgroup, 'memory.stat', pod, consequence);
-    if (text === undefined) return {};
-    const values: { [P in K]?: bigint } = {};
-    for (const key of [...needed, ...wanted]) {
-      const value = flatKeyedValue(text, key);
-      if (value !== undefined) values[key] = value;
-    }
-    const missing = needed.filter((key) => values[key] === undefined);
+    const stat = new MemoryStat(text ?? '');
+    if (text === undefined) return stat;
+    const missing = needed.filter((key) => stat.bytes(key) === undefined);
     if (missing.length > 0) {
       this.#warn(
         'memory-stat-incomplete',
@@ -62,7 +53,7 @@ export class CgroupReader {
         `has no ${missing.join(', ')}: ${consequence}`,
       );
     }
-    return values;
+    return stat;
   }
 
   #warn(code: string, { cgroup, file, pod }: PodFile, problem: string): void {

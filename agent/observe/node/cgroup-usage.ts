@@ -6,13 +6,8 @@ import { NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import type { Container, Pod, PodUsage, UsageByUid, UsageDetail } from '#agent/model/pod.ts';
 import { type DirectoryRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
-import {
-  flatKeyedValue,
-  parseCounter,
-  parseProcs,
-  workingSetBytes,
-  workingSetInText,
-} from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { parseCounter, parseProcs, workingSetBytes } from '#cgroup/tree/parse.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import { magnitude } from '#config/numbers/bytes.ts';
@@ -20,31 +15,31 @@ import { defined } from '#config/text/defined.ts';
 import { readSlabInUseBytes } from './available-memory.ts';
 import { CgroupReader } from './cgroup-reader.ts';
 import type { SwapUse } from './node-counters.ts';
-import { CHARGE_KEYS, readMaxLagBytes, unflushedBytes } from './stat-lag.ts';
+import { readMaxLagBytes, unflushedBytes } from './stat-lag.ts';
 
-/** Stands in for the listing of a cgroup without children, which costs more than reading its files. */
+/** Replaces the directory listing of a cgroup without children, since listing it costs more than reading its files. */
 const LEAF: DirectoryRead = { kind: 'read', directories: [], files: [] };
 
-/** Usage of pods, and what could not be read for it. */
+/** The usage of pods, with warnings about files that could not be read. */
 export interface CgroupUsage {
   readonly usage: UsageByUid;
   readonly warnings: readonly Warning[];
 }
 
 interface UsageOptions {
-  /** While the node's swap is `empty`, so is that of every pod. */
+  /** The node's use of swap. While it is `empty`, the pods' swap files are not read. */
   readonly swap?: SwapUse;
   readonly detail?: UsageDetail;
-  /** The kubelet measures a pod without processes like any other. */
+  /** Unlike nodeqos, the kubelet measures a pod without processes like any other. */
   readonly compat?: Compatibility;
-  /** The node's /proc is below this. Without it, all of a pod's reclaimable slab is taken to be unused. */
+  /** The root that contains the node's /proc. Without it, all of a pod's reclaimable slab is taken to be unused. */
   readonly files?: FileTree;
-  /** What earlier calls have read of containers. Without it, `containerHeldBytes` is not read. */
-  readonly containers?: WeakMap<Pod, HeldByContainers>;
+  /** A cache of the containers' usage from earlier calls. Without it, `containerHeldBytes` is not read. */
+  readonly containers?: WeakMap<Pod, UnreclaimableByContainer>;
 }
 
-/** A pod's `containerHeldBytes`, and what the whole pod held when they were read. */
-export interface HeldByContainers {
+/** A pod's `containerHeldBytes`, and the unreclaimable memory of the whole pod when they were read. */
+export interface UnreclaimableByContainer {
   readonly podBytes: bigint;
   readonly byName: ReadonlyMap<string, bigint> | undefined;
 }
@@ -81,10 +76,11 @@ export function readCgroupUsage(
     unreadable.push(...reader.warnings);
     const ofContainers = (wanted: readonly Container[], read: (path: string) => bigint | undefined): ByName =>
       byContainer(layout, wanted, (leaf) => read(`${cgroup}/${leaf}`));
-    const readHeld = (): ByName =>
+    const readUnreclaimable = (): ByName =>
       ofContainers(
         pod.containers.filter((one) => memoryLimitBytes(one) !== null),
-        (path) => heldBytesOf(readMemory(new CgroupReader(cgroups), pod, path, { maxLagBytes, files })),
+        (path) =>
+          unreclaimableBytesOf(readMemory(new CgroupReader(cgroups), pod, path, { maxLagBytes, files })),
       );
     usage.set(pod.cgroupUid, {
       ...memory,
@@ -93,7 +89,8 @@ export function readCgroupUsage(
       ...defined({
         containerMemoryBytes:
           detail === 'full' ? ofContainers(pod.containers, (path) => workingSetOf(cgroups, path)) : undefined,
-        containerHeldBytes: containers && heldByContainers(pod, memory, containers, readHeld),
+        containerHeldBytes:
+          containers && unreclaimableByContainer(pod, memory, containers, readUnreclaimable),
       }),
     });
   }
@@ -104,12 +101,12 @@ export function readCgroupUsage(
 const MIN_LEFT_BYTES = 1n << 20n;
 
 /**
- * What deleting a pod without processes frees: its tmpfs and shared memory, in swap too. The rest of its charge is page
- * cache, which no eviction frees sooner, and a pod that was just killed must not rank as the largest.
+ * The usage of a pod without processes, which is the memory that deleting it frees: its tmpfs and shared memory, in swap too. The rest
+ * of its charge is page cache, which no eviction frees sooner, and a pod that was just killed must not rank as the largest.
  */
 function leftBehind(cgroups: FileTree, pod: Pod, cgroup: string, swap: SwapUse): PodUsage | undefined {
   if (mayFillHostTmpfs(pod)) return undefined;
-  const sharedBytes = flatKeyedValue(textOf(cgroups, `${cgroup}/memory.stat`), 'shmem') ?? 0n;
+  const sharedBytes = readMemoryStat(cgroups, cgroup).bytes('shmem') ?? 0n;
   const swapped = readSwap(cgroups, cgroup, swap);
   if (sharedBytes + (swapped.swapBytes ?? 0n) < MIN_LEFT_BYTES) return undefined;
   return {
@@ -151,23 +148,22 @@ function readMemory(
   const name = `${pod.namespace}/${pod.name}`;
   const consequence = 'the working set is not known';
   const current = reader.counter(cgroup, 'memory.current', name, consequence);
-  const charges = maxLagBytes === undefined ? [] : CHARGE_KEYS;
-  const keys = {
-    needed: ['inactive_file'],
-    wanted: ['active_file', 'slab_reclaimable', 'hugetlb', ...charges],
-  } as const;
-  const stat = reader.memoryStat(cgroup, keys, name, consequence);
-  const { slab_reclaimable: slab = 0n, active_file: active = 0n, inactive_file: inactive = 0n } = stat;
+  const stat = reader.memoryStat(cgroup, ['inactive_file'], name, consequence);
+  const inactive = stat.bytes('inactive_file');
+  const active = stat.bytes('active_file');
+  const slab = stat.bytes('slab_reclaimable');
   return {
-    ...(current === undefined || stat.inactive_file === undefined
+    ...(current === undefined || inactive === undefined
       ? {}
-      : { memoryWorkingSetBytes: workingSetBytes(current, stat.inactive_file) }),
+      : { memoryWorkingSetBytes: workingSetBytes(current, inactive) }),
     ...defined({
-      activeFileBytes: stat.active_file,
-      reclaimableSlabBytes: stat.slab_reclaimable,
+      activeFileBytes: active,
+      reclaimableSlabBytes: slab,
       slabInUseBytes:
-        slab > NOISE_BYTES ? files && readSlabInUseBytes(files, slab, active + inactive) : undefined,
-      hugetlbBytes: stat.hugetlb,
+        slab !== undefined && slab > NOISE_BYTES
+          ? files && readSlabInUseBytes(files, slab, (active ?? 0n) + (inactive ?? 0n))
+          : undefined,
+      hugetlbBytes: stat.bytes('hugetlb'),
       unflushedBytes: unflushedBytes(current, stat, maxLagBytes),
     }),
   };
@@ -211,16 +207,16 @@ function byContainer(
   return amounts.size === 0 ? undefined : amounts;
 }
 
-/** Most pods are at rest, so a pod's containers are read again only once it has grown or shrunk by this much. */
+/** Most pods are idle, so a pod's containers are read again only once it has grown or shrunk by this much. */
 const REREAD_BYTES = 1n << 20n;
 
-function heldByContainers(
+function unreclaimableByContainer(
   pod: Pod,
   usage: PodUsage,
-  known: WeakMap<Pod, HeldByContainers>,
+  known: WeakMap<Pod, UnreclaimableByContainer>,
   read: () => ByName,
 ): ByName {
-  const podBytes = pod.containers.length > 1 ? heldBytesOf(usage) : undefined;
+  const podBytes = pod.containers.length > 1 ? unreclaimableBytesOf(usage) : undefined;
   if (podBytes === undefined) return undefined;
   const last = known.get(pod);
   if (last !== undefined && magnitude(podBytes - last.podBytes) < REREAD_BYTES) return last.byName;
@@ -229,22 +225,21 @@ function heldByContainers(
   return byName;
 }
 
-function heldBytesOf(usage: PodUsage): bigint | undefined {
+function unreclaimableBytesOf(usage: PodUsage): bigint | undefined {
   return usage.memoryWorkingSetBytes === undefined ? undefined : podUnreclaimableBytes(usage);
 }
 
 /** undefined if a number cannot be read. */
 function workingSetOf(cgroups: FileTree, cgroup: string): bigint | undefined {
   const current = parseCounter(textOf(cgroups, `${cgroup}/memory.current`));
-  return workingSetInText(current, textOf(cgroups, `${cgroup}/memory.stat`));
+  return readMemoryStat(cgroups, cgroup).workingSetBytes(current);
 }
 
-/** The swap cache and the compressed pages of zswap are in memory too, and so in the working set. */
+/** The cgroup's swap usage without the swap cache and zswap, which are still in memory and so already in the working set. */
 function swappedBytes(cgroups: FileTree, cgroup: string): bigint | undefined {
   const bytes = parseCounter(textOf(cgroups, `${cgroup}/memory.swap.current`));
   if (bytes === undefined || bytes === 0n) return bytes;
-  const stat = textOf(cgroups, `${cgroup}/memory.stat`);
-  const resident = (flatKeyedValue(stat, 'swapcached') ?? 0n) + (flatKeyedValue(stat, 'zswap') ?? 0n);
+  const resident = readMemoryStat(cgroups, cgroup).sumBytes('swapcached', 'zswap');
   return bytes > resident ? bytes - resident : 0n;
 }
 

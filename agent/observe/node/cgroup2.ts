@@ -2,7 +2,7 @@ import { statfsSync } from 'node:fs';
 import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { begunCgroups, TREE_RECIPE } from '../files/hand-made-tree.ts';
+import { handMadeCgroupRoot, TREE_RECIPE } from '../files/hand-made-tree.ts';
 
 /** CGROUP2_SUPER_MAGIC of linux/magic.h: "cgrp". */
 const CGROUP2_MAGIC = 0x63677270;
@@ -57,19 +57,19 @@ function withoutMemory(root: Cgroup2Candidate, file: string, isThere: boolean): 
     : `${file} is not there, so this is not a cgroup v2 node; check the directory that you gave`;
 }
 
-/** Whether the cgroups are ordinary files that are no capture. */
+/** Whether the cgroups are ordinary files: neither a cgroup2 mount nor a capture. */
 export function isPlainDirectory({ kind, capture, cgroupMountPath }: Cgroup2Candidate): boolean {
   return kind === 'folder' && capture === undefined && !isCgroup2(cgroupMountPath);
 }
 
-/** Whether somebody has begun to make the tree by hand. */
+/** Whether the tree was made by hand, at least in part. */
 export function isHandMade(root: Cgroup2Candidate): boolean {
   if (root.isFake || !isPlainDirectory(root)) return false;
-  const begun = begunCgroups(root);
+  const begun = handMadeCgroupRoot(root);
   return begun !== undefined && !isCgroup2(begun.nameOf(''));
 }
 
-/** Whatever its controllers, every cgroup but the kernel's own root has this file. */
+/** Whether the tree's root is an ordinary cgroup, as in a container. Every cgroup but the kernel's own root has cgroup.events. */
 export function isNestedRoot(cgroups: FileTree): boolean {
   return cgroups.readFile('cgroup.events').kind === 'read';
 }
@@ -84,15 +84,15 @@ function isCgroup2(path: string | undefined): boolean {
 }
 
 /** One line of /proc/mounts. */
-export interface Mount {
+export interface ProcMountEntry {
   readonly mountPoint: string;
   readonly type: string;
   readonly options: readonly string[];
 }
 
 /** Parses /proc/mounts, skipping malformed lines and decoding octal escapes in paths (fstab(5)). */
-export function parseMounts(text: string): readonly Mount[] {
-  const mounts: Mount[] = [];
+export function parseMounts(text: string): readonly ProcMountEntry[] {
+  const mounts: ProcMountEntry[] = [];
   for (const line of text.split('\n')) {
     const [, mountPoint, type, options] = line.split(' ');
     if (mountPoint !== undefined && type !== undefined && options !== undefined) {
@@ -103,11 +103,14 @@ export function parseMounts(text: string): readonly Mount[] {
 }
 
 /**
- * The cgroup2 mount that a directory is in: the one with the longest mount point at or above it, the later of two on the
- * same point, since it covers the other. Undefined if there is none.
+ * The cgroup2 mount that contains a directory: the one with the longest mount point at or above it. Of two mounts on the same point,
+ * the later one wins, since it hides the other. Undefined if there is none.
  */
-export function cgroup2MountAt(mounts: readonly Mount[], directory: string): Mount | undefined {
-  let found: Mount | undefined;
+export function cgroup2MountAt(
+  mounts: readonly ProcMountEntry[],
+  directory: string,
+): ProcMountEntry | undefined {
+  let found: ProcMountEntry | undefined;
   for (const mount of mounts) {
     const isAbove = directory === mount.mountPoint || directory.startsWith(`${mount.mountPoint}/`);
     const isNearer = found === undefined || mount.mountPoint.length >= found.mountPoint.length;
@@ -119,7 +122,7 @@ export function cgroup2MountAt(mounts: readonly Mount[], directory: string): Mou
 }
 
 /** Whether the memory controller is bound to the old hierarchy, which makes a hybrid host or a cgroup v1 one. */
-export function memoryIsOnV1(mounts: readonly Mount[]): boolean {
+export function memoryIsOnV1(mounts: readonly ProcMountEntry[]): boolean {
   return mounts.some((mount) => mount.type === 'cgroup' && mount.options.includes('memory'));
 }
 

@@ -25,7 +25,7 @@ function diskDirectories(moved: MovedDirectories = {}): DiskDirectories {
   const absolute = (...paths: readonly (string | undefined)[]): readonly string[] =>
     paths.flatMap((path) => (path?.startsWith('/') === true ? path : []));
   return {
-    // A pod does not see the kubelet's --root-dir, and has a directory of that disk mounted at the usual place.
+    // In a pod, the kubelet's --root-dir is not visible, and a directory on the same disk is mounted at the default path instead.
     kubelet: absolute(
       moved.kubelet,
       '/var/lib/k0s/kubelet',
@@ -44,13 +44,13 @@ function diskDirectories(moved: MovedDirectories = {}): DiskDirectories {
   };
 }
 
-/** What the kubelet's flags, the place of its drop-ins, and the main files of containerd and CRI-O say of the directories. */
+/** Finds relocated directories from the kubelet's flags, the path of its drop-ins, and the main files of containerd and CRI-O. */
 export function readMovedDirectories(
   files: FileTree,
   flags: KubeletFlags | undefined,
   dropInDir: string | undefined,
 ): MovedDirectories {
-  // Some of containerd's plugins have a `root` too, in a table of their own.
+  // Search only the top level, since some of containerd's plugins have a `root` key in their own tables.
   const [topLevel = ''] = textOf(files, 'etc/containerd/config.toml').split(/^[ \t]*\[/m);
   return {
     kubelet: flags?.rootDir,

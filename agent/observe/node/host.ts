@@ -26,8 +26,8 @@ export async function hostFactsOf(root: {
 }
 
 /**
- * Describes this machine without running a program; what cannot be read from `files` is skipped. No host name, serial
- * number or UUID is in the answer: it may be handed around. Throws nothing.
+ * Describes this machine without running a program, and skips facts that cannot be read from `files`. The result may be shared with
+ * others, so it has no host name, serial number or UUID. Throws nothing.
  */
 export async function observeHost(files: HostFiles): Promise<HostFacts> {
   // In the bundle, a dynamically imported CommonJS library has only a default export.

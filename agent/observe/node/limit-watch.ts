@@ -2,7 +2,7 @@ import type { Native } from '#agent/native/native.ts';
 import type { LimitWatch } from '#agent/ports.ts';
 import { CgroupWatches } from '../wake/cgroup-watches.ts';
 
-/** The kernel's own counters in memory.events and its relatives change all the time. */
+/** Matches only the limit files, since the kernel's own counters in memory.events and similar files change all the time. */
 const LIMIT_FILE = /^memory\.(?:.*\.)?(?:min|low|high|max|group|writeback)$/;
 /** Lets a writer finish, such as systemd during a reload, and leaves half a second for the repair. */
 const SETTLE_MS = 500;
@@ -33,7 +33,7 @@ export class InotifyLimitWatch implements LimitWatch {
           if (LIMIT_FILE.test(name)) this.#note(cgroup);
         },
         onReplaced: this.#note,
-        // Out of watches: the kubelet shares the limit, and polling needs none.
+        // If inotify runs out of watches, release them all and fall back to polling, since the kubelet shares that limit.
         onFailure: this.#close,
       },
       native,
@@ -70,7 +70,7 @@ export class InotifyLimitWatch implements LimitWatch {
 
   readonly #close = (): void => {
     this.#isClosed = true;
-    // A failure is reported while watches are still being added.
+    // Close later, since a failure can be reported while watches are still being added.
     queueMicrotask(() => {
       this.#watches.close();
     });

@@ -1,9 +1,10 @@
 import type { Lru } from '#agent/model/node.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 
-/** A container sees it too, in its own sysfs. */
+/** This directory is also visible in a container's own sysfs. */
 export const MM_DIRECTORY = 'sys/kernel/mm';
 export const LRU_FILE = `${MM_DIRECTORY}/lru_gen/enabled`;
+export const LRU_MIN_TTL_FILE = `${MM_DIRECTORY}/lru_gen/min_ttl_ms`;
 
 /**
  * The LRU in use right now, since it can be switched at run time. The lowest bit is the main switch (kernel:

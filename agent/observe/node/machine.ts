@@ -5,18 +5,18 @@ import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { LiveCgroups } from '#cgroup/write/journal.ts';
 import { defined } from '#config/text/defined.ts';
-import { cgroup2MountAt, type Mount, parseMounts } from './cgroup2.ts';
+import { cgroup2MountAt, type ProcMountEntry, parseMounts } from './cgroup2.ts';
 import type { MovedDirectories } from './disk.ts';
 import { readLru } from './lru.ts';
 import { observeNesting } from './nested-root.ts';
 import { ownNamespaceRoot } from './own-cgroup.ts';
 import type { NodeRoot } from './root.ts';
 
-/** What a plan needs of the machine. A field that is absent could not be found out. */
+/** The facts about the machine that a plan needs. An absent field could not be determined. */
 export interface Machine {
   /** MemTotal of /proc/meminfo in bytes: what the kubelet reports as the node's capacity. */
   readonly memoryCapacityBytes?: bigint;
-  /** No capacity is stated, so it changes with MemTotal. */
+  /** No capacity is configured, so the capacity tracks MemTotal. */
   readonly followsMemTotal?: true;
   /** MemAvailable of /proc/meminfo in bytes. */
   readonly memAvailableBytes?: bigint;
@@ -34,11 +34,11 @@ export interface Machine {
   readonly kernelRelease?: string;
   /** Whether the cgroup2 mount in use has the option memory_recursiveprot. */
   readonly memoryRecursiveProt?: boolean;
-  /** When the machine was observed; it can be switched at run time. */
+  /** The LRU that was in use when the machine was observed. It can be switched at run time. */
   readonly lru?: Lru;
-  /** It has memory_localevents: memory.events does not count the events of descendants. */
+  /** The cgroup2 mount has the option memory_localevents, so memory.events does not count the events of descendants. */
   readonly memoryLocalEvents?: true;
-  /** The cgroup whose limits nodeqos may not write, since it is the root of its own cgroup namespace. */
+  /** The root of the agent's own cgroup namespace, whose limits the kernel does not let it write. */
   readonly ownNamespaceRoot?: string;
   /** Absent unless the node is itself a container. */
   readonly nesting?: Nesting;
@@ -62,7 +62,8 @@ export function observeMachine(root: NodeRoot): MachineObservation {
   const meminfo = readMeminfo(root.files);
   const pageSize = observePageSize(root);
   const mounts = readMounts(root);
-  // A mount of another namespace may carry other options, so a root without the file tells nothing.
+  // Use only the root's own /proc/mounts, since the mount may have other options in another namespace. Without that file, the options
+  // are unknown.
   const mount = cgroup2MountAt(mounts, cgroupMountPoint(root));
   return {
     ...defined({
@@ -104,7 +105,7 @@ export function readMeminfo(files: FileTree | undefined): Meminfo {
   return { get, has: (key) => get(key) !== undefined };
 }
 
-/** The capacity right now: memory can be plugged in, and a balloon takes it away. A stated capacity stays. */
+/** The current capacity, which changes with memory hotplug and ballooning. An explicitly configured capacity is returned unchanged. */
 export function memoryCapacityOf(meminfo: Meminfo, machine: Machine): bigint | undefined {
   const totalBytes = machine.followsMemTotal === true ? (meminfo.get('MemTotal') ?? 0n) : 0n;
   return totalBytes > 0n ? totalBytes : machine.memoryCapacityBytes;
@@ -134,7 +135,7 @@ export function hugepagesBytesOf(meminfo: Meminfo, machine: Machine): bigint | u
   return larger(hugepagesIn(meminfo), isComplete ? undefined : machine.nodeHugepagesBytes);
 }
 
-/** What memory.available has to exclude right now; undefined if that is nothing. */
+/** The huge page reservation that memory.available has to exclude right now; undefined if there is none. */
 export function hugepageReservation(meminfo: Meminfo, machine: Machine): HugepageReservation | undefined {
   const memoryCapacityBytes = memoryCapacityOf(meminfo, machine);
   if (memoryCapacityBytes === undefined || machine.hugepagesCountAsAvailable === true) return undefined;
@@ -155,11 +156,11 @@ function readWord(files: FileTree, path: string): string | undefined {
   return word === '' ? undefined : word;
 }
 
-function readMounts(root: NodeRoot): readonly Mount[] {
+function readMounts(root: NodeRoot): readonly ProcMountEntry[] {
   return parseMounts(textOf(root.files, 'proc/mounts'));
 }
 
-function observeOwnNamespaceRoot(root: NodeRoot, mount: Mount | undefined): string | undefined {
+function observeOwnNamespaceRoot(root: NodeRoot, mount: ProcMountEntry | undefined): string | undefined {
   const { kind, cgroups, cgroupMountPath } = root;
   const isClosed = kind === 'host' && mount?.options.includes('nsdelegate') === true;
   return isClosed && cgroupMountPath !== undefined ? ownNamespaceRoot(cgroups, cgroupMountPath) : undefined;

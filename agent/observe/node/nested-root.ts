@@ -5,10 +5,12 @@ import type { Nesting } from '#agent/model/node.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
-import type { Mount } from './cgroup2.ts';
+import type { ProcMountEntry } from './cgroup2.ts';
 
-/** Undefined on a node that is no container: the kernel's own root cgroup has no memory.current. */
-export function observeNesting(cgroups: FileTree, mounts: readonly Mount[]): Nesting | undefined {
+/**
+ * Describes a node that is a container; undefined otherwise. The kernel's own root cgroup is recognised by its lack of memory.current.
+ */
+export function observeNesting(cgroups: FileTree, mounts: readonly ProcMountEntry[]): Nesting | undefined {
   if (counterIn(cgroups, 'memory.current') === undefined) return undefined;
   return {
     limitBytes: rootLimitBytes(cgroups),
@@ -31,7 +33,7 @@ export function swapFreeWithin(cgroups: FileTree, freeBytes: bigint): bigint | u
   return mostBytes === 0n ? undefined : least(freeBytes, greatest(leftBytes, 0n));
 }
 
-/** Undefined for `max` too. */
+/** Undefined if the file is unreadable or contains `max`. */
 function counterIn(cgroups: FileTree, file: string): bigint | undefined {
   return parseCounter(textOf(cgroups, file));
 }

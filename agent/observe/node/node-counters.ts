@@ -1,9 +1,10 @@
-import { correctedMemAvailableBytes } from '#agent/decide/signals/honest.ts';
+import { correctedMemAvailableBytes } from '#agent/decide/signals/kernel-availability.ts';
 import type { KubepodsMemory, NodeCounters } from '#agent/decide/signals/signals.ts';
 import type { MemoryTotals, NodeFilesystems, Pressure } from '#agent/model/node.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import type { MemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
@@ -21,7 +22,7 @@ import { rootLimitBytes, swapFreeWithin } from './nested-root.ts';
 import type { NodeRoot } from './root.ts';
 import { readArcBytes } from './zfs-arc.ts';
 
-/** The numbers behind the signals of a node, and what could not be read for them. */
+/** The counters from which a node's signals are computed, with warnings about those that could not be read. */
 export interface CountersRead {
   readonly counters: NodeCounters & ProcNumbers & MemoryTotals & { readonly filesystems: NodeFilesystems };
   readonly warnings: readonly Warning[];
@@ -32,14 +33,16 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
   const reader = new CgroupReader(root.cgroups);
   const stat = reader.memoryStat(
     '',
-    { needed: ['anon', 'file', 'inactive_file'], wanted: ['active_file', 'pgsteal', 'slab_reclaimable'] },
+    ['anon', 'file', 'inactive_file'],
     null,
     'memory.available is not observed',
   );
+  const cache = reclaimableIn(stat);
+  const [fileBytes, reclaimedPages] = [stat.bytes('file'), stat.reclaimedPages];
   const meminfo = readMeminfo(root.files);
   const counters = {
     memAvailableBytes: meminfo.get('MemAvailable'),
-    activeFileBytes: stat.active_file,
+    activeFileBytes: cache.active,
     arcBytes: readArcBytes(root.files),
     gpuReclaimBytes: gpuReclaimIn(meminfo),
     watermarkBytes: readWatermarkBytes(root.files, meminfo, machine),
@@ -47,41 +50,50 @@ export function readNodeCounters(root: NodeRoot, layout: CgroupLayout, machine: 
     slabInUseBytes: readNodeSlabInUseBytes(root.files, meminfo),
     swapFreeBytes: swapFreeIn(meminfo),
     cacheTurnoverBytes:
-      stat.file === undefined || stat.pgsteal === undefined
+      fileBytes === undefined || reclaimedPages === undefined
         ? undefined
-        : stat.file + stat.pgsteal * BigInt(machine.pageSizeBytes),
+        : fileBytes + reclaimedPages * BigInt(machine.pageSizeBytes),
     unreclaimableBytes: unreclaimableIn(meminfo),
     memTotalBytes: memoryCapacityOf(meminfo, machine),
     hugepages: hugepageReservation(meminfo, machine),
-    root: { anonBytes: stat.anon, fileBytes: stat.file, inactiveFileBytes: stat.inactive_file },
+    root: { anonBytes: stat.bytes('anon'), fileBytes, inactiveFileBytes: cache.inactive },
     ...readKubepods(root, layout.kubepods, reader),
     ...readProc(root.files),
     filesystems: filesystemsOf(root, machine.movedDirectories),
   };
   if (machine.nesting === undefined) return { counters, warnings: reader.warnings };
   const hostBytes = machine.nesting.hasOwnMeminfo ? undefined : meminfo.get('MemTotal');
-  const ofContainer = readContainer(root, reader, { counters, stat, hostBytes });
+  const ofContainer = readContainer(root, reader, { counters, cache, hostBytes });
   return { counters: { ...counters, ...ofContainer }, warnings: reader.warnings };
 }
 
-type CacheStat = { readonly [Key in 'inactive_file' | 'active_file' | 'slab_reclaimable']?: bigint };
+/** A cgroup's inactive and active page cache and its reclaimable slab, in bytes. */
+type CacheStat = Readonly<Record<'inactive' | 'active' | 'slab', bigint | undefined>>;
+
+function reclaimableIn(stat: MemoryStat): CacheStat {
+  return {
+    inactive: stat.bytes('inactive_file'),
+    active: stat.bytes('active_file'),
+    slab: stat.bytes('slab_reclaimable'),
+  };
+}
 
 interface ReadSoFar {
   readonly counters: CountersRead['counters'];
-  readonly stat: CacheStat;
+  readonly cache: CacheStat;
   /** The host's memory, if /proc/meminfo describes the host. */
   readonly hostBytes: bigint | undefined;
 }
 
-/** What a node that is a container has in its root cgroup, in place of the host's numbers in /proc. */
+/** For a node that is a container, reads the counters of its root cgroup, which replace the host's numbers from /proc. */
 function readContainer(
   { files, cgroups }: NodeRoot,
   reader: CgroupReader,
-  { counters, stat, hostBytes }: ReadSoFar,
+  { counters, cache, hostBytes }: ReadSoFar,
 ): Partial<CountersRead['counters']> {
   const { memTotalBytes: capacityBytes, swapFreeBytes } = counters;
   const currentBytes = reader.counter('', 'memory.current', null, 'memory.available is not observed');
-  const ownBytes = takenBytes(currentBytes, stat);
+  const ownBytes = estimatedUnreclaimableBytes(currentBytes, cache);
   if (ownBytes === undefined || capacityBytes === undefined) return { root: undefined };
   const sizeBytes = least(capacityBytes, rootLimitBytes(cgroups) ?? capacityBytes);
   const hostFreeBytes = correctedMemAvailableBytes(counters.memAvailableBytes, counters);
@@ -90,7 +102,7 @@ function readContainer(
     nested: {
       limitBytes: sizeBytes < capacityBytes ? sizeBytes : undefined,
       freeableBytes: greatest(sizeBytes - ownBytes, 0n),
-      slabInUseBytes: slabInUseOf(files, stat),
+      slabInUseBytes: slabInUseOf(files, cache),
       host:
         hostBytes === undefined || hostFreeBytes === undefined
           ? undefined
@@ -102,20 +114,23 @@ function readContainer(
   };
 }
 
-/** What reclaim cannot free of a cgroup. Part of the reclaimable slab is in use; MemAvailable discounts up to half of it too. */
-function takenBytes(
+/**
+ * A cgroup's unreclaimable memory. Half of the reclaimable slab counts, since part of it is in use; MemAvailable discounts up to half
+ * too.
+ */
+function estimatedUnreclaimableBytes(
   currentBytes: bigint | undefined,
-  { inactive_file: inactive, active_file: active = 0n, slab_reclaimable: slab = 0n }: CacheStat,
+  { inactive, active = 0n, slab = 0n }: CacheStat,
 ): bigint | undefined {
   return currentBytes === undefined || inactive === undefined
     ? undefined
     : currentBytes - inactive - active - slab / 2n;
 }
 
-/** How much is in use of the slab that `takenBytes` counts as free. */
+/** The slab that `estimatedUnreclaimableBytes` counts as free, but that is in use. */
 function slabInUseOf(
   files: FileTree,
-  { inactive_file: inactive = 0n, active_file: active = 0n, slab_reclaimable: slab = 0n }: CacheStat,
+  { inactive = 0n, active = 0n, slab = 0n }: CacheStat,
 ): bigint | undefined {
   return readSlabInUseBytes(files, slab / 2n, inactive + active);
 }
@@ -125,7 +140,7 @@ function readKubepods(
   cgroup: string,
   reader: CgroupReader,
 ): { readonly kubepods?: KubepodsMemory } & Pick<MemoryTotals, 'podsFreeableBytes' | 'podsSlabInUseBytes'> {
-  // The listing tells missing from forbidden, but is too slow for every tick.
+  // Check the inode first. Only a listing distinguishes a missing cgroup from a forbidden one, but it is too slow for every tick.
   if (root.cgroups.inodeOf(cgroup) === undefined && root.cgroups.readDirectory(cgroup).kind === 'missing') {
     const name = root.cgroups.nameOf(cgroup);
     reader.warnings.push({
@@ -140,16 +155,14 @@ function readKubepods(
   const maxText = reader.text(cgroup, 'memory.max', null, consequence);
   const max = maxText === undefined ? undefined : parseLimit(maxText);
   const currentBytes = reader.counter(cgroup, 'memory.current', null, consequence);
-  const keys = { needed: ['inactive_file'], wanted: ['active_file', 'slab_reclaimable'] } as const;
-  const stat = reader.memoryStat(cgroup, keys, null, consequence);
-  const kubepods = { max, currentBytes, inactiveFileBytes: stat.inactive_file };
-  const usedBytes = takenBytes(currentBytes, stat);
-  if (typeof max !== 'bigint' || usedBytes === undefined || stat.active_file === undefined)
-    return { kubepods };
-  return { kubepods, podsFreeableBytes: max - usedBytes, podsSlabInUseBytes: slabInUseOf(root.files, stat) };
+  const cache = reclaimableIn(reader.memoryStat(cgroup, ['inactive_file'], null, consequence));
+  const kubepods = { max, currentBytes, inactiveFileBytes: cache.inactive };
+  const usedBytes = estimatedUnreclaimableBytes(currentBytes, cache);
+  if (typeof max !== 'bigint' || usedBytes === undefined || cache.active === undefined) return { kubepods };
+  return { kubepods, podsFreeableBytes: max - usedBytes, podsSlabInUseBytes: slabInUseOf(root.files, cache) };
 }
 
-/** What leaks and fork bombs fill, besides AnonPages. */
+/** The meminfo counters, besides AnonPages, that grow during a leak or a fork bomb. */
 const UNRECLAIMABLE_KEYS = ['Shmem', 'SUnreclaim', 'KernelStack', 'PageTables'];
 
 function unreclaimableIn(meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>): bigint | undefined {
@@ -204,12 +217,12 @@ export function parseTasks(loadavg: string): bigint | undefined {
 
 const MACHINE_PRESSURE = 'proc/pressure/memory';
 
-/** Pressure of the whole node, which for a container is not that of the machine. */
+/** The memory pressure of the whole node. If the node is a container, it comes from the root cgroup instead of the host's /proc. */
 export function readMemoryPressure({ files, cgroups }: NodeRoot, { nesting }: Machine): Pressure | undefined {
   return (nesting && pressureIn(cgroups, 'memory.pressure')) ?? pressureIn(files, MACHINE_PRESSURE);
 }
 
-/** A file that is missing, and one that opens and then answers EOPNOTSUPP (psi=0), both mean that there is none: absent, never 0. */
+/** Undefined, never 0, if PSI is unavailable: the file is then missing, or reading it fails with EOPNOTSUPP (psi=0). */
 function pressureIn(files: FileTree, path: string): Pressure | undefined {
   const { some, full } = parsePressure(textOf(files, path)) ?? {};
   if (some === undefined) return undefined;

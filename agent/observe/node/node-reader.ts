@@ -2,7 +2,7 @@ import { oncePerPod } from '#agent/decide/pods/per-pod.ts';
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
-import { correctedMemAvailableBytes } from '#agent/decide/signals/honest.ts';
+import { correctedMemAvailableBytes } from '#agent/decide/signals/kernel-availability.ts';
 import { plausiblePodUsage, plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { filesystemLayout, signalReadings } from '#agent/decide/signals/signals.ts';
 import type { Readings } from '#agent/model/node.ts';
@@ -16,7 +16,7 @@ import { isPopulated } from '#cgroup/tree/placement.ts';
 import { defined } from '#config/text/defined.ts';
 import { unlistedPodCount } from '../pods/pods-in-tree.ts';
 import { gpuReclaimIn, readWatermarkBytes } from './available-memory.ts';
-import { type HeldByContainers, readCgroupUsage } from './cgroup-usage.ts';
+import { readCgroupUsage, type UnreclaimableByContainer } from './cgroup-usage.ts';
 import { type Machine, memoryCapacityOf, readMeminfo } from './machine.ts';
 import { readNodeCounters, swapUseIn } from './node-counters.ts';
 import type { NodeRoot } from './root.ts';
@@ -33,9 +33,9 @@ export interface NodeReaderOptions {
 
 /** Reads a node from its files: /proc, the cgroup tree and the disks. */
 export function nodeReader({ root, layout, machine, pods }: NodeReaderOptions): NodeReader {
-  // A poll between two ticks has to be cheap, so it takes this from the last tick.
+  // A poll between two ticks has to be cheap, so it reuses this value from the last tick.
   let cpuListBytes: bigint | undefined;
-  const containers = new WeakMap<Pod, HeldByContainers>();
+  const containers = new WeakMap<Pod, UnreclaimableByContainer>();
   return {
     signals: (nowMs) => {
       const signals = readSignals({ root, layout, machine }, nowMs);

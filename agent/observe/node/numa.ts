@@ -4,13 +4,13 @@ import { textOf } from '#cgroup/tree/file-tree.ts';
 import type { NodeRoot } from './root.ts';
 
 export interface NumaBinding {
-  /** undefined if the node does not show them. */
+  /** The number of NUMA nodes; undefined if it cannot be read. */
   readonly numaNodes: number | undefined;
   /** The pods with a container that may use only some of those NUMA nodes, as `namespace/name`. */
   readonly boundPods: ReadonlySet<string>;
 }
 
-/** Reads no container on a machine with one NUMA node. */
+/** Finds the pods that are bound to a subset of the NUMA nodes. On a machine with one NUMA node, no container is read. */
 export function readNumaBinding(
   containers: readonly WatchedContainer[],
   { files, cgroups }: Pick<NodeRoot, 'files' | 'cgroups'>,

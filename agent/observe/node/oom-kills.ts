@@ -1,5 +1,5 @@
 import { withOomFigures } from '#agent/decide/node/last-minute.ts';
-import { type Breach, type OomCount, oomLimit, oomVictim } from '#agent/decide/node/oom-victim.ts';
+import { type LimitBreach, type OomCount, oomLimit, oomVictim } from '#agent/decide/node/oom-victim.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
@@ -23,7 +23,7 @@ interface Tally {
   readonly inode: bigint | undefined;
   readonly kills: number;
   readonly ooms: number;
-  /** Those at its own limit, from memory.events.local. */
+  /** The OOM events at the cgroup's own limit, from memory.events.local. */
   readonly ownOoms: number;
   readonly children: ReadonlyMap<string, Tally>;
 }
@@ -32,16 +32,19 @@ interface Tally {
 interface ScanResults {
   readonly existing: Set<string>;
   readonly counts: OomCount[];
-  readonly breaches: Breach[];
+  readonly breaches: LimitBreach[];
 }
 
-/** The kernel counts the breach, prints its report and only then kills, so a tick can fall in between. */
+/**
+ * How long a limit breach is remembered. The kernel counts the breach, prints its report and only then kills, so a tick can fall in
+ * between.
+ */
 const BREACH_KEPT_MS = 10_000;
 const NO_TALLY = { kills: 0, ooms: 0, ownOoms: 0, children: new Map<string, Tally>() };
 
 /**
- * Follows `oom_kill` and `oom` of memory.events. A tick reads the one file of kubepods, and descends only where a count has
- * risen. Kills from before the first reading are not reported.
+ * Tracks `oom_kill` and `oom` in memory.events. A tick reads only the file of kubepods, and descends only where a count has risen.
+ * Kills from before the first reading are not reported.
  */
 export class OomKills {
   readonly #tree: FileTree;
@@ -53,8 +56,8 @@ export class OomKills {
   #groupKills = 0;
   #pods: readonly Pod[] = [];
   #containers: readonly WatchedContainer[] = [];
-  /** Newest first, and of one scan the deepest. */
-  #breaches: readonly (Breach & { readonly atMs: number })[] = [];
+  /** Sorted newest first, and within one scan deepest cgroup first. */
+  #breaches: readonly (LimitBreach & { readonly atMs: number })[] = [];
 
   constructor(
     tree: FileTree,
@@ -66,7 +69,7 @@ export class OomKills {
     this.#watch = watch;
   }
 
-  /** The kills since the call before. `isRecursive`: the mount has memory_recursiveprot. Throws nothing. */
+  /** Returns the kills since the previous call. `isRecursive` says that the mount has memory_recursiveprot. Throws nothing. */
   take(pods: readonly Pod[], layout: CgroupLayout, atMs: number, isRecursive = false): readonly OomKill[] {
     const [podsBefore, earlier, containers] = [this.#pods, this.#containers, this.#watch.all];
     [this.#pods, this.#containers] = [pods, containers];
@@ -165,7 +168,10 @@ export class OomKills {
   }
 }
 
-/** With memory.oom.group the kernel kills and counts its victim, and then every process of the group, the victim again. */
+/**
+ * Corrects double counting. With memory.oom.group, the kernel kills and counts its victim, and then every process of the group,
+ * including the victim again.
+ */
 function countedOnce(counts: readonly OomCount[], groupKills: number): readonly OomCount[] {
   let left = Math.max(0, groupKills);
   return counts.map((count, index) => {

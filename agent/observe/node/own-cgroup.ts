@@ -5,13 +5,16 @@ import { directoriesIn, type FileTree } from '#cgroup/tree/file-tree.ts';
 const INITIAL_NAMESPACE = 'cgroup:[4026531835]';
 
 /** Where a process sees its own cgroups. */
-export interface OwnView {
+export interface OwnCgroupPaths {
   readonly namespaceLink: string;
-  /** What the runtime of a container mounts: the root of its cgroup namespace. */
+  /** The path at which the container runtime mounts the root of the process's cgroup namespace. */
   readonly mountPoint: string;
 }
 
-const OWN_VIEW: OwnView = { namespaceLink: '/proc/self/ns/cgroup', mountPoint: '/sys/fs/cgroup' };
+const OWN_CGROUP_PATHS: OwnCgroupPaths = {
+  namespaceLink: '/proc/self/ns/cgroup',
+  mountPoint: '/sys/fs/cgroup',
+};
 
 /**
  * The root of this process's cgroup namespace, as a path in a mount of the whole hierarchy; undefined in the initial
@@ -21,7 +24,7 @@ const OWN_VIEW: OwnView = { namespaceLink: '/proc/self/ns/cgroup', mountPoint: '
 export function ownNamespaceRoot(
   cgroups: FileTree,
   cgroupMountPath: string,
-  view: OwnView = OWN_VIEW,
+  view: OwnCgroupPaths = OWN_CGROUP_PATHS,
 ): string | undefined {
   try {
     if (readlinkSync(view.namespaceLink) === INITIAL_NAMESPACE) return undefined;

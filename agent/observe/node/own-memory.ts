@@ -1,5 +1,5 @@
 import type { HiddenMemory } from '#agent/decide/node/memory-headroom.ts';
-import { correctedMemAvailableBytes } from '#agent/decide/signals/honest.ts';
+import { correctedMemAvailableBytes } from '#agent/decide/signals/kernel-availability.ts';
 import {
   type OwnMemory,
   ownProtectedBytes,
@@ -9,7 +9,8 @@ import {
 import type { NodeReader } from '#agent/ports.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
-import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { defined } from '#config/text/defined.ts';
 import { readMeminfo } from './machine.ts';
 import { observeNesting } from './nested-root.ts';
@@ -34,9 +35,9 @@ function readOwnMemory(cgroups: FileTree, cgroup: string | undefined): OwnMemory
   const min = lowestMin(cgroups, cgroup);
   if (min === undefined) return undefined;
   const currentBytes = parseCounter(textOf(cgroups, `${cgroup}/memory.current`));
-  const stat = textOf(cgroups, `${cgroup}/memory.stat`);
-  const inactiveFileBytes = flatKeyedValue(stat, 'inactive_file');
-  const activeFileBytes = flatKeyedValue(stat, 'active_file');
+  const stat = readMemoryStat(cgroups, cgroup);
+  const inactiveFileBytes = stat.bytes('inactive_file');
+  const activeFileBytes = stat.bytes('active_file');
   if (currentBytes === undefined || inactiveFileBytes === undefined || activeFileBytes === undefined)
     return undefined;
   return { minBytes: min === 'max' ? currentBytes : min, currentBytes, inactiveFileBytes, activeFileBytes };
@@ -76,7 +77,7 @@ function lowestMin(cgroups: FileTree, cgroup: string): Limit | undefined {
 /** Kernel memory that is neither anon nor file, and that reclaim does not free. Not every kernel lists the last two. */
 const KERNEL_KEYS = ['SUnreclaim', 'KernelStack', 'PageTables', 'SecPageTables', 'Percpu'] as const;
 
-/** What memory.available overstates on a node right now; undefined if its capacity is unknown. Throws nothing. */
+/** The memory that memory.available counts as available although it is not; undefined if the capacity is unknown. Throws nothing. */
 export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
   const meminfo = readMeminfo(root.files);
   const capacityBytes = meminfo.get('MemTotal');
@@ -89,7 +90,7 @@ export function readHiddenMemory(root: NodeRoot): HiddenMemory | undefined {
   );
   const ofMachine = meminfo.has('SUnreclaim') ? kernelBytes : undefined;
   const own = readOwnMemory(root.cgroups, agentCgroup(root));
-  // The memory.current of a container includes what the kernel holds for it, and /proc/meminfo has that of the whole host.
+  // A node that is a container hides no kernel memory: its memory.current includes that, and /proc/meminfo describes the whole host.
   const ofNode = observeNesting(root.cgroups, []) === undefined ? ofMachine : 0n;
   return {
     capacityBytes,

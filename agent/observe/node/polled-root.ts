@@ -4,12 +4,12 @@ import type { NodeRoot } from './root.ts';
 
 const POLLED_IN_PROC =
   /^proc\/(?:meminfo|loadavg|pressure\/memory|sys\/kernel\/(?:pid_max|threads-max)|sys\/vm\/watermark_scale_factor)$/;
-/** The memory files outside pods. Those of pods are thousands, and few of them are read in a tick. */
+/** Matches the memory files outside pods. The pods have thousands of such files, and a tick reads few of them. */
 const POLLED_IN_CGROUPS = /^(?!.*?[/-]pod)(?:.*\/)?memory\.[a-z.]+$/;
 
-/** The same root for a process that reads it at every tick: the node's own files stay open until that exits. */
+/** Wraps a root for a process that reads it on every tick: the node-level files stay open until the process exits. */
 export function polledRoot<Root extends NodeRoot>(root: Root): Root {
-  // The files of a capture have the names that they had on their node.
+  // A capture's files cannot be kept open by name, since they report the paths that they had on the original node.
   if (root.isFake || root.kind === 'archive' || root.capture !== undefined) return root;
   return {
     ...root,

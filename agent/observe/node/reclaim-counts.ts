@@ -1,5 +1,5 @@
-// /proc/pressure/memory also books the sleep at one cgroup's memory.high, and the thrashing at its memory.max. These counters move
-// only when the node, or all pods together, run short.
+// Counters that change only when the node, or kubepods as a whole, runs short of memory. /proc/pressure/memory cannot show that, since
+// it also counts throttling at a single cgroup's memory.high and thrashing at its memory.max.
 
 import type { NodeReader } from '#agent/ports.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
@@ -11,7 +11,7 @@ import type { NodeRoot } from './root.ts';
 /** Pages that kswapd scanned, and entries into direct reclaim by zone. Reclaim for a cgroup's limit is in neither (mm/vmscan.c). */
 const NODE_RECLAIM = /^(?:pgscan_kswapd|allocstall\w*) (\d+)$/gm;
 
-/** How often the agent has reclaimed to keep memory free. It does so in place of kswapd, whose counters then stand still. */
+/** How often the agent has reclaimed to keep memory free. It does so in place of kswapd, whose counters then do not rise. */
 export interface OwnReclaims {
   count: bigint;
 }
@@ -61,7 +61,7 @@ function machineReclaims(files: FileTree, ownCount: bigint): bigint | undefined 
     : counts.reduce((sum, [, count = '0']) => sum + BigInt(count), ownCount);
 }
 
-/** memory.events would count the limits of pods and containers too. */
+/** Reads memory.events.local, since memory.events would also count the limits of pods and containers. */
 function limitHits(cgroups: FileTree, cgroup: string): bigint | undefined {
   return flatKeyedValue(textOf(cgroups, `${cgroup}/memory.events.local`), 'max');
 }

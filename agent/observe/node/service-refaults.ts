@@ -1,4 +1,4 @@
-import { readCacheUse } from '#cgroup/memory-qos/need.ts';
+import { readCacheUse } from '#cgroup/memory-qos/cache-use.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { serviceCgroups } from '#cgroup/tree/service-cgroups.ts';
@@ -11,8 +11,8 @@ interface NodeWithServices {
 }
 
 /**
- * The bytes of page cache that the system's services have read back, by top-level cgroup. Whether the services are protected
- * does not matter, since a node without protection is what the others are compared with.
+ * The bytes of page cache that the system's services have refaulted, by top-level cgroup. They are read even if the services are not
+ * protected, since an unprotected node is the baseline for comparisons.
  */
 export function readServiceRefaults(
   tree: FileTree,

@@ -7,7 +7,10 @@ export const systemClock: Clock = {
   sleep: (ms, signal) => (signal.aborted ? Promise.resolve() : sleep(ms, signal)),
 };
 
-/** The one of node:timers/promises builds an error with a stack trace for every abort, which is the normal end of a timeout. */
+/**
+ * Replaces setTimeout from node:timers/promises, which builds an error with a stack trace on every abort. An abort is the normal way
+ * for a timeout to end.
+ */
 function sleep(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

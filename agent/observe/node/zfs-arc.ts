@@ -4,11 +4,11 @@ const ZFS_STATS = 'proc/spl/kstat/zfs';
 export const ARC_STATS: string = `${ZFS_STATS}/arcstats`;
 
 /**
- * What the cache of ZFS gives back under pressure: its size above its minimum. It is not page cache, so MemAvailable counts it as
+ * The memory that the ZFS ARC releases under pressure: its size above its minimum. It is not page cache, so MemAvailable counts it as
  * used. undefined without ZFS, whose module can be loaded at any time.
  */
 export function readArcBytes(files: FileTree): bigint | undefined {
-  // On most nodes it is missing, and a failed read costs ten times as much as this.
+  // Check the directory first: it is missing on most nodes, and a failed read costs ten times as much as this check.
   if (files.inodeOf(ZFS_STATS) === undefined) return undefined;
   const read = files.readFile(ARC_STATS);
   if (read.kind !== 'read') return undefined;

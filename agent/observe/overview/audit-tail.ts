@@ -37,7 +37,7 @@ const WRITE = z
     return { atMs, target, file, from, to, outcome };
   });
 
-/** Follows the end of the audit log, which outlasts the agent. Each call reads only what was appended since the last. */
+/** Tails the audit log, which also has the records of earlier runs. Each call reads only the bytes appended since the last one. */
 export class AuditTail {
   #inode: number | undefined;
   #offset = 0;
@@ -70,7 +70,8 @@ export class AuditTail {
       buffer ??= Buffer.alloc(CHUNK_BYTES);
       const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, this.#offset);
       const end = buffer.subarray(0, bytesRead).lastIndexOf('\n') + 1;
-      // The last line is still being written. One that fills the chunk is no record, and is skipped.
+      // Stop at an incomplete last line, which is still being written. A line that fills the whole chunk is too long for a record, and
+      // is skipped.
       if (end === 0 && bytesRead < CHUNK_BYTES) return;
       this.#offset += end === 0 ? bytesRead : end;
       await pause();

@@ -20,14 +20,14 @@ export function readProtectedMemory(
   };
 }
 
-/** Protection that a parent does not cover is not counted, nor a parent's surplus, which a pod only borrows. */
+/** Counts neither protection that the parent does not cover, nor a parent's surplus, which a pod only gets temporarily. */
 function protectedPodBytes(snapshot: CgroupSnapshot, pageSizeBytes: number): bigint {
   return effectiveProtection(snapshot, { recursive: false, pageSizeBytes, planned: () => undefined })
     .filter(({ cgroup }) => parsePodCgroup(cgroup) !== undefined)
     .reduce((sum, { min, low }) => sum + greatest(min, low), 0n);
 }
 
-/** The top-level cgroups that hold no pods. */
+/** The protected usage of the top-level cgroups that contain no pods. */
 function protectedServiceBytes(tree: FileTree, layout: CgroupLayout): bigint {
   const listing = tree.readDirectory('');
   const groups = listing.kind === 'read' ? listing.directories : [];

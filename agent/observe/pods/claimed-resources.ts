@@ -1,6 +1,6 @@
 import type { Pod, ResourceRequirements, Resources } from '#agent/model/pod.ts';
 import { addQuantities, type Quantity } from '#config/numbers/quantity.ts';
-import type { Fields } from '../files/fields.ts';
+import type { ObjectFields } from '../files/fields.ts';
 
 /** By container name; the totals of the pod have the empty name. */
 type Claimed = ReadonlyMap<string, ResourceRequirements>;
@@ -8,7 +8,7 @@ type Claimed = ReadonlyMap<string, ResourceRequirements>;
 const WHOLE_POD = '';
 
 /** The pod with the memory and other resources that its status says it has through DRA. Throws InvalidFieldError. */
-export function withClaimedResources(pod: Pod, document: Fields): Pod {
+export function withClaimedResources(pod: Pod, document: ObjectFields): Pod {
   const status = document.map('status');
   const entries = status.maps('extraNodeAllocatableResources');
   const claims = status.maps('nodeAllocatableResourceClaimStatuses');
@@ -27,8 +27,11 @@ export function withClaimedResources(pod: Pod, document: Fields): Pod {
   return isUnranked && whole.claimed !== undefined ? { ...whole, hasUnrankedClaims: true } : whole;
 }
 
-/** The field of 1.38 has the sums already. Where the pod's own entry is missing, those of its containers stand in. */
-function ofEntries(entries: readonly Fields[]): Claimed {
+/**
+ * Reads the status field of Kubernetes 1.38, which already has the sums. If the pod's own entry is missing, its containers' entries
+ * are summed.
+ */
+function ofEntries(entries: readonly ObjectFields[]): Claimed {
   const claimed = new Map(
     entries.map((entry) => [
       entry.text('containerName') ?? WHOLE_POD,
@@ -39,8 +42,11 @@ function ofEntries(entries: readonly Fields[]): Claimed {
   return claimed;
 }
 
-/** The field of 1.37 has an entry for each claim. What its containers share counts once for the pod, and in each one's limit. */
-function ofClaims(claims: readonly Fields[]): Claimed {
+/**
+ * Reads the status field of Kubernetes 1.37, which has an entry per claim. Shared resources count once for the pod, and also in the
+ * limit of each container that uses the claim.
+ */
+function ofClaims(claims: readonly ObjectFields[]): Claimed {
   const claimed = new Map<string, ResourceRequirements>();
   const add = (name: string, requests: Resources, limits: Resources): void => {
     claimed.set(name, added(claimed.get(name) ?? { requests: NONE, limits: NONE }, { requests, limits }));
@@ -62,7 +68,7 @@ const NONE: Resources = new Map();
 
 type Amount = readonly [resource: string, amount: Quantity];
 
-function amounts(items: readonly Fields[], key: string): readonly Amount[] {
+function amounts(items: readonly ObjectFields[], key: string): readonly Amount[] {
   return items.flatMap((item): Amount[] => {
     const [name, amount] = [item.text('name'), item.quantity(key)];
     return name === undefined || amount === undefined ? [] : [[name, amount]];

@@ -7,14 +7,14 @@ import type {
   StatusRequests,
 } from '#agent/model/pod.ts';
 import { runtimeOfScheme } from '#cgroup/tree/runtimes.ts';
-import { type Fields, InvalidFieldError } from '../files/fields.ts';
+import { InvalidFieldError, type ObjectFields } from '../files/fields.ts';
 import { readContainerPast } from './past-status.ts';
 
 /**
  * The containers of a pod in the order of the model: init containers and sidecars as in the spec, regular ones,
  * ephemeral ones, each with what its status says. Ephemeral containers have no resources (the API forbids them any).
  */
-export function readContainers(spec: Fields, status: Fields): readonly Container[] {
+export function readContainers(spec: ObjectFields, status: ObjectFields): readonly Container[] {
   const init = statusesByName(status.maps('initContainerStatuses'));
   const regular = statusesByName(status.maps('containerStatuses'));
   const ephemeral = statusesByName(status.maps('ephemeralContainerStatuses'));
@@ -28,7 +28,7 @@ export function readContainers(spec: Fields, status: Fields): readonly Container
     );
 }
 
-/** What a status says of a container. */
+/** The facts taken from a container's status. */
 interface ContainerStatus {
   readonly containerId: ContainerId | undefined;
   readonly terminated: boolean;
@@ -40,12 +40,12 @@ interface ContainerStatus {
 /** Objects are filled in rather than spread together, which would dominate the cost of reading a large cluster. */
 type Unfinished<T> = { -readonly [key in keyof T]: T[key] };
 
-function initType(container: Fields): ContainerType {
+function initType(container: ObjectFields): ContainerType {
   return container.text('restartPolicy') === 'Always' ? 'sidecar' : 'init';
 }
 
 function containerOf(
-  container: Fields,
+  container: ObjectFields,
   type: ContainerType,
   statuses: ReadonlyMap<string, ContainerStatus>,
 ): Container {
@@ -53,13 +53,13 @@ function containerOf(
   const resources = container.map('resources');
   const requests = resources.quantities('requests');
   const limits = resources.quantities('limits');
-  const stated = type === 'ephemeral' ? NO_RESOURCES : { requests, limits };
+  const declared = type === 'ephemeral' ? NO_RESOURCES : { requests, limits };
   const status = statuses.get(name);
   const read: Unfinished<Container> = {
     name,
     type,
-    requests: stated.requests,
-    limits: stated.limits,
+    requests: declared.requests,
+    limits: declared.limits,
     terminated: status?.terminated ?? false,
   };
   if (status?.containerId !== undefined) read.containerId = status.containerId;
@@ -70,14 +70,14 @@ function containerOf(
 
 const NO_STATUSES: ReadonlyMap<string, ContainerStatus> = new Map();
 
-function statusesByName(statuses: readonly Fields[]): ReadonlyMap<string, ContainerStatus> {
+function statusesByName(statuses: readonly ObjectFields[]): ReadonlyMap<string, ContainerStatus> {
   if (statuses.length === 0) return NO_STATUSES;
   const byName = new Map<string, ContainerStatus>();
   for (const status of statuses) byName.set(status.text('name') ?? '', statusOf(status));
   return byName;
 }
 
-function statusOf(status: Fields): ContainerStatus {
+function statusOf(status: ObjectFields): ContainerStatus {
   const containerId = containerIdOf(status.text('containerID') ?? '');
   const state = status.map('state');
   const terminated = state.has('terminated');
@@ -98,7 +98,7 @@ function containerIdOf(text: string): ContainerId | undefined {
 const NO_RESOURCES: ResourceRequirements = { requests: new Map(), limits: new Map() };
 
 /** The allocated and actual resources in a container or pod status; empty maps are omitted. Throws InvalidFieldError. */
-export function readStatusRequests(status: Fields): StatusRequests {
+export function readStatusRequests(status: ObjectFields): StatusRequests {
   const allocatedRequests = status.quantities('allocatedResources');
   const resources = status.map('resources');
   const actualRequests = resources.quantities('requests');
@@ -111,12 +111,12 @@ export function readStatusRequests(status: Fields): StatusRequests {
 }
 
 /** Why the kubelet has not granted a resize: Infeasible or Deferred; undefined if none is pending. */
-export function pendingResizeReason(status: Fields): string | undefined {
+export function pendingResizeReason(status: ObjectFields): string | undefined {
   const pending = status.maps('conditions').find((one) => one.text('type') === 'PodResizePending');
   return pending?.text('reason');
 }
 
-export function isResizeInProgress(status: Fields): boolean {
+export function isResizeInProgress(status: ObjectFields): boolean {
   return status.maps('conditions').some((one) => one.text('type') === 'PodResizeInProgress');
 }
 
@@ -124,7 +124,7 @@ export function isResizeInProgress(status: Fields): boolean {
  * The host ports of regular containers and sidecars; with hostNetwork every port is a host port (API defaulting). Throws
  * InvalidFieldError for an invalid port in any container.
  */
-export function readHostPorts(spec: Fields): readonly HostPort[] {
+export function readHostPorts(spec: ObjectFields): readonly HostPort[] {
   const isOnHostNetwork = spec.flag('hostNetwork') === true;
   const taken: HostPort[] = [];
   for (const container of spec.maps('initContainers')) {
@@ -135,30 +135,30 @@ export function readHostPorts(spec: Fields): readonly HostPort[] {
   return taken;
 }
 
-function portsOf(container: Fields, isOnHostNetwork: boolean): readonly HostPort[] {
+function portsOf(container: ObjectFields, isOnHostNetwork: boolean): readonly HostPort[] {
   const ports: HostPort[] = [];
   for (const port of container.maps('ports')) {
     const containerPort = numberOf(port, 'containerPort', 1);
-    const stated = numberOf(port, 'hostPort', 0) ?? 0;
-    const taken = stated === 0 && isOnHostNetwork ? (containerPort ?? 0) : stated;
+    const declared = numberOf(port, 'hostPort', 0) ?? 0;
+    const taken = declared === 0 && isOnHostNetwork ? (containerPort ?? 0) : declared;
     if (taken !== 0) ports.push(hostPort(port, taken));
   }
   return ports;
 }
 
 /** A host port of 0 is none; a container's own port cannot be 0. */
-function numberOf(port: Fields, key: 'containerPort' | 'hostPort', lowest: 0 | 1): number | undefined {
-  const stated = port.integer(key, 32);
-  if (stated === undefined) return undefined;
-  if (stated < BigInt(lowest) || stated > HIGHEST_PORT) {
-    const message = `${stated} is not a port; write a number from 1 to ${HIGHEST_PORT}`;
+function numberOf(port: ObjectFields, key: 'containerPort' | 'hostPort', lowest: 0 | 1): number | undefined {
+  const declared = port.integer(key, 32);
+  if (declared === undefined) return undefined;
+  if (declared < BigInt(lowest) || declared > HIGHEST_PORT) {
+    const message = `${declared} is not a port; write a number from 1 to ${HIGHEST_PORT}`;
     throw new InvalidFieldError([...port.path, key], message);
   }
-  return Number(stated);
+  return Number(declared);
 }
 
 const HIGHEST_PORT = 65_535n;
 
-function hostPort(fields: Fields, port: number): HostPort {
+function hostPort(fields: ObjectFields, port: number): HostPort {
   return { protocol: fields.text('protocol') ?? 'TCP', hostIp: fields.text('hostIP') ?? '0.0.0.0', port };
 }

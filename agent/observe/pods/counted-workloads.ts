@@ -9,8 +9,9 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import type { Workload } from './workloads.ts';
 
 /**
- * `all` has the pods and the templates of `workloads`, in input order. So that the output of `kubectl get all` counts nothing
- * twice, a template is dropped if its replicas or its owner are there, or if the cluster's own pods show that it runs none.
+ * Decides which workloads count as pods. `all` has the pods and the templates of `workloads`, in input order. A template is dropped if
+ * its replicas or its owner are in the input, so that the output of `kubectl get all` counts nothing twice, or if the cluster's own
+ * pods show that it runs none.
  */
 export function countWorkloads(
   file: string,
@@ -64,7 +65,10 @@ export function countWorkloads(
   };
 }
 
-/** Without a UID, only its name identifies a pod. So a workload that shares its name gets its kind, and a copy a number. */
+/**
+ * Makes names unique, since a pod without a UID is identified only by its name. A workload that shares a name is qualified with its
+ * kind, and a duplicate gets a number.
+ */
 function withDistinctNames(file: string, pods: readonly Pod[], templates: ReadonlySet<Pod>): PodSnapshot {
   const isManifest = (pod: Pod): boolean =>
     templates.has(pod) || ((pod.uid ?? pod.nodeName) === undefined && !isStaticOrMirror(pod));

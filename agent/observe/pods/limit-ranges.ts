@@ -5,7 +5,7 @@ import type { Pod, ResourceRequirements } from '#agent/model/pod.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { compareQuantities } from '#config/numbers/quantity.ts';
-import { Fields } from '../files/fields.ts';
+import { ObjectFields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
 
 /** A warning for each LimitRange among `objects` that would change the class or the requests of a pod that has not been admitted yet. */
@@ -15,19 +15,19 @@ export function limitRangeWarnings(
 ): readonly Warning[] {
   return objects
     .filter(({ kind }) => kind === 'LimitRange')
-    .flatMap(({ value }) => unlessMalformed(() => warningOf(new Fields(value), pods)) ?? []);
+    .flatMap(({ value }) => unlessMalformed(() => warningOf(new ObjectFields(value), pods)) ?? []);
 }
 
 /** The pod with the defaults of its namespace's LimitRanges. */
 export function withLimitRanges<T extends Pod>(pod: T, ranges: readonly ManifestObject[]): T {
-  const defaultsFor = (range: Fields): ResourceRequirements | undefined =>
+  const defaultsFor = (range: ObjectFields): ResourceRequirements | undefined =>
     namespacedName(range, 'LimitRange').namespace === pod.namespace ? defaultsOf(range) : undefined;
   return ranges
-    .flatMap(({ value }) => unlessMalformed(() => defaultsFor(new Fields(value))) ?? [])
+    .flatMap(({ value }) => unlessMalformed(() => defaultsFor(new ObjectFields(value))) ?? [])
     .reduce(withContainerDefaults<T>, pod);
 }
 
-function warningOf(range: Fields, pods: readonly Pod[]): Warning | undefined {
+function warningOf(range: ObjectFields, pods: readonly Pod[]): Warning | undefined {
   const identity = namespacedName(range, 'LimitRange');
   const defaults = defaultsOf(range);
   if (defaults === undefined) return undefined;
@@ -39,17 +39,17 @@ function warningOf(range: Fields, pods: readonly Pod[]): Warning | undefined {
   return warning('limit-range-not-applied', message);
 }
 
-function changeOf(stated: Pod, admitted: Pod): string | undefined {
-  const [before, after] = [computeQosClass(stated), computeQosClass(admitted)];
-  if (before !== after) return `${podName(stated)} ${after} instead of ${before}`;
+function changeOf(declared: Pod, admitted: Pod): string | undefined {
+  const [before, after] = [computeQosClass(declared), computeQosClass(admitted)];
+  if (before !== after) return `${podName(declared)} ${after} instead of ${before}`;
   const raised = ['cpu', 'memory', 'ephemeral-storage'].filter(
-    (resource) => compareQuantities(podRequest(admitted, resource), podRequest(stated, resource)) > 0,
+    (resource) => compareQuantities(podRequest(admitted, resource), podRequest(declared, resource)) > 0,
   );
-  return raised.length === 0 ? undefined : `${podName(stated)} request more ${raised.join(' and ')}`;
+  return raised.length === 0 ? undefined : `${podName(declared)} request more ${raised.join(' and ')}`;
 }
 
 /** The default limit falls back to `max`, and the default request to that limit, then to `min` (API: SetDefaults_LimitRangeItem). */
-function defaultsOf(range: Fields): ResourceRequirements | undefined {
+function defaultsOf(range: ObjectFields): ResourceRequirements | undefined {
   const item = range
     .map('spec')
     .maps('limits')

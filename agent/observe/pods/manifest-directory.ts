@@ -1,4 +1,5 @@
 import { podName } from '#agent/decide/pods/pod.ts';
+import { asStatic } from '#agent/decide/pods/pod-defaults.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Pod, PodSnapshot, Toleration } from '#agent/model/pod.ts';
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
@@ -111,5 +112,5 @@ function podAt(file: string, document: StructuredDocument, check: ManifestCheck)
 function asStaticPod(pod: Pod, nodeName: string | undefined): Pod {
   const tolerations = [...pod.tolerations, TOLERATES_EVICTION];
   const named = nodeName === undefined ? {} : { nodeName, name: `${pod.name}-${nodeName.toLowerCase()}` };
-  return { ...pod, ...named, tolerations, isStatic: true, isMirror: false };
+  return { ...asStatic(pod), ...named, tolerations, isMirror: false };
 }

@@ -8,12 +8,12 @@ import {
 } from '#agent/model/pod-status.ts';
 import { instantOf } from '#agent/text/instant.ts';
 import { asInteger, asRecord, asString, type PlainRecord, valueAt } from '#config/text/plain-value.ts';
-import type { Fields } from '../files/fields.ts';
+import type { ObjectFields } from '../files/fields.ts';
 
 const MAX_TEXT_LENGTH = 1024;
 
 /** The restarts and exits in a container's status; undefined if it has neither restarted nor failed. */
-export function readContainerPast(status: Fields): ContainerPast | undefined {
+export function readContainerPast(status: ObjectFields): ContainerPast | undefined {
   const restarts = Number(asInteger(status.plain('restartCount')) ?? 0n);
   const state = asRecord(status.plain('state'));
   const exit = exitIn(state);
@@ -40,7 +40,7 @@ function exitIn(state: PlainRecord | undefined): ContainerExit | undefined {
 }
 
 /** Why Kubernetes has ended a pod, or is ending it; undefined if its status gives no reason. */
-export function readDisruption(status: Fields): Disruption | undefined {
+export function readDisruption(status: ObjectFields): Disruption | undefined {
   const condition = status
     .items('conditions')
     .map(asRecord)
@@ -58,7 +58,7 @@ function textIn(record: PlainRecord | undefined, key: string): string | undefine
   return text === '' ? undefined : text?.slice(0, MAX_TEXT_LENGTH);
 }
 
-/** A container that never started has the epoch as its times. */
+/** Undefined for the Unix epoch, which is the time reported for a container that never started. */
 function timeIn(record: PlainRecord | undefined, key: string): string | undefined {
   const text = textIn(record, key);
   return text !== undefined && (instantOf(text) ?? 0n) > 0n ? text : undefined;

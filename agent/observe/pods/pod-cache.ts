@@ -103,7 +103,7 @@ export class WatchedPodCache implements PodCache {
 
   #take(update: PodUpdate): void {
     const nowMs = this.#options.clock.nowMs();
-    // The previous list was current until now.
+    // Refresh the previous list's timestamp, since that list was current until now.
     if (this.#hasUpdate) this.read(nowMs);
     switch (update.kind) {
       case 'unavailable':
@@ -145,7 +145,7 @@ export class PodFileCache implements PodCache {
     this.#last = new LastGood(source);
   }
 
-  /** The list as of now. Throws nothing that a source can cause. */
+  /** Returns the current list. Errors of the source are reported in the result, not thrown. */
   read(nowMs: number): CachedPods {
     const { value, ...status } = this.#last.read(nowMs);
     return { pods: value, ...status };

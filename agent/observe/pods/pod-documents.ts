@@ -13,7 +13,7 @@ import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
 import { readObjectDocuments, type StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, type PlainValue, valueAt } from '#config/text/plain-value.ts';
 import { withoutPositions } from '#config/text/position.ts';
-import { Fields, InvalidFieldError, SharedAmounts } from '../files/fields.ts';
+import { InvalidFieldError, ObjectFields, SharedAmounts } from '../files/fields.ts';
 import type { ListFile } from '../files/list-file.ts';
 import {
   diagnosticOf,
@@ -34,7 +34,7 @@ import { isPodOrWorkload, leftOutLabel, templatePod, type Workload, workloadOf }
 const POD_FILE_HINT =
   'expected a Pod, a PodList or a List with pods, as printed by: kubectl get pods --all-namespaces -o yaml';
 
-/** Pods, or the first thing that is wrong: `message` is the diagnostic as a message. Assignable to Parsed<PodSnapshot>. */
+/** The pods, or the first error; `message` is the formatted diagnostic. Assignable to Parsed<PodSnapshot>. */
 export type PodDocumentsReading =
   | { readonly ok: true; readonly value: PodSnapshot }
   | { readonly ok: false; readonly message: string; readonly diagnostic: Diagnostic };
@@ -79,7 +79,7 @@ export function readPodDocuments(input: ListFile, more: readonly ListFile[] = []
     if (diagnostic !== undefined) return refusal(diagnostic);
   }
   if (collected.pods.length === 0 && !collected.holdsEmptyList) {
-    // A workload whose template is misspelt has no pod.
+    // Include the manifest warnings, since a misspelt template is one reason for finding no pod.
     const diagnostic = noPods(input.file, collected);
     const problems = collected.manifests.warnings.map(({ message }) => message);
     return { ok: false, message: [formatDiagnostic(diagnostic), ...problems].join('\n'), diagnostic };
@@ -114,7 +114,7 @@ function snapshotOf(
 
 /** Reads a document that must be a single Pod, as the kubelet requires of a manifest. Throws InvalidFieldError. */
 export function podOfDocument(value: PlainValue): Pod {
-  const root = new Fields(value);
+  const root = new ObjectFields(value);
   const kind = root.text('kind');
   if (kind !== 'Pod') {
     throw new InvalidFieldError(
@@ -151,14 +151,14 @@ function collect(
   try {
     const list = listType(document.value);
     if (list !== undefined) {
-      const root = new Fields(document.value);
+      const root = new ObjectFields(document.value);
       const { itemKind = 'Pod' } = list;
       if (itemKind === 'Pod') requireV1(root, `${list.itemKind ?? ''}List`);
       collected.holdsEmptyList ||=
         isPodOrWorkload(itemKind) && items === undefined && root.items('items').length === 0;
     }
-    for (const stated of objectsOf(document.value, POD_FILE_HINT, items)) {
-      const object = collected.manifests.named(stated);
+    for (const declared of objectsOf(document.value, POD_FILE_HINT, items)) {
+      const object = collected.manifests.named(declared);
       collectObject(object, file, document, collected);
       collected.manifests.check({ file, document, object });
     }
@@ -184,7 +184,7 @@ function collectObject(
       collected.pods.push(podOf(object, collected.amounts));
       break;
     case 'PriorityClass':
-      collectPriorityClass(new Fields(object.value, object.path), collected);
+      collectPriorityClass(new ObjectFields(object.value, object.path), collected);
       break;
     default:
       if (!collectWorkload(object, collected) && !collected.groups.add(object))
@@ -193,7 +193,7 @@ function collectObject(
 }
 
 function podOf({ value, path }: ManifestObject, amounts?: SharedAmounts): Pod {
-  requireV1(new Fields(value, path), 'Pod');
+  requireV1(new ObjectFields(value, path), 'Pod');
   const pod = readPod(value, amounts);
   if (!pod.ok) {
     throw new InvalidFieldError([...path, ...pod.path], `${displayName(value)}${pod.message}`);
@@ -209,7 +209,7 @@ function displayName(value: PlainValue): string {
   return name === undefined ? '' : `pod ${namespace}/${name}: `;
 }
 
-/** Returns false for an object that is no workload. */
+/** Adds a workload and its template pod. Returns false if the object is not a workload. */
 function collectWorkload(object: ManifestObject, { pods, workloads }: Collected): boolean {
   const template = templatePod(object);
   if (template === undefined) return false;
@@ -219,7 +219,7 @@ function collectWorkload(object: ManifestObject, { pods, workloads }: Collected)
   return true;
 }
 
-function collectPriorityClass(object: Fields, { priorityClasses }: Collected): void {
+function collectPriorityClass(object: ObjectFields, { priorityClasses }: Collected): void {
   const priorityClass = readPriorityClass(object);
   if (priorityClasses.has(priorityClass.name)) {
     throw new InvalidFieldError(

@@ -10,22 +10,22 @@ import type {
   PriorityClass,
 } from '#agent/model/cluster.ts';
 import { defined } from '#config/text/defined.ts';
-import { Fields, InvalidFieldError } from '../files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName } from '../files/manifest-objects.ts';
 
 /** Reads a scheduling.k8s.io PodGroup in the shape of 1.36 or of 1.37. Throws InvalidFieldError. */
-export function readPodGroup(group: Fields): PodGroup {
+export function readPodGroup(group: ObjectFields): PodGroup {
   return { kind: 'PodGroup', ...commonOf(group, 'PodGroup', 'minCount') };
 }
 
-/** Reads a scheduling.k8s.io CompositePodGroup, the minimum of which is in child groups. Throws InvalidFieldError. */
-export function readCompositePodGroup(group: Fields): CompositePodGroup {
+/** Reads a scheduling.k8s.io CompositePodGroup, whose minimum counts child groups instead of pods. Throws InvalidFieldError. */
+export function readCompositePodGroup(group: ObjectFields): CompositePodGroup {
   return { kind: 'CompositePodGroup', ...commonOf(group, 'CompositePodGroup', 'minGroupCount') };
 }
 
 type Minimum = 'minCount' | 'minGroupCount';
 
-function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup, 'kind'> {
+function commonOf(group: ObjectFields, kind: string, minimum: Minimum): Omit<PodGroup, 'kind'> {
   const spec = group.map('spec');
   const parent = spec.text('parentCompositePodGroupName');
   const policy = policyOf(spec, minimum);
@@ -46,8 +46,8 @@ function commonOf(group: Fields, kind: string, minimum: Minimum): Omit<PodGroup,
   };
 }
 
-/** The API allows one constraint, and the scheduler reads no more. */
-function topologyOf(constraints: Fields): Pick<PodGroup, 'topologyKey'> {
+/** Reads only the first topology constraint: the API allows one, and the scheduler ignores any others. */
+function topologyOf(constraints: ObjectFields): Pick<PodGroup, 'topologyKey'> {
   const [constraint] = constraints.maps('topology');
   if (constraint === undefined) return {};
   const topologyKey = constraint.text('key');
@@ -56,7 +56,7 @@ function topologyOf(constraints: Fields): Pick<PodGroup, 'topologyKey'> {
 }
 
 /** undefined without a policy; otherwise exactly one of basic and gang must be set (an API union). */
-function policyOf(spec: Fields, minimum: Minimum): GroupPolicy | undefined {
+function policyOf(spec: ObjectFields, minimum: Minimum): GroupPolicy | undefined {
   if (!spec.has('schedulingPolicy')) return undefined;
   const policy = spec.map('schedulingPolicy');
   const isGang = policy.has('gang');
@@ -69,7 +69,7 @@ function policyOf(spec: Fields, minimum: Minimum): GroupPolicy | undefined {
   return { kind: 'basic' };
 }
 
-function minimumOf(gang: Fields, minimum: Minimum): number {
+function minimumOf(gang: ObjectFields, minimum: Minimum): number {
   const minCount = gang.integer(minimum, 32);
   if (minCount === undefined || minCount < 1n) {
     throw new InvalidFieldError([...gang.path, minimum], 'a gang needs a minimum of at least 1');
@@ -78,7 +78,7 @@ function minimumOf(gang: Fields, minimum: Minimum): number {
 }
 
 /** `single: {}` or `all: {}` in 1.37; the words Pod and PodGroup in 1.36. */
-function disruptionModeOf(spec: Fields): DisruptionMode | undefined {
+function disruptionModeOf(spec: ObjectFields): DisruptionMode | undefined {
   switch (spec.plain('disruptionMode')) {
     case 'Pod':
       return 'single';
@@ -89,7 +89,7 @@ function disruptionModeOf(spec: Fields): DisruptionMode | undefined {
   }
 }
 
-function modeOfUnion(spec: Fields): DisruptionMode | undefined {
+function modeOfUnion(spec: ObjectFields): DisruptionMode | undefined {
   if (!spec.has('disruptionMode')) return undefined;
   const path = [...spec.path, 'disruptionMode'];
   if (typeof spec.plain('disruptionMode') === 'string') throw new InvalidFieldError(path, MODE_HINT);
@@ -101,8 +101,8 @@ function modeOfUnion(spec: Fields): DisruptionMode | undefined {
 
 const MODE_HINT = 'a disruption mode is single: {} or all: {} (in 1.36 Pod or PodGroup), one of them';
 
-/** The `preemptionPolicy` of a pod or group, for spreading. Throws InvalidFieldError for an unknown value. */
-export function readPreemptionPolicy(spec: Fields): { readonly preemptionPolicy?: PreemptionPolicy } {
+/** The `preemptionPolicy` of a pod or group, as an object to spread into another. Throws InvalidFieldError for an unknown value. */
+export function readPreemptionPolicy(spec: ObjectFields): { readonly preemptionPolicy?: PreemptionPolicy } {
   const policy = spec.text('preemptionPolicy');
   switch (policy) {
     case undefined:
@@ -126,7 +126,7 @@ export class PodGroupCollector {
   /** Adds a group; returns false for other objects, including groups of another API. Throws InvalidFieldError. */
   add({ kind, value, path }: ManifestObject): boolean {
     if (kind !== 'PodGroup' && kind !== 'CompositePodGroup') return false;
-    const fields = new Fields(value, path);
+    const fields = new ObjectFields(value, path);
     if (fields.text('apiVersion')?.startsWith('scheduling.k8s.io/') === false) return false;
     if (kind === 'PodGroup') this.#podGroups.push(readPodGroup(fields));
     else this.#compositePodGroups.push(readCompositePodGroup(fields));

@@ -28,7 +28,7 @@ export function podCgroups({
   });
 }
 
-/** The cgroup of a finished pod stays for a while, but without processes. */
+/** Whether any pod's cgroup has processes. The cgroup of a finished pod remains for a while, but is empty. */
 export function hasRunningPods(where: PodTree): boolean {
   return podCgroups(where).some(({ cgroup }) => isPopulated(where.tree, cgroup));
 }

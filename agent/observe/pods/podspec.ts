@@ -5,7 +5,7 @@ import { ANNOTATION_PREFIX } from '#agent/model/pod.ts';
 import { defined } from '#config/text/defined.ts';
 import type { KeyPath } from '#config/text/document.ts';
 import { asInteger, type PlainValue } from '#config/text/plain-value.ts';
-import { Fields, InvalidFieldError, type SharedAmounts } from '../files/fields.ts';
+import { InvalidFieldError, ObjectFields, type SharedAmounts } from '../files/fields.ts';
 import { requiredName } from '../files/manifest-objects.ts';
 import { withClaimedResources } from './claimed-resources.ts';
 import {
@@ -18,8 +18,8 @@ import {
 import { readTemplateContainers } from './managed-fields.ts';
 import { readDisruption } from './past-status.ts';
 
-/** A pod, or what is wrong with it and where below the pod: assignable to Parsed<Pod>. */
-export type PodReading =
+/** A pod, or an error with the path of the invalid field. Assignable to Parsed<Pod>. */
+export type PodParseResult =
   | { readonly ok: true; readonly value: Pod }
   | { readonly ok: false; readonly path: KeyPath; readonly message: string };
 
@@ -28,9 +28,9 @@ export type PodReading =
  * type, a malformed quantity or a missing name is rejected with the field's path; all other fields are ignored. The caller
  * checks `kind` and `apiVersion`; `amounts` is shared by the pods of one input.
  */
-export function readPod(value: PlainValue, amounts?: SharedAmounts): PodReading {
+export function readPod(value: PlainValue, amounts?: SharedAmounts): PodParseResult {
   try {
-    return { ok: true, value: withDefaults(podOf(new Fields(value, [], amounts))) };
+    return { ok: true, value: withDefaults(podOf(new ObjectFields(value, [], amounts))) };
   } catch (error) {
     if (error instanceof InvalidFieldError) {
       return { ok: false, path: error.path, message: error.message };
@@ -39,13 +39,13 @@ export function readPod(value: PlainValue, amounts?: SharedAmounts): PodReading 
   }
 }
 
-function podOf(pod: Fields): Pod {
+function podOf(pod: ObjectFields): Pod {
   const metadata = pod.map('metadata');
   const spec = pod.map('spec');
   const status = pod.map('status');
   const priority = spec.integer('priority', 32);
   const grace = spec.integer('terminationGracePeriodSeconds', 64);
-  const { podLevel, statedPodLevel } = podLevelOf(spec, status);
+  const { podLevel, declaredPodLevel: declaredPodLevel } = podLevelOf(spec, status);
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
   const resize = pendingResizeReason(status);
@@ -88,7 +88,7 @@ function podOf(pod: Fields): Pod {
       templateContainers: controller && readTemplateContainers(metadata.plain('managedFields'), containers),
       reportedQosClass: qosClassOf(status.text('qosClass')),
       podLevel,
-      statedPodLevel,
+      declaredPodLevel,
       hostPorts: hostPorts.length === 0 ? undefined : hostPorts,
       isResizeInfeasible: resize === 'Infeasible' || undefined,
       isResizeDeferred: resize === 'Deferred' || undefined,
@@ -105,7 +105,7 @@ function podOf(pod: Fields): Pod {
 
 /** The UIDs, and whether the pod is a static or a mirror one: facts that the kubelet keeps in annotations. */
 function identityOf(
-  metadata: Fields,
+  metadata: ObjectFields,
 ): Pick<Pod, 'isStatic' | 'isMirror'> & Record<'uid' | 'cgroupUid', string | undefined> {
   const annotations = metadata.map('annotations');
   const uid = uidOf(metadata, 'uid');
@@ -120,11 +120,11 @@ function identityOf(
   };
 }
 
-/** No valid value is this long, and the API allows 256 KiB. */
+/** Longer values are truncated. No valid value is this long, but the API allows 256 KiB. */
 const MAX_ANNOTATION_LENGTH = 64;
 
 /** Takes any type, such as an unquoted number in a manifest: a bad annotation must not make the pod unreadable. */
-function ownAnnotations(annotations: Fields): Pod['annotations'] {
+function ownAnnotations(annotations: ObjectFields): Pod['annotations'] {
   const keys = annotations.keys().filter((key) => key.startsWith(ANNOTATION_PREFIX));
   if (keys.length === 0) return undefined;
   return new Map(
@@ -136,8 +136,8 @@ function ownAnnotations(annotations: Fields): Pod['annotations'] {
   );
 }
 
-/** A UID is part of a cgroup's path, so that one with a slash or a control character would lead somewhere else. */
-function uidOf(fields: Fields, key: string): string | undefined {
+/** Rejects a UID with a slash or a control character, since the UID becomes part of a cgroup's path and could redirect it. */
+function uidOf(fields: ObjectFields, key: string): string | undefined {
   const uid = fields.text(key);
   if (uid !== undefined && /[/\u0000-\u001f\u007f]/.test(uid)) {
     throw new InvalidFieldError([...fields.path, key], 'a UID cannot contain a slash or a control character');
@@ -149,23 +149,29 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
   return text === 'Guaranteed' || text === 'Burstable' || text === 'BestEffort' ? text : undefined;
 }
 
-/** A pod whose status has a class has been given its defaults by an API server. */
-function podLevelOf(spec: Fields, status: Fields): Pick<Pod, 'podLevel' | 'statedPodLevel'> {
+/**
+ * Reads the pod-level resources. A status with a QoS class means that an API server has already applied the defaults, so the values as
+ * declared are then unknown.
+ */
+function podLevelOf(spec: ObjectFields, status: ObjectFields): Pick<Pod, 'podLevel' | 'declaredPodLevel'> {
   if (!spec.has('resources')) return {};
   const resources = spec.map('resources');
-  const stated = { requests: podLevelOnly(resources, 'requests'), limits: podLevelOnly(resources, 'limits') };
+  const declared = {
+    requests: podLevelOnly(resources, 'requests'),
+    limits: podLevelOnly(resources, 'limits'),
+  };
   return {
-    podLevel: stated.requests.size + stated.limits.size > 0 ? stated : undefined,
-    statedPodLevel: status.has('qosClass') ? undefined : stated,
+    podLevel: declared.requests.size + declared.limits.size > 0 ? declared : undefined,
+    declaredPodLevel: status.has('qosClass') ? undefined : declared,
   };
 }
 
-function podLevelOnly(resources: Fields, key: 'requests' | 'limits'): ResourceRequirements['requests'] {
+function podLevelOnly(resources: ObjectFields, key: 'requests' | 'limits'): ResourceRequirements['requests'] {
   return new Map([...resources.quantities(key)].filter(([resource]) => isPodLevelResource(resource)));
 }
 
 /** Reads a toleration of a pod or of a device request. Throws InvalidFieldError. */
-export function readToleration(toleration: Fields): Toleration {
+export function readToleration(toleration: ObjectFields): Toleration {
   const key = toleration.text('key') ?? '';
   const operator = toleration.text('operator') ?? 'Equal';
   const value = toleration.text('value') ?? '';
@@ -176,7 +182,7 @@ export function readToleration(toleration: Fields): Toleration {
     : { key, operator, value, effect, tolerationSeconds };
 }
 
-function volumeOf(volume: Fields): PodVolume {
+function volumeOf(volume: ObjectFields): PodVolume {
   const emptyDir = volume.map('emptyDir');
   const medium = emptyDir.text('medium') ?? '';
   return {

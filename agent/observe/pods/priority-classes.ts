@@ -1,10 +1,10 @@
 import { priorityClassRefusal } from '#agent/decide/pods/priority-class.ts';
 import type { PriorityClass } from '#agent/model/cluster.ts';
-import { type Fields, InvalidFieldError } from '../files/fields.ts';
+import { InvalidFieldError, type ObjectFields } from '../files/fields.ts';
 import { requiredName } from '../files/manifest-objects.ts';
 
 /** Reads a scheduling.k8s.io PriorityClass. Throws InvalidFieldError, also for one that the API would reject. */
-export function readPriorityClass(object: Fields): PriorityClass {
+export function readPriorityClass(object: ObjectFields): PriorityClass {
   const priorityClass: PriorityClass = {
     name: requiredName(object, 'PriorityClass'),
     value: Number(object.integer('value', 32) ?? 0n),

@@ -6,7 +6,10 @@ export type PodSourceName =
   | { readonly kind: 'kubelet'; readonly url: string }
   | { readonly kind: 'cri' | 'pods-api'; readonly socket: string };
 
-/** `auto`, `api`, `kubelet:URL`, `pods-api:SOCKET`, `cri:SOCKET`, `dir:PATH`, `file:PATH`; whatever else is a path. What follows may be empty. */
+/**
+ * Parses `auto`, `api`, `kubelet:URL`, `pods-api:SOCKET`, `cri:SOCKET`, `dir:PATH` or `file:PATH`. Anything else is a path. The part
+ * after the colon may be empty.
+ */
 export function parseSourceName(name: string): PodSourceName {
   if (name === 'auto' || name === 'api') return { kind: name };
   const [, scheme, rest] = /^(file|dir|kubelet|pods-api|cri):(.*)$/s.exec(name) ?? [];

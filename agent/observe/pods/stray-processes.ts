@@ -4,7 +4,10 @@ import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { childCgroups, isPopulated } from '#cgroup/tree/placement.ts';
 import { KATA_OVERHEAD } from '#cgroup/tree/runtimes.ts';
 
-/** A runtime with the cgroupfs driver takes a pod's slice for a path: Docker below the root, containerd as `SLICE:PREFIX:ID` beside itself. */
+/**
+ * A runtime with the cgroupfs driver mistakes a pod's slice name for a path. Docker then creates the cgroup below the root, and
+ * containerd creates `SLICE:PREFIX:ID` next to its own cgroup.
+ */
 const POD_SLICE = /kubepods-(?:burstable-|besteffort-)?pod[^./]+\.slice/;
 
 /** A cgroup outside kubepods in which a runtime keeps processes of pods; undefined if there is none. */

@@ -1,11 +1,19 @@
-// What a controller makes of a workload: its pods, their volume claims and their group. Every reader of manifests goes through here.
+// Derives the objects that a controller creates for a workload: its pods, their volume claims and their group. All readers of
+// manifests use it.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { REVISION_LABELS } from '#agent/decide/pods/templates.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { defined } from '#config/text/defined.ts';
-import { asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
-import { Fields } from '../files/fields.ts';
+import {
+  asRecord,
+  isList,
+  isRecord,
+  type PlainRecord,
+  type PlainValue,
+  valueAt,
+} from '#config/text/plain-value.ts';
+import { ObjectFields } from '../files/fields.ts';
 import { type ManifestObject, namespacedName, unlessMalformed } from '../files/manifest-objects.ts';
 
 /** Where each kind of workload keeps its pod template. */
@@ -16,9 +24,9 @@ const TEMPLATE_PATHS: ReadonlyMap<string, readonly string[]> = new Map<string, r
   ['CronJob', ['spec', 'jobTemplate', 'spec', 'template']],
 ]);
 
-/** Which of a workload's pods is meant. */
+/** Identifies one pod of a workload. */
 export interface Replica {
-  /** By default that of the workload. */
+  /** Defaults to the workload's name. */
   readonly name?: string;
   /** Counted from 0. */
   readonly index?: number;
@@ -26,7 +34,7 @@ export interface Replica {
   readonly revision?: string;
 }
 
-/** A real hash has no vowels. */
+/** Cannot collide with a real revision hash, which has no vowels. */
 const NEW_REVISION = 'unapplied';
 
 /**
@@ -36,9 +44,9 @@ const NEW_REVISION = 'unapplied';
 export function templatePod(object: ManifestObject, replica: Replica = {}): ManifestObject | undefined {
   const { kind } = object;
   const template = templateOf(object);
-  const stated = template?.plain('spec');
-  if (template === undefined || stated === undefined) return undefined;
-  const { namespace, name } = namespacedName(new Fields(object.value, object.path), kind);
+  const declared = template?.plain('spec');
+  if (template === undefined || declared === undefined) return undefined;
+  const { namespace, name } = namespacedName(new ObjectFields(object.value, object.path), kind);
   const labels = template.map('metadata').plain('labels') ?? {};
   const metadata = {
     ...asRecord(template.plain('metadata')),
@@ -47,7 +55,7 @@ export function templatePod(object: ManifestObject, replica: Replica = {}): Mani
     labels: extended(labels, (own) => ({ ...controllerLabels(object, name, replica), ...own })),
     ownerReferences: [{ kind, name, controller: true }],
   };
-  const spec = extended(stated, (own) => ({
+  const spec = extended(declared, (own) => ({
     ...own,
     ...withClaimVolumes(object, template, replicaName(object, replica.index ?? 0)),
     ...(podGroupOf(object) && { schedulingGroup: { podGroupName: name } }),
@@ -56,25 +64,25 @@ export function templatePod(object: ManifestObject, replica: Replica = {}): Mani
 }
 
 /** The pod template as it is written. Throws InvalidFieldError. */
-function templateOf({ kind, value, path }: ManifestObject): Fields | undefined {
-  return TEMPLATE_PATHS.get(kind)?.reduce((fields, key) => fields.map(key), new Fields(value, path));
+function templateOf({ kind, value, path }: ManifestObject): ObjectFields | undefined {
+  return TEMPLATE_PATHS.get(kind)?.reduce((fields, key) => fields.map(key), new ObjectFields(value, path));
 }
 
-/** What is not a map stays as it is, for its reader to reject. */
+/** Extends a map. Any other value is returned unchanged, so that its reader rejects it. */
 function extended(value: PlainValue, extend: (record: PlainRecord) => PlainRecord): PlainValue {
   const record = asRecord(value);
   return record === undefined ? value : extend(record);
 }
 
 /** The spec that holds the template: for a CronJob, that of its Jobs. */
-function controllerSpec({ kind, value, path }: ManifestObject): Fields {
-  const spec = new Fields(value, path).map('spec');
+function controllerSpec({ kind, value, path }: ManifestObject): ObjectFields {
+  const spec = new ObjectFields(value, path).map('spec');
   return kind === 'CronJob' ? spec.map('jobTemplate').map('spec') : spec;
 }
 
 /** A StatefulSet's pod has exactly this name. Other controllers append a random suffix. Throws InvalidFieldError. */
 export function replicaName(object: ManifestObject, index: number): string {
-  return `${namespacedName(new Fields(object.value, object.path), object.kind).name}-${ordinalOf(object, index)}`;
+  return `${namespacedName(new ObjectFields(object.value, object.path), object.kind).name}-${ordinalOf(object, index)}`;
 }
 
 function ordinalOf(object: ManifestObject, index: number): number {
@@ -112,7 +120,7 @@ function controllerLabels(
 }
 
 /** Each of a StatefulSet's volumeClaimTemplates becomes a volume, in place of the template's own of that name. */
-function withClaimVolumes(object: ManifestObject, template: Fields, pod: string): PlainRecord {
+function withClaimVolumes(object: ManifestObject, template: ObjectFields, pod: string): PlainRecord {
   const names = claimTemplatesOf(object).map(({ name }) => name);
   if (names.length === 0) return {};
   const own = template.map('spec').items('volumes');
@@ -124,7 +132,7 @@ function withClaimVolumes(object: ManifestObject, template: Fields, pod: string)
   };
 }
 
-function claimTemplatesOf(object: ManifestObject): readonly { name: string; template: Fields }[] {
+function claimTemplatesOf(object: ManifestObject): readonly { name: string; template: ObjectFields }[] {
   const templates = object.kind === 'StatefulSet' ? controllerSpec(object).maps('volumeClaimTemplates') : [];
   return templates.map((template) => ({ name: template.map('metadata').text('name') ?? '', template }));
 }
@@ -138,9 +146,9 @@ export function createdClaims(
   owner?: ManifestObject,
   index = 0,
 ): readonly ManifestObject[] {
-  const fields = new Fields(pod.value, pod.path);
+  const fields = new ObjectFields(pod.value, pod.path);
   const { namespace, name: ofPod } = namespacedName(fields, 'Pod');
-  const claim = (name: string, template: Fields): ManifestObject => ({
+  const claim = (name: string, template: ObjectFields): ManifestObject => ({
     kind: 'PersistentVolumeClaim',
     value: {
       metadata: { ...asRecord(template.plain('metadata')), namespace, name },
@@ -183,13 +191,13 @@ export function podGroupOf(object: ManifestObject): ManifestObject | undefined {
     priorityClassName: pod.plain('priorityClassName'),
     priority: pod.plain('priority'),
   });
-  const metadata = namespacedName(new Fields(object.value, object.path), object.kind);
+  const metadata = namespacedName(new ObjectFields(object.value, object.path), object.kind);
   return { kind: 'PodGroup', value: { metadata, spec }, path: scheduling.path };
 }
 
 /** Whether another object controls this one. Throws InvalidFieldError. */
 function hasController({ value, path }: ManifestObject): boolean {
-  const owners = new Fields(value, path).map('metadata').maps('ownerReferences');
+  const owners = new ObjectFields(value, path).map('metadata').maps('ownerReferences');
   return owners.some((owner) => owner.flag('controller') === true);
 }
 
@@ -202,28 +210,37 @@ export function replicasOf(object: ManifestObject): number | undefined {
 }
 
 function parallelismOf(job: ManifestObject): number {
-  const count = (key: string, unstated: number): number =>
-    Number(controllerSpec(job).integer(key, 32) ?? unstated);
+  const count = (key: string, fallback: number): number =>
+    Number(controllerSpec(job).integer(key, 32) ?? fallback);
   return Math.min(count('parallelism', 1), count('completions', Infinity));
 }
 
-/** Of a rollout's bound, which is a number or a percentage; undefined if it is not stated. */
+/** Whether a rollout's maxSurge or maxUnavailable, a number or a percentage, is zero; undefined if it is not declared. */
 export function isZero(value: PlainValue | undefined): boolean | undefined {
   return value === undefined || typeof value === 'object' ? undefined : /^0%?$/.test(String(value));
 }
 
-/** What a warning calls an object that is left out: its kind, and also its name if it looks like a workload. */
+/** The label of a skipped object in a warning: its kind, and also its name if it looks like a workload. */
 export function leftOutLabel(object: ManifestObject): string {
   const { kind, value } = object;
-  const read = (): string => `${kind} ${podName(namespacedName(new Fields(value), kind))}`;
+  const read = (): string => `${kind} ${podName(namespacedName(new ObjectFields(value), kind))}`;
   return (TEMPLATE_PATHS.has(kind) || hasPodTemplate(object) ? unlessMalformed(read) : undefined) ?? kind;
 }
 
-/** Whether an object of any kind has a pod template where a Deployment has it. */
+/** Whether an object of any kind has a pod template anywhere in its spec, as a Rollout, a JobSet or a LeaderWorkerSet does. */
 export function hasPodTemplate({ value }: ManifestObject): boolean {
+  return holdsPodTemplate(valueAt(asRecord(value), 'spec'), 'spec');
+}
+
+function holdsPodTemplate(value: PlainValue | undefined, key: string): boolean {
+  // The rules of an admission policy describe the templates of other objects.
+  if (key === 'rules') return false;
+  if (isList(value)) return value.some((item) => holdsPodTemplate(item, key));
+  if (!isRecord(value)) return false;
+  const containers = valueAt(asRecord(valueAt(value, 'spec')), 'containers');
   return (
-    unlessMalformed(() => new Fields(value).map('spec').map('template').map('spec').has('containers')) ??
-    false
+    (/template$/i.test(key) && containers !== undefined) ||
+    Object.entries(value).some(([name, field]) => holdsPodTemplate(field, name))
   );
 }
 
@@ -241,9 +258,9 @@ export interface Workload {
   readonly replicas: number | undefined;
 }
 
-/** Throws InvalidFieldError. */
+/** Builds the Workload for an object and its template pod. Throws InvalidFieldError. */
 export function workloadOf(object: ManifestObject, template: Pod): Workload {
-  const fields = new Fields(object.value, object.path);
+  const fields = new ObjectFields(object.value, object.path);
   return {
     template,
     owners: ownersOf(fields, template.namespace),
@@ -252,8 +269,8 @@ export function workloadOf(object: ManifestObject, template: Pod): Workload {
   };
 }
 
-/** Each as `Kind namespace/name`. Throws InvalidFieldError. */
-export function ownersOf(object: Fields, namespace: string): readonly string[] {
+/** The object's owners, each as `Kind namespace/name`. Throws InvalidFieldError. */
+export function ownersOf(object: ObjectFields, namespace: string): readonly string[] {
   const owners = object.map('metadata').maps('ownerReferences');
   return owners.map((owner) => `${owner.text('kind') ?? ''} ${namespace}/${owner.text('name') ?? ''}`);
 }

@@ -1,9 +1,10 @@
-import { turnoverBetween, wasReclaimed } from '#agent/decide/rereads/cause.ts';
+import { cacheTurnoverBetween, wasReclaimed } from '#agent/decide/rereads/cause.ts';
+import type { RecentReclaimConditions } from '#agent/decide/rereads/conditions.ts';
 import { nextRereads, onlyTotals } from '#agent/decide/rereads/ledger.ts';
 import { protectionTerms } from '#agent/decide/rereads/outcome.ts';
-import { heldBytes, nextMinute } from '#agent/decide/sizing/samples.ts';
+import { nextMinute, unreclaimableBytes } from '#agent/decide/sizing/samples.ts';
 import {
-  hasMoved,
+  hasChanged,
   jumpBytes,
   NO_ACTIVITY,
   nextActivity,
@@ -12,13 +13,21 @@ import {
   type Sampling,
 } from '#agent/decide/sizing/sampling.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { LimitEvents, PodSample } from '#agent/model/rereads.ts';
+import type {
+  LedgerReading,
+  LimitEvents,
+  PodSample,
+  RereadLedger,
+  StoredContainer,
+} from '#agent/model/rereads.ts';
 import type { ContainerSample, WatchedContainer } from '#agent/model/sizing.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import {
   firstReading,
+  hasProtection,
+  isLowWritten,
   type PlacedContainer,
   placedContainers,
   readContainerSample,
@@ -27,16 +36,16 @@ import {
   readLimitHits,
   readPeakBytes,
   readPodEvents,
-  readPodUsageBytes,
+  readPodUsage,
   readSample,
   type SampledNode,
 } from './read-sample.ts';
 
 /** Ticks are faster than this only in a shortage, when they have more urgent work. */
 const SCAN_EVERY_MS = 900;
-/** How often a container is checked on a node with room, unless it is followed closely. */
+/** How often a container is checked on a node that is far from its thresholds, unless it is being watched closely. */
 const RARE_CHECK_MS = 10_000;
-/** Every check and sample that a move of kubepods calls for is done within this time. */
+/** All checks and samples that a change in kubepods triggers are finished within this time. */
 const SETTLED_MS = MINUTE_MS + RARE_CHECK_MS;
 
 interface Entry {
@@ -45,7 +54,7 @@ interface Entry {
   checkedAtMs: number;
   /** Whether a check was left out since the last one. */
   wasSkipped: boolean;
-  /** Its request or its protection has changed since its last sample. */
+  /** Its request or its protection has changed since its last sample, or protection has come into force. */
   hasNewTerms?: boolean;
 }
 
@@ -57,7 +66,10 @@ interface Scan {
   readonly isViewed: boolean;
 }
 
-/** Follows the memory of every container. The counters of kubepods include all below it, so while they rest nothing else is read. */
+/**
+ * Tracks the memory of every container. The counters of kubepods include all its descendants, so while they are unchanged, nothing
+ * else is read.
+ */
 export class ContainerWatch {
   /** Both are keyed by the first name that a container's cgroup may have. */
   readonly #entries = new Map<string, Entry>();
@@ -65,18 +77,24 @@ export class ContainerWatch {
   /** undefined after a change. */
   #all: readonly WatchedContainer[] | undefined;
   #pods: readonly Pod[] = [];
-  /** As of its last move. */
+  /** The sample of kubepods at its last change. */
   #kubepods: ContainerSample | undefined;
   #activity = NO_ACTIVITY;
-  /** The next update checks every container, whether or not kubepods has moved. */
+  /** The next update checks every container, whether or not kubepods has changed. */
   #mustCheckAll = false;
-  /** The least that kubepods has held since its last jump. */
+  /** The lowest unreclaimable memory of kubepods since its last sharp rise. */
   #troughBytes = 0n;
   #scannedAtMs = -Infinity;
   #sweptAtMs = -Infinity;
   #viewedUntilMs = -Infinity;
   #enforced: MemoryQosPolicy | undefined;
-  /** The last reading for any of a pod's containers, so that one of them is not later blamed for the old events of another. */
+  #conditions: RecentReclaimConditions | undefined;
+  /** The state that an earlier agent saved for containers that are not watched yet, by cgroup. */
+  #stored = new Map<string, StoredContainer>();
+  /**
+   * Each pod's latest limit events, shared by its containers, so that old events are not attributed to a container that is sampled
+   * later.
+   */
   readonly #podEvents = new WeakMap<Pod, LimitEvents>();
 
   /** The containers that run, and those that ended within the last minute or two. */
@@ -85,9 +103,9 @@ export class ContainerWatch {
     return this.#all;
   }
 
-  /** Someone is looking at the containers, so every move is sampled for the next minute. */
+  /** Notes that someone is viewing the containers, so that every change is sampled for the next minute. */
   noteViewer(atMs: number): void {
-    // Catch up on the small moves since each container's last sample.
+    // Catch up on the small changes since each container's last sample.
     if (atMs > this.#viewedUntilMs) this.#mustCheckAll = true;
     this.#viewedUntilMs = atMs + MINUTE_MS;
   }
@@ -101,12 +119,28 @@ export class ContainerWatch {
     this.#scannedAtMs = -Infinity;
   }
 
+  /** Sets the node conditions that are used to explain any loss of cache that the next update finds. */
+  noteConditions(conditions: RecentReclaimConditions): void {
+    const hadObstacle = this.#conditions?.latest.obstacle !== undefined;
+    this.#conditions = conditions;
+    if (!hadObstacle || conditions.latest.obstacle !== undefined) return;
+    // Sample every container now, so that a later loss is not blamed on an obstacle that has gone.
+    for (const entry of this.#entries.values()) entry.hasNewTerms = true;
+    this.#mustCheckAll = true;
+    this.#scannedAtMs = -Infinity;
+  }
+
+  /** Restores saved state, so that the reread totals of these containers continue once they are found. */
+  resume(stored: readonly StoredContainer[]): void {
+    this.#stored = new Map(stored.map((one) => [one.cgroup, one]));
+  }
+
   /** Returns whether `all` has changed. Throws nothing. */
   update(node: SampledNode, pods: readonly Pod[], atMs: number, isFarFromThresholds = false): boolean {
     if (atMs - this.#scannedAtMs < SCAN_EVERY_MS) return false;
     this.#scannedAtMs = atMs;
     const hasJumped = this.#readKubepods(node, atMs);
-    const isSettled = this.#sweptAtMs - this.#activity.movedAtMs > SETTLED_MS;
+    const isSettled = this.#sweptAtMs - this.#activity.changedAtMs > SETTLED_MS;
     if (isSettled && pods === this.#pods && atMs - this.#sweptAtMs < MINUTE_MS) return false;
     const before = this.all;
     if (pods !== this.#pods) this.#list(node, pods, atMs);
@@ -128,10 +162,10 @@ export class ContainerWatch {
     const mustCheckAll = this.#mustCheckAll;
     this.#mustCheckAll = false;
     if (activity === this.#activity && !mustCheckAll) return false;
-    this.#activity = { ...activity, movedAtMs: atMs };
+    this.#activity = { ...activity, changedAtMs: atMs };
     this.#kubepods = now;
     if (now === undefined) return true;
-    const bytes = heldBytes(now);
+    const bytes = unreclaimableBytes(now);
     const hasJumped = bytes - this.#troughBytes > jumpBytes(this.#listed.size);
     if (hasJumped || bytes < this.#troughBytes) this.#troughBytes = bytes;
     return mustCheckAll || hasJumped || now.oomKills !== before?.oomKills;
@@ -151,26 +185,29 @@ export class ContainerWatch {
     }
   }
 
-  /** A change calls for a sample at once, so that earlier and later reclaim are each judged by the terms of their time. */
+  /**
+   * Requests an immediate sample if the container's request or protection has changed, so that reclaim before and after the change is
+   * each judged by the values then in effect.
+   */
   #checkTerms(entry: Entry): void {
     const { terms } = entry.watched;
     const { requestBytes, isProtected } = protectionTerms(entry.watched, this.#enforced);
-    entry.hasNewTerms = requestBytes !== terms?.requestBytes || isProtected !== terms.isProtected;
+    entry.hasNewTerms ||= requestBytes !== terms?.requestBytes || isProtected !== terms.isProtected;
   }
 
   #sweep(scan: Scan): void {
-    let followed = 0;
+    let trackedCount = 0;
     this.#entries.forEach((entry, key) => {
       const { endedAtMs } = entry.watched;
       if (endedAtMs !== undefined && scan.atMs - endedAtMs > MINUTE_MS) {
         this.#entries.delete(key);
         this.#all = undefined;
       } else if (endedAtMs === undefined || this.#listed.has(key)) {
-        followed += 1;
-        this.#follow(entry, scan);
+        trackedCount += 1;
+        this.#track(entry, scan);
       }
     });
-    if (followed < this.#listed.size) this.#addNew(scan);
+    if (trackedCount < this.#listed.size) this.#addNew(scan);
     this.#sweptAtMs = scan.atMs;
   }
 
@@ -180,21 +217,36 @@ export class ContainerWatch {
       if (first === undefined) return;
       const podSample = this.#podSample(node, first, true);
       const terms = protectionTerms(first, this.#enforced);
-      const watched = { ...first, podSample, terms, isNew: this.#sweptAtMs > -Infinity };
+      const found = { ...first, podSample, terms, isNew: this.#sweptAtMs > -Infinity };
+      const watched = { ...found, rereads: this.#resumedRereads(node, found) };
       const sampling = nextSampling(undefined, watched);
       this.#entries.set(key, { watched, sampling, checkedAtMs: atMs, wasSkipped: false });
       this.#all = undefined;
     });
   }
 
-  #follow(entry: Entry, scan: Scan): void {
+  /**
+   * Continues a container's saved rereads. The time since the saved sample is judged like any other interval, unless the container's
+   * protection was reset in the meantime.
+   */
+  #resumedRereads(node: SampledNode, found: WatchedContainer): RereadLedger | undefined {
+    const stored = this.#stored.get(found.cgroup);
+    this.#stored.delete(found.cgroup);
+    // Counters never fall, so lower ones belong to another cgroup of the same name.
+    if (stored === undefined || found.latest.reclaimedBytes < stored.latest.reclaimedBytes) return undefined;
+    const rereads = stored.rereads && { ...stored.rereads, bytes: {} };
+    const wasReset = stored.terms?.isProtected === true && !hasProtection(node, found);
+    return wasReset ? rereads : this.#nextRereads(node, { ...stored, rereads }, found);
+  }
+
+  #track(entry: Entry, scan: Scan): void {
     const { watched, sampling, checkedAtMs } = entry;
     const { atMs } = scan;
     const isFresh =
       watched.endedAtMs === undefined &&
       entry.hasNewTerms !== true &&
       watched.latest.atMs >= scan.outdatedBeforeMs;
-    if (isFresh && checkedAtMs >= this.#activity.movedAtMs) return;
+    if (isFresh && checkedAtMs >= this.#activity.changedAtMs) return;
     if (isFresh && !scan.checksAll && atMs > sampling.closelyUntilMs && atMs - checkedAtMs < RARE_CHECK_MS) {
       entry.wasSkipped = true;
       return;
@@ -216,26 +268,33 @@ export class ContainerWatch {
   }
 
   #withRereads(node: SampledNode, before: WatchedContainer, next: WatchedContainer): WatchedContainer {
-    const terms = protectionTerms(next, this.#enforced);
+    const withTerms = { ...next, terms: protectionTerms(next, this.#enforced) };
+    const readsEvents = isNewlyProtected(before, withTerms) || wasReclaimed(before.latest, next.latest);
+    const after = { ...withTerms, podSample: this.#podSample(node, before, readsEvents) };
+    return { ...after, rereads: this.#nextRereads(node, before, after) };
+  }
+
+  #nextRereads(
+    node: SampledNode,
+    before: LedgerReading & { readonly rereads?: RereadLedger },
+    after: WatchedContainer,
+  ): RereadLedger | undefined {
     // Protection is not to blame for what a container lost before it was protected.
-    const isNewlyProtected = terms.isProtected && before.terms?.isProtected !== true;
-    const podSample = this.#podSample(
-      node,
-      before,
-      isNewlyProtected || wasReclaimed(before.latest, next.latest),
-    );
-    const after = { ...next, podSample, terms };
-    const rereads = isNewlyProtected
-      ? onlyTotals(before.rereads)
-      : nextRereads(before.rereads, turnoverBetween(before, after));
-    return { ...after, rereads };
+    if (isNewlyProtected(before, after)) return onlyTotals(before.rereads);
+    // The values only matter for judging a reclaim, so they are not read for most samples.
+    const needsValues = after.terms?.isProtected === true && wasReclaimed(before.latest, after.latest);
+    const surroundings = {
+      isLowWritten: needsValues && isLowWritten(node, after),
+      conditions: this.#conditions,
+    };
+    return nextRereads(before.rereads, cacheTurnoverBetween(before, after, surroundings));
   }
 
   /** The pod's events only explain a reclaim, so they are not read for most samples. */
   #podSample(node: SampledNode, watched: WatchedContainer, readsEvents: boolean): PodSample {
     const { pod, cgroup, podSample } = watched;
     if (readsEvents) this.#podEvents.set(pod, readPodEvents(node, cgroup));
-    return { ...podSample, ...this.#podEvents.get(pod), usageBytes: readPodUsageBytes(node, watched) };
+    return { ...podSample, ...this.#podEvents.get(pod), ...readPodUsage(node, watched) };
   }
 
   #end(entry: Entry, atMs: number): void {
@@ -248,15 +307,19 @@ export class ContainerWatch {
   }
 }
 
+function isNewlyProtected(before: LedgerReading, after: LedgerReading): boolean {
+  return after.terms?.isProtected === true && before.terms?.isProtected !== true;
+}
+
 function needsSample({ watched, sampling, wasSkipped }: Entry, { node, isViewed }: Scan): boolean {
   const { cgroup, latest, peakBytes = 0n } = watched;
   const bytes = readCurrentBytes(node, cgroup);
   if (bytes === undefined || bytes <= sampling.lowBytes || bytes >= sampling.highBytes) return true;
-  if (isViewed && hasMoved(bytes - latest.currentBytes)) return true;
-  // At a limit, memory.current stands still while anonymous memory takes the place of page cache.
+  if (isViewed && hasChanged(bytes - latest.currentBytes)) return true;
+  // Also check the limit events: at a limit, memory.current stays constant while anonymous memory displaces page cache.
   const hits = (latest.highEvents ?? 0n) + (latest.maxEvents ?? 0n);
   if (hits > 0n && readLimitHits(node, cgroup) !== hits) return true;
-  return wasSkipped && hasMoved((readPeakBytes(node, cgroup) ?? 0n) - peakBytes);
+  return wasSkipped && hasChanged((readPeakBytes(node, cgroup) ?? 0n) - peakBytes);
 }
 
 /** undefined if its cgroup is gone, or cannot be read. */
@@ -280,8 +343,8 @@ function sampled(
     minute: nextMinute(minute, latest),
     peakBytes,
     missedBytes: hasPeaked ? greatest(peakBytes - latest.currentBytes, 0n) : undefined,
-    // It can only shrink. What a sibling leaves behind is inherited by that one's next run.
-    inheritedBytes: hasMoved(inheritedBytes)
+    // Inherited memory can only shrink. Memory that a sibling leaves behind later counts for that sibling's next run.
+    inheritedBytes: hasChanged(inheritedBytes)
       ? least(inheritedBytes, readInheritedBytes(node, cgroup))
       : inheritedBytes,
   };

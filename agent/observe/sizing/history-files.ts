@@ -86,12 +86,12 @@ export function historyFiles(directory: FileTree, firstDay = ''): readonly strin
   return listing.files.filter((name) => HISTORY_FILE.test(name) && name >= firstDay);
 }
 
-/** Told without reading the file. */
+/** Checks the file's size without reading it. */
 export function isOversized(directory: FileTree, name: string): boolean {
   return (directory.sizeOf?.(name) ?? 0) > MAX_FILE_BYTES;
 }
 
-/** A line that is damaged loses only itself. */
+/** Reads one day's file. A damaged line is skipped with a warning, and the other lines are kept. */
 export function readHistoryFile(directory: FileTree, name: string): StoredHistory {
   const without = (why: string): StoredHistory => ({
     histories: [],

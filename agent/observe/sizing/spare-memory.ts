@@ -1,4 +1,5 @@
-// The kernel also kills on a node with room, if the NUMA nodes that a process is bound to are full. No counter tells the two apart.
+// Detects OOM kills on a node that still had free memory. The kernel also kills if the NUMA nodes that a process is bound to are full,
+// and no counter distinguishes that from a node-wide OOM.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { OomKill } from '#agent/model/agent-event.ts';
@@ -11,10 +12,10 @@ import { observeNesting } from '../node/nested-root.ts';
 import { readNumaBinding } from '../node/numa.ts';
 import type { NodeRoot } from '../node/root.ts';
 
-/** With less than this share left, the victim's growth since its last reading explains the rest. */
+/** If less than an eighth of the capacity was available, the victim's growth since its last sample can explain the kill. */
 const SPARE_DIVISOR = 8n;
 
-/** Adds `spare` to the kills of one tick that reached no limit. Reads nothing unless there is one. */
+/** Adds `spare` to one tick's kills that were not caused by a cgroup limit. Reads nothing unless there is such a kill. */
 export function withSpareMemory(
   kills: readonly OomKill[],
   containers: readonly WatchedContainer[],

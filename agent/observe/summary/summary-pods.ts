@@ -9,14 +9,14 @@ import {
   type PlainValue,
   valueAt,
 } from '#config/text/plain-value.ts';
-import { unsignedCount } from './summary-shape.ts';
+import { unsignedCount } from './summary-fields.ts';
 
-/** The numbers of one kind that the summary has of a pod: bytes, or inodes. */
+/** Selects which figure of a pod's storage is read: bytes or inodes. */
 type FigureKey = 'usedBytes' | 'inodesUsed';
 
 /**
- * Usage by podRef.uid, which of a static pod is the cgroup's UID. A part that the summary does not have is absent. Pods that
- * are listed twice count as first listed.
+ * Usage by podRef.uid, which for a static pod is the UID in its cgroup's name. A figure that the summary lacks is absent. If a pod is
+ * listed twice, the first entry counts.
  */
 export function summaryUsage(entries: readonly PlainValue[], pods: readonly Pod[]): UsageByUid {
   const volumes = new Map(pods.map((pod) => [pod.cgroupUid, pod.volumes]));
@@ -114,7 +114,7 @@ function ofContainers(entry: PlainRecord, part: 'rootfs' | 'logs', key: FigureKe
   );
 }
 
-/** Volumes on the node's own disk, each by the first statistics of its name (kubelet: podLocalVolumeUsage). */
+/** Sums the volumes on the node's own disk, using the first entry with each volume's name (kubelet: podLocalVolumeUsage). */
 function ofVolumes(entry: PlainRecord, volumes: readonly PodVolume[], key: FigureKey): bigint | undefined {
   const statistics = (asList(valueAt(entry, 'volume')) ?? []).map(asRecord);
   return sumOfKnown(

@@ -15,8 +15,8 @@ import {
   type PlainValue,
   valueAt,
 } from '#config/text/plain-value.ts';
+import { signedInteger, unsignedCount, wrongTypeMessage } from './summary-fields.ts';
 import { summaryUsage } from './summary-pods.ts';
-import { signedInteger, unsignedCount, wrongTypeMessage } from './summary-shape.ts';
 
 /** A saved kubelet /stats/summary, read for a set of pods (their volumes decide what counts as local storage). */
 export interface SummaryStatistics {
@@ -26,7 +26,7 @@ export interface SummaryStatistics {
   /** The node that the summary names, if any. */
   readonly nodeName: string | undefined;
   /** Warnings about a summary that is still usable. */
-  readonly doubts: readonly string[];
+  readonly caveats: readonly string[];
 }
 
 /**
@@ -49,13 +49,15 @@ export function readSummary(value: PlainValue, pods: readonly Pod[]): Parsed<Sum
     usage,
     layout: filesystemLayout(filesystems),
     nodeName: asString(valueAt(node, 'nodeName')),
-    doubts: [wrongTypeMessage(summary), noPodStatsWarning(usage, pods)].filter(
-      (doubt) => doubt !== undefined,
+    caveats: [wrongTypeMessage(summary), noPodStatsWarning(usage, pods)].filter(
+      (caveat) => caveat !== undefined,
     ),
   });
 }
 
-/** Typical of a kubelet that has just started, or of another node's summary. */
+/**
+ * Warns if the summary has statistics for no pod, which is typical of a kubelet that has just started, or of another node's summary.
+ */
 function noPodStatsWarning(usage: UsageByUid, pods: readonly Pod[]): string | undefined {
   const listed = BigInt(podsWithCgroups(pods).length);
   if (usage.size > 0 || listed === 0n) return undefined;

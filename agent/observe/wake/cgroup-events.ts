@@ -9,7 +9,7 @@ import { CgroupWatches } from './cgroup-watches.ts';
 /** The only file whose changes matter: it counts limit hits and OOM kills anywhere below. */
 const EVENTS_FILE = 'memory.events';
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW;
-/** Throttling and reclaim from memory.low go on all day with Memory QoS, and call for no tick. */
+/** With Memory QoS, throttling and reclaim below memory.low happen all the time, so these counters do not trigger a tick. */
 const ROUTINE_COUNTERS = /^(?:low|high) \d+$/gm;
 const MAX_FILE_BYTES = 1024;
 
@@ -40,7 +40,7 @@ export function cgroupWake(
             if (event === 'rename' && (isInTier || above.has(posix.join(cgroup, name)))) (onChurn ?? wake)();
             if (!isInTier || event === 'rename' || name !== EVENTS_FILE) return;
             onThrottled?.();
-            if (files.hasNews(cgroup)) wake();
+            if (files.hasNewEvents(cgroup)) wake();
           },
           onReplaced: (cgroup) => {
             if (tiers.has(cgroup)) files.open(cgroup);
@@ -88,7 +88,7 @@ class EventsFiles {
   }
 
   /** Whether a counter that is not routine has changed since the last call, or cannot be read. */
-  hasNews(cgroup: string): boolean {
+  hasNewEvents(cgroup: string): boolean {
     const file = this.#files.get(cgroup);
     if (file === undefined) return true;
     const before = file.counters;

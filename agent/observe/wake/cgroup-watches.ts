@@ -3,7 +3,7 @@ import type { DirectoryListener, Inotify, Native, NativeResult } from '#agent/na
 import { parentPath } from '#agent/text/paths.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
 
-/** A write to it creates or removes files in the child cgroups, of which inotify reports nothing. */
+/** A write to this file creates or removes files in the child cgroups, and inotify does not report those changes. */
 const CONTROLLERS_FILE = 'cgroup.subtree_control';
 
 /** Cgroups are relative to the mount, whose root is ''. */
@@ -48,7 +48,9 @@ export class CgroupWatches {
     if (opened?.ok === true) this.#inotify = opened.value;
   }
 
-  /** Whether dropped events are noticed, which takes the native module. Every cgroup then counts as replaced. */
+  /**
+   * Whether an overflow of the inotify queue is detected, which needs the native module. After one, every cgroup counts as replaced.
+   */
   get noticesOverflow(): boolean {
     return this.#inotify !== undefined;
   }
@@ -56,7 +58,7 @@ export class CgroupWatches {
   /** Watches these cgroups from now on, and no others. */
   watch(cgroups: ReadonlySet<string>): void {
     for (const cgroup of cgroups) this.#add(cgroup);
-    // Children were added after their parents.
+    // Iterate in reverse to remove children first, since they were added after their parents.
     for (const one of [...this.#watched.values()].reverse()) {
       if (one.children.size > 0 || cgroups.has(one.cgroup)) continue;
       one.watcher?.close();
@@ -65,7 +67,7 @@ export class CgroupWatches {
     }
   }
 
-  /** Reports the changes that have happened but wait for their batch. */
+  /** Immediately reports the changes that are waiting for the next batch. */
   flush(): void {
     this.#inotify?.flush();
   }
@@ -122,7 +124,7 @@ export class CgroupWatches {
   }
 
   #renew(one: Watched, mayExist = true): void {
-    // In this order, so that the watch of an unchanged inode stays in place.
+    // Open the new watch before closing the old one, so that an unchanged inode stays watched throughout.
     const former = one.watcher;
     one.watcher = mayExist ? this.#open(one) : undefined;
     former?.close();

@@ -3,8 +3,8 @@ import { isNative, type Native, type NativeUnavailable } from '#agent/native/nat
 import type { WakeSource } from '#agent/ports.ts';
 
 /**
- * 150 ms of stall within a second, as the kernel's own documentation has it in its example: sooner than any average shows.
- * Without CAP_SYS_RESOURCE the window has to be a multiple of 2 s (kernel: psi_trigger_create, since 6.5).
+ * A stall of 150 ms within a second, as in the example in the kernel's documentation. That fires sooner than any average would show
+ * it. Without CAP_SYS_RESOURCE the window has to be a multiple of 2 s (kernel: psi_trigger_create, since 6.5).
  */
 export const PRESSURE_TRIGGERS = [
   { trigger: 'some 150000 1000000', windowSeconds: 1 },

@@ -27,8 +27,8 @@ export function filesWake(
 }
 
 /**
- * Catches SIGHUP, by which an operator requests a reload, for the rest of the process. One that arrives before the source is
- * started wakes the loop then.
+ * Catches SIGHUP, with which an operator requests a reload, for the rest of the process. A signal that arrives before the source is
+ * started wakes the loop when it starts.
  */
 export function catchHangups(): WakeSource {
   let hasArrived = false;
@@ -57,10 +57,10 @@ export function watchReplacedMounts(
   signal: AbortSignal,
 ): void {
   if (signal.aborted) return;
-  // A here-document has no link from the start.
+  // Ignore files that are unlinked from the start, such as a here-document.
   const linked = paths.filter((path) => !isUnlinked(path));
   const timer = setInterval(() => {
-    // Twice, since one stat can race with a rename over an ordinary file.
+    // Check twice, since a single stat can race with a rename over an ordinary file.
     const replaced = linked.filter(isUnlinked).filter(isUnlinked);
     if (replaced.length === 0) return;
     report(

@@ -11,20 +11,21 @@ export interface ApiAccount {
   readonly server: string;
   /** For messages: the path of the kubeconfig or of the service account. */
   readonly from: string;
-  /** It is the pod's service account, which has no settings. */
+  /** Set for the pod's service account, which has no kubeconfig that a message could tell the user to edit. */
   readonly isInCluster?: true;
-  /** PEM. Absent: the authorities that the system or Node.js trusts. */
+  /** The CA certificate as PEM. If absent, the authorities of the system and of Node.js are trusted. */
   readonly ca?: FileOrText;
   /** The name in the server's certificate, if it is not the host. */
   readonly serverName?: string;
   readonly token?: FileOrText;
-  /** PEM. */
+  /** The client certificate and its key, as PEM. */
   readonly client?: { readonly certificate: FileOrText; readonly key: FileOrText };
 }
 
 /**
- * The account of the pod that this process runs in, from the variables that every container has. Only ever https: the token
- * must not go out in the clear, whatever port the cluster's service has. Throws Failure 66 outside of a pod.
+ * The service account of the pod that this process runs in, with the server from the environment variables that every container
+ * has. The URL is always https, whatever the port, so that the token is never sent unencrypted. Throws Failure 66 outside of a
+ * pod.
  */
 export function inClusterAccount(
   env: Readonly<Record<string, string | undefined>>,

@@ -11,13 +11,13 @@ import { MAX_LIST_MB, readBody, withTimeout } from '../transport.ts';
 import type { ApiAnswer, ApiClient, ApiRequest, WatchEnd, WatchListener } from './api-port.ts';
 import { type ApiCredentials, type CredentialSources, nameOf, readApiCredentials } from './credentials.ts';
 import {
+  type ApiRequestContext,
   noEventFailure,
-  type RequestContext,
   redirectFailure,
   requestFailure,
   timeoutFailure,
 } from './failures.ts';
-import { LineSplitter, type Outgoing, sendToApi } from './transport.ts';
+import { LineSplitter, type OutgoingApiRequest, sendToApi } from './transport.ts';
 
 export type * from './api-port.ts';
 
@@ -38,11 +38,14 @@ export function apiClient(parts: ApiClientOptions): Promise<ApiClient> {
 
 /** An object has at most 1.5 MB in etcd, and several times that as JSON. */
 const MAX_OBJECT_MB = 8;
-/** An event that is too long would end the watch of all pods, so it gets more room. */
+/**
+ * The size limit of one watch event. It is higher than that of an object, because one oversized event would end the watch of all
+ * pods.
+ */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 
 /** Consumes a response whose headers have arrived. */
-type Consume<T> = (response: IncomingMessage, context: RequestContext) => Promise<T>;
+type Consume<T> = (response: IncomingMessage, context: ApiRequestContext) => Promise<T>;
 
 class HttpsApiClient implements ApiClient {
   readonly #options: ApiClientOptions;
@@ -114,7 +117,7 @@ class HttpsApiClient implements ApiClient {
 
   /** Sends with the current credentials, and retries after a 401 if they have been rotated meanwhile. */
   async #authenticated<T extends { readonly status: number }>(
-    parts: Omit<Outgoing, 'credentials'>,
+    parts: Omit<OutgoingApiRequest, 'credentials'>,
     signal: AbortSignal,
     consume: Consume<T>,
   ): Promise<T> {
@@ -125,7 +128,7 @@ class HttpsApiClient implements ApiClient {
     return isSame(first, now) ? answer : await this.#send({ ...parts, credentials: now }, signal, consume);
   }
 
-  async #send<T>(outgoing: Outgoing, signal: AbortSignal, consume: Consume<T>): Promise<T> {
+  async #send<T>(outgoing: OutgoingApiRequest, signal: AbortSignal, consume: Consume<T>): Promise<T> {
     const { credentials } = outgoing;
     this.#credentials = credentials;
     const context = { name: nameOfServer(credentials), credentials };
@@ -136,7 +139,7 @@ class HttpsApiClient implements ApiClient {
     }
   }
 
-  async #answer(response: IncomingMessage, context: RequestContext, isList = false): Promise<ApiAnswer> {
+  async #answer(response: IncomingMessage, context: ApiRequestContext, isList = false): Promise<ApiAnswer> {
     const { statusCode: status = 0, headers } = response;
     if (status >= 300 && status < 400) {
       response.destroy();
@@ -148,7 +151,7 @@ class HttpsApiClient implements ApiClient {
     return { status, body, ...defined({ retryAfterMs }) };
   }
 
-  /** Seconds, or a date (RFC 9110, 10.2.3). */
+  /** Parses a Retry-After header, which is either seconds or a date (RFC 9110, 10.2.3). */
   #retryAfterMs(retryAfter: string | undefined): number | undefined {
     if (retryAfter === undefined) return undefined;
     const seconds = /^\d{1,9}$/.test(retryAfter.trim()) ? Number(retryAfter) : undefined;
@@ -174,7 +177,7 @@ function isSame(one: ApiCredentials, other: ApiCredentials): boolean {
 /** Dispatches the events of a watch until it ends; a truncated last line is dropped. */
 async function dispatchEvents(
   response: IncomingMessage,
-  context: RequestContext,
+  context: ApiRequestContext,
   listener: WatchListener,
 ): Promise<void> {
   const lines = new LineSplitter(MAX_LINE_BYTES);
@@ -197,6 +200,6 @@ async function* chunks(response: IncomingMessage): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of response as AsyncIterable<Buffer>) yield chunk;
   } catch {
-    // A connection that breaks off is how most watches end.
+    // Ignore the error: most watches end with a broken connection.
   }
 }

@@ -4,9 +4,9 @@ import type { PlainValue } from '#config/text/plain-value.ts';
 export interface ApiRequest {
   /** Parameters of the query, such as `fieldSelector`. */
   readonly query?: Readonly<Record<string, string>>;
-  /** Sent as JSON. Numbers that a double does not hold are bigint. */
+  /** Sent as JSON. Integers that a double cannot represent are given as bigint. */
   readonly body?: PlainValue;
-  /** Absent: application/json. A patch needs its own, such as application/strategic-merge-patch+json. */
+  /** The default is application/json. A patch needs its own type, such as application/strategic-merge-patch+json. */
   readonly contentType?: string;
   /** The response is a list, which may be much larger than a single object. */
   readonly isList?: boolean;
@@ -21,7 +21,7 @@ export interface ApiAnswer {
   readonly retryAfterMs?: number;
 }
 
-/** One line of a watch, its object as it came. */
+/** One line of a watch, with its object exactly as received. */
 export interface WatchEvent {
   /** ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. */
   readonly type: string;
@@ -30,7 +30,7 @@ export interface WatchEvent {
 
 /** Receives the events of a watch. */
 export interface WatchListener {
-  /** The server has accepted the watch; the first event may take long. */
+  /** Called when the server has accepted the watch, which may be long before the first event. */
   begun(): void;
   event(event: WatchEvent): void;
 }
@@ -48,7 +48,7 @@ export type WatchEnd =
 export interface ApiClient {
   /** For messages: `the API server at https://10.96.0.1:443`. */
   readonly name: string;
-  /** The credentials in use, for messages: `the token of FILE`. */
+  /** The credentials in use, for messages: `the token in FILE`. */
   readonly identity: string;
   /** Sends one request within the configured timeout; retries once after a 401 if the token has been rotated. */
   request(method: string, path: string, request: ApiRequest, signal: AbortSignal): Promise<ApiAnswer>;

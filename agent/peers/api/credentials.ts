@@ -7,16 +7,16 @@ import type { ApiAccess } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
 import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import { type ApiAccount, type FileOrText, inClusterAccount } from './account.ts';
-import { type Locate, readKubeconfig } from './kubeconfig.ts';
+import { type KubeconfigPathResolver, readKubeconfig } from './kubeconfig.ts';
 import { readSystemAuthorities } from './system-authorities.ts';
 
 /** The credentials of a request to the API server. */
 export interface ApiCredentials {
   readonly account: ApiAccount;
   readonly headers: Readonly<Record<string, string>>;
-  /** Certificates, key and the name that the server's certificate has to bear. */
+  /** The certificates, the key, and the name that the server's certificate must have. */
   readonly tls: Pick<RequestOptions, 'ca' | 'cert' | 'key' | 'servername'>;
-  /** PEM. Set only if the account names no CA. */
+  /** The system's CA certificates as PEM. Set only if the account names no CA. */
   readonly systemAuthorities?: string;
 }
 
@@ -26,8 +26,8 @@ export interface CredentialSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Overrides the default service account directory. */
   readonly serviceAccountDirectory?: string;
-  /** For a kubeconfig inside a root. */
-  readonly locate?: Locate;
+  /** Resolves the paths in a kubeconfig that lies inside a root. */
+  readonly locate?: KubeconfigPathResolver;
 }
 
 /**
@@ -63,7 +63,7 @@ function textOf(source: FileOrText): string {
 
 function tokenOf(source: FileOrText, account: ApiAccount): string {
   const token = textOf(source).trim();
-  // Anything else does not fit into a header.
+  // Accept only visible ASCII characters, since the token goes into an HTTP header.
   if (/^[\x21-\x7e]+$/.test(token)) return token;
   const place = nameOf(source, account);
   throw new Failure(
@@ -72,12 +72,15 @@ function tokenOf(source: FileOrText, account: ApiAccount): string {
   );
 }
 
-/** Where something is from, for messages. */
+/** The file that a credential comes from, for messages. */
 export function nameOf(source: FileOrText, account: ApiAccount): string {
   return 'file' in source ? source.file : account.from;
 }
 
-/** Node.js silently skips an invalid CA, and its error for a damaged key may quote the key. */
+/**
+ * Validates the certificates in advance, because Node.js silently skips an invalid CA, and its error for a damaged key may quote
+ * the key.
+ */
 function requireUsable(account: ApiAccount, tls: ApiCredentials['tls']): void {
   const { ca, client } = account;
   if (ca !== undefined && !areCertificates(String(tls.ca)))

@@ -1,5 +1,5 @@
 import { nodeOfUser } from '#agent/decide/node/node-name.ts';
-import { type Failure, TimedOut } from '#agent/exit.ts';
+import { type Failure, Forbidden, TimedOut } from '#agent/exit.ts';
 import {
   asInteger,
   asList,
@@ -40,7 +40,7 @@ export function answerFailure(answer: ApiAnswer, { client, verb, resource, needs
       const node = nodeOfUser(user);
       const remedy = node === undefined ? grant : kubeletRemedy(node, verb);
       const as = user === undefined ? '' : ` (as ${user})`;
-      return notPermitted(`${who} does not let nodeqos${as} ${verb} ${resource}; ${remedy}`);
+      return new Forbidden(`${who} does not let nodeqos${as} ${verb} ${resource}; ${remedy}`);
     }
     case 404:
       return unavailable(`${who} returned 404 Not Found for ${resource}; check that it is an API server`);
@@ -64,7 +64,10 @@ function userIn({ body }: ApiAnswer): string | undefined {
   return /User "([\x21\x23-\x7e]{1,253})"/.exec(message)?.[1];
 }
 
-/** A role for a kubelet would apply to the whole cluster, and so undo the limits of the Node authorizer. */
+/**
+ * The remedy for a 403 with a kubelet's credentials. It suggests no role, because a role for a kubelet would apply to the whole
+ * cluster, and so undo the limits of the Node authorizer.
+ */
 function kubeletRemedy(node: string, verb: string): string {
   const token = 'give nodeqos a token of its own';
   return ['get', 'list', 'watch'].includes(verb)
@@ -72,21 +75,21 @@ function kubeletRemedy(node: string, verb: string): string {
     : `a kubelet's credentials are not meant for this, so ${token}`;
 }
 
-/** What is known of a request before there is a response. */
-export interface RequestContext {
+/** The server's name and the credentials of a request, for error messages. */
+export interface ApiRequestContext {
   readonly name: string;
   readonly credentials: ApiCredentials;
 }
 
-/** Redirects are not followed: their target was never configured. */
-export function redirectFailure({ name }: RequestContext): Failure {
+/** The Failure for a redirect. Redirects are not followed, because nobody has configured their target. */
+export function redirectFailure({ name }: ApiRequestContext): Failure {
   return unavailable(
     `${name} returned a redirect, which nodeqos does not follow; use the API server's direct address`,
   );
 }
 
-/** A line of a watch that is not an event. */
-export function noEventFailure({ name }: RequestContext): Failure {
+/** The Failure for a line of a watch that is not an event. */
+export function noEventFailure({ name }: ApiRequestContext): Failure {
   return unavailable(`${name} sent data that is not a watch event; ${CHECK_ENDPOINT}`);
 }
 
@@ -95,8 +98,11 @@ export function timeoutFailure(name: string, deadlineMs: number, { account }: Ap
   return new TimedOut(`${name} did not answer within ${deadlineMs / 1000} s; ${remedy}`);
 }
 
-/** For a request that got no response, or a broken one. */
-export function requestFailure({ name, credentials: { account } }: RequestContext, error: unknown): Failure {
+/** The Failure for a request that got no response, or a broken one. */
+export function requestFailure(
+  { name, credentials: { account } }: ApiRequestContext,
+  error: unknown,
+): Failure {
   const { server: url, ca, client } = account;
   const from = account.isInCluster === true ? 'a kubeconfig, and name that in api.kubeconfig' : account.from;
   const peer = {
@@ -117,7 +123,7 @@ export function requestFailure({ name, credentials: { account } }: RequestContex
   return connectionFailure(peer, error);
 }
 
-/** A server's message is untrusted and can be very long. */
+/** The length to which a server's message is truncated, since it is untrusted and can be very long. */
 const MAX_MESSAGE_LENGTH = 300;
 
 /** One of the causes in a v1 Status: `reason` is from a closed vocabulary, such as DisruptionBudget. */
@@ -127,11 +133,11 @@ export interface StatusCause {
 }
 
 /** Whether the status is 2xx. */
-export function isDone({ status }: ApiAnswer): boolean {
+export function isSuccessStatus({ status }: ApiAnswer): boolean {
   return status >= 200 && status < 300;
 }
 
-/** The server's error message, for the end of one of ours. */
+/** The server's error message, in a form that can be appended to a message of nodeqos. */
 export function statusText({ status, body }: ApiAnswer): string {
   const message = asString(asRecord(body)?.['message']) ?? '';
   return message === '' ? `the server returned status ${status}` : shortened(message);
@@ -151,7 +157,7 @@ export function statusCauses(answer: ApiAnswer): readonly StatusCause[] {
   });
 }
 
-/** The kind of what a 404 is about, in the plural, such as `pods`; undefined for a path that no API server has. */
+/** The resource that a 404 reports as missing, such as `pods`. Undefined for any other status, and if the path itself is unknown. */
 export function missingKind(answer: ApiAnswer): string | undefined {
   return answer.status === 404 ? statusKind(answer) : undefined;
 }
@@ -179,7 +185,7 @@ export function forbiddenText(answer: ApiAnswer, asked: RbacRequest): string {
     : `${asked.client.name} denied the request: ${shortened(message)}`;
 }
 
-/** Whether a 401 or 403 comes from authentication or authorization, and so holds for every object alike. */
+/** Whether a 401 or 403 comes from authentication or authorization, and so applies to every object. */
 export function isAuthFailure({ status, body }: ApiAnswer): boolean {
   const message = asString(asRecord(body)?.['message']) ?? '';
   return status === 401 || message === '' || / cannot [a-z]+ resource /.test(message);
@@ -190,7 +196,7 @@ function statusDetails({ body }: ApiAnswer): PlainRecord {
 }
 
 /** Resolves with the response, or with the error message instead of rejecting. */
-export async function asked(request: Promise<ApiAnswer>): Promise<ApiAnswer | string> {
+export async function responseOrMessage(request: Promise<ApiAnswer>): Promise<ApiAnswer | string> {
   try {
     return await request;
   } catch (error) {

@@ -1,6 +1,6 @@
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '#agent/observe/files/fields.ts';
 import { formatDiagnostic, type TextFile } from '#config/diagnostic.ts';
 import { readFirstDocument, type StructuredDocument } from '#config/text/document.ts';
 import { asList, asRecord, type PlainValue } from '#config/text/plain-value.ts';
@@ -13,7 +13,7 @@ import { type ApiAccount, type FileOrText, serverUrl } from './account.ts';
  * other values may be secrets. Relative paths are resolved against the file's directory, and absolute ones
  * by `locate`.
  */
-export function readKubeconfig(input: TextFile, locate: Locate = (path) => path): ApiAccount {
+export function readKubeconfig(input: TextFile, locate: KubeconfigPathResolver = (path) => path): ApiAccount {
   const { document, root } = rootOf(input);
   try {
     return new Kubeconfig(input.file, root, locate).account();
@@ -26,14 +26,14 @@ export function readKubeconfig(input: TextFile, locate: Locate = (path) => path)
 }
 
 /** Gives the path on this machine of an absolute path in a kubeconfig. */
-export type Locate = (path: string) => string;
+export type KubeconfigPathResolver = (path: string) => string;
 
 /** A well-formed setting that nodeqos does not support. */
 class Unsupported extends InvalidFieldError {}
 
 interface KubeconfigRoot {
   readonly document: StructuredDocument;
-  readonly root: Fields;
+  readonly root: ObjectFields;
 }
 
 const HINT = 'set api.kubeconfig to a valid kubeconfig file';
@@ -48,7 +48,7 @@ function rootOf(input: TextFile): KubeconfigRoot {
   const { document } = reading;
   if (document === undefined) throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${HINT}`);
   try {
-    return { document, root: new Fields(document.value) };
+    return { document, root: new ObjectFields(document.value) };
   } catch (error) {
     if (!(error instanceof InvalidFieldError)) throw error;
     throw new Failure(EXIT.badData, `${input.file}: ${error.message}; ${HINT}`);
@@ -78,10 +78,10 @@ const REFUSED_OF_USER: readonly (readonly [string, string])[] = [
 /** A kubeconfig with its contexts, clusters and users. */
 class Kubeconfig {
   readonly #file: string;
-  readonly #root: Fields;
-  readonly #locate: Locate;
+  readonly #root: ObjectFields;
+  readonly #locate: KubeconfigPathResolver;
 
-  constructor(file: string, root: Fields, locate: Locate) {
+  constructor(file: string, root: ObjectFields, locate: KubeconfigPathResolver) {
     this.#locate = locate;
     this.#file = file;
     this.#root = root;
@@ -101,13 +101,13 @@ class Kubeconfig {
     return { from: this.#file, ...this.#clusterParts(cluster), ...this.#userParts(user) };
   }
 
-  #named(list: string, key: string, name: string): Fields {
+  #named(list: string, key: string, name: string): ObjectFields {
     const found = this.#root.maps(list).find((item) => item.text('name') === name);
     if (found === undefined) throw new InvalidFieldError([list], `no entry is named ${JSON.stringify(name)}`);
     return found.map(key);
   }
 
-  #clusterParts(cluster: Fields): Pick<ApiAccount, 'server' | 'ca' | 'serverName'> {
+  #clusterParts(cluster: ObjectFields): Pick<ApiAccount, 'server' | 'ca' | 'serverName'> {
     if (cluster.flag('insecure-skip-tls-verify') === true) {
       const message = "nodeqos always verifies the server's certificate; set certificate-authority instead";
       throw new Unsupported([...cluster.path, 'insecure-skip-tls-verify'], message);
@@ -116,12 +116,12 @@ class Kubeconfig {
       const message = 'nodeqos connects to the API server directly; remove the proxy';
       throw new Unsupported([...cluster.path, 'proxy-url'], message);
     }
-    const stated = required(cluster, 'server');
-    if (/^http:/i.test(stated)) {
+    const configuredUrl = required(cluster, 'server');
+    if (/^http:/i.test(configuredUrl)) {
       const message = 'is not an https URL, so credentials would be sent unencrypted; use https';
       throw new Unsupported([...cluster.path, 'server'], message);
     }
-    const server = serverUrl(stated);
+    const server = serverUrl(configuredUrl);
     if (server === undefined) {
       throw new InvalidFieldError([...cluster.path, 'server'], 'is not a server URL; use https://HOST:PORT');
     }
@@ -130,7 +130,7 @@ class Kubeconfig {
     return { server, ca, serverName };
   }
 
-  #userParts(user: Fields): Pick<ApiAccount, 'token' | 'client'> {
+  #userParts(user: ObjectFields): Pick<ApiAccount, 'token' | 'client'> {
     for (const [key, why] of REFUSED_OF_USER) {
       if (!isEmpty(user.plain(key))) throw new Unsupported([...user.path, key], why);
     }
@@ -146,7 +146,7 @@ class Kubeconfig {
     return { token, client };
   }
 
-  #clientOf(user: Fields): ApiAccount['client'] {
+  #clientOf(user: ObjectFields): ApiAccount['client'] {
     const certificate = this.#fileOrData(user, 'client-certificate');
     const key = this.#fileOrData(user, 'client-key');
     if (certificate !== undefined && key !== undefined) return { certificate, key };
@@ -159,7 +159,7 @@ class Kubeconfig {
   }
 
   /** As in kubectl, inline data wins over a file path. */
-  #fileOrData(fields: Fields, key: string): FileOrText | undefined {
+  #fileOrData(fields: ObjectFields, key: string): FileOrText | undefined {
     const data = fields.text(`${key}-data`);
     if (data !== undefined) {
       if (!/^[A-Za-z0-9+/\s]+=*\s*$/.test(data)) {
@@ -186,7 +186,7 @@ function isEmpty(value: PlainValue | undefined): boolean {
   return value === undefined || value === '' || asList(value)?.length === 0;
 }
 
-function required(fields: Fields, key: string): string {
+function required(fields: ObjectFields, key: string): string {
   const value = fields.text(key);
   if (value === undefined)
     throw new InvalidFieldError([...fields.path, key], 'is missing; the current context needs it');

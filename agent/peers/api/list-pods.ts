@@ -9,7 +9,7 @@ import { type PodStore, storeOf } from './pod-store.ts';
 export const PODS_PATH = '/api/v1/pods';
 /** The page size of kubectl. */
 const PAGE = '500';
-/** Four times the finished pods that a cluster keeps by default. More pages mean a pagination loop. */
+/** Enough for four times the finished pods that a cluster keeps by default. More pages mean a pagination loop. */
 const MAX_PAGES = 100;
 
 /** An error response, with its Retry-After. */
@@ -22,7 +22,7 @@ export class ApiRefusal extends Failure {
   }
 }
 
-/** Maps an error response to a list or watch of pods. */
+/** Converts the error response to a list or watch request into an ApiRefusal. */
 export function refusalOf(client: ApiClient, verb: 'list' | 'watch', answer: ApiAnswer): ApiRefusal {
   const more = verb === 'list' ? { needs: 'the agent needs "watch" too' } : {};
   const { status, message } = answerFailure(answer, { client, verb, resource: 'pods', ...more });
@@ -51,7 +51,7 @@ const NOW = { limit: PAGE };
 /** Unpaginated, for when continue tokens expire too quickly. */
 const WHOLE = {};
 
-/** undefined: the server cannot serve this resourceVersion. */
+/** Reads all pages of a list. Returns undefined if the server cannot serve this resourceVersion. */
 async function readPages(
   client: ApiClient,
   query: Readonly<Record<string, string>>,

@@ -4,7 +4,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import type { PublishedKubelet } from '#agent/model/node.ts';
 import { readNodeObject } from '#agent/observe/manifests/node-object.ts';
 import type { ApiClient } from './api-port.ts';
-import { answerFailure, isDone, missingKind } from './failures.ts';
+import { answerFailure, isSuccessStatus, missingKind } from './failures.ts';
 
 /** Reads what the kubelet of a Node has published, from the API server's cache. Throws Failure. */
 export async function getPublishedKubelet(
@@ -16,7 +16,7 @@ export async function getPublishedKubelet(
   const answer = await client.request('GET', path, { query: { resourceVersion: '0' } }, signal);
   if (missingKind(answer) === 'nodes')
     throw new Failure(EXIT.unavailable, `${client.name} has no Node ${nodeName}; ${NODE_NAME_REMEDY}`);
-  if (!isDone(answer)) throw answerFailure(answer, { client, verb: 'get', resource: 'nodes' });
+  if (!isSuccessStatus(answer)) throw answerFailure(answer, { client, verb: 'get', resource: 'nodes' });
   const node = readNodeObject(answer.body ?? null);
   if (!node.ok) throw new Failure(EXIT.badData, `${client.name} returned an invalid Node: ${node.message}`);
   return publishedKubeletOf(node.value);

@@ -15,11 +15,11 @@ import { WatchBackoff, WatchThrottle } from './watch-backoff.ts';
 /** The server closes a watch after this long; it is then resumed from its last version. */
 const WATCH_SECONDS = 300;
 /**
- * Bookmarks are not guaranteed, so silence means nothing until the server should have closed the watch. TCP keep-alive
- * detects a dead connection sooner.
+ * How long a watch may be silent. Bookmarks are not guaranteed, so silence is suspicious only once the server should have closed
+ * the watch. TCP keep-alive detects a dead connection sooner.
  */
 const IDLE_TIMEOUT_MS = (WATCH_SECONDS + 30) * 1000;
-/** Passing a list on costs time for every pod in it, so a burst of events is passed on in batches. */
+/** The interval between reports during a burst of events. They are batched because each report costs time for every pod in the list. */
 const BATCH_MS = 100;
 
 export interface InformerOptions {
@@ -67,11 +67,11 @@ interface WatchResult {
 }
 
 /**
- * Follows the unfinished pods of a node: one list, then watches that continue from its resourceVersion.
+ * Tracks the unfinished pods of a node: one list, then watches that continue from its resourceVersion.
  *
- * It relists only if that version is unavailable (410, 504), after an error event or an unreadable one, or after three
- * watches in a row without an event. Failures are reported and retried with backoff (watch-backoff.ts), which a successful
- * list or an accepted watch resets.
+ * It relists only if that version is unavailable (410, 504), after an error event or an unreadable one, or after three watches in
+ * a row without an event. Failures are reported and retried with backoff (watch-backoff.ts), which a successful list or an
+ * accepted watch resets.
  */
 class PodInformer {
   readonly #options: InformerOptions;
@@ -79,10 +79,10 @@ class PodInformer {
   readonly #throttle = new WatchThrottle();
   /** undefined: nothing has been listed yet. */
   #store: PodStore | undefined;
-  /** The version to list from before the next watch; '' is the newest, undefined: no relist is due. */
+  /** The version to list from before the next watch. '' means the newest, and undefined that no relist is due. */
   #relistFrom: string | undefined = '0';
   #reportedFailure: string | undefined;
-  /** The error of accepted watches since the last healthy one. Reported once, although lists in between may succeed. */
+  /** The last error of an accepted watch since the last healthy watch. It is reported only once, even if lists in between succeed. */
   #lastWatchError: string | undefined;
   readonly #backoff = new WatchBackoff();
   /** Whether the store has unreported changes. */
@@ -180,7 +180,7 @@ class PodInformer {
     }
   }
 
-  /** Passes a change on at once, and those that follow closely together. */
+  /** Reports the first change at once, and batches the changes that follow within BATCH_MS. */
   async #reportInBatches(signal: AbortSignal): Promise<void> {
     this.#isBatching = true;
     while (this.#hasUnreported && !signal.aborted) {
@@ -228,13 +228,13 @@ function snapshotOf(store: PodStore, nodeName: string): SourcedSnapshot {
   return { pods, warnings: pods.length === 0 ? [noPods(nodeName)] : [], source: 'api' };
 }
 
-/** An unknown node name is not an error to the server: the list is just empty. */
+/** The warning for an empty list. It may mean a wrong node name, for which the server returns no error. */
 function noPods(nodeName: string): Warning {
   const message = `the API server has no pods for node ${JSON.stringify(nodeName)}; ${NODE_NAME_REMEDY}`;
   return warning('no-pods-of-node', message);
 }
 
-/** undefined for an unknown event type. After 'unreadable', the relist shows whether the pod itself is the problem. */
+/** Parses an event; undefined for an unknown type. 'unreadable' causes a relist, which shows whether the pod itself is the problem. */
 function parseEvent(name: string, received: WatchEvent): ReadEvent | 'unreadable' | undefined {
   try {
     return readPodEvent(name, received);

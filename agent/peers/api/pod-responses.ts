@@ -18,7 +18,7 @@ import type { PodChange } from './pod-store.ts';
 /** One page of a pod list. */
 export interface PodPage {
   readonly pods: readonly Pod[];
-  /** Of the whole list. */
+  /** The version of the whole list, not only of this page. */
   readonly resourceVersion: string;
   /** The continue token; undefined on the last page. */
   readonly next: string | undefined;

@@ -11,7 +11,7 @@ interface VersionedPod {
 /** The pods of a node as of a resourceVersion, from which a watch resumes. */
 export interface PodStore {
   readonly resourceVersion: string;
-  /** By UID. The same value as long as nothing in it changes. */
+  /** The pods by UID. The map keeps its identity as long as nothing in it changes. */
   readonly pods: ReadonlyMap<string, Pod>;
 }
 
@@ -56,7 +56,7 @@ function podsAfter({ pods, resourceVersion }: PodStore, change: PodChange): PodS
   return copyWithout(pods, namesake && keyOf(namesake)).set(key, pod);
 }
 
-/** This runs for every event, and `forEach` allocates no pair for each entry. */
+/** Copies the map without one key. This runs for every event, so it uses `forEach`, which allocates no pair for each entry. */
 function copyWithout(pods: PodStore['pods'], omitted: string | undefined): Map<string, Pod> {
   const copy = new Map<string, Pod>();
   pods.forEach((pod, key) => {
@@ -65,7 +65,7 @@ function copyWithout(pods: PodStore['pods'], omitted: string | undefined): Map<s
   return copy;
 }
 
-/** The pods in an order that does not depend on how they came: by namespace, name and UID. */
+/** The pods sorted by namespace, name and UID, so that the order of arrival does not matter. */
 export function podsInOrder({ pods }: PodStore): readonly Pod[] {
   return [...pods.values()].sort(comparePods);
 }

@@ -17,7 +17,7 @@ const BUNDLES = [
   '/etc/ssl/ca-bundle.pem',
   '/etc/ssl/cert.pem',
 ];
-/** A distribution's bundle has about 200 kB. */
+/** The largest CA file that is read. A distribution's bundle has about 200 kB. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024;
 
 /**
@@ -35,8 +35,11 @@ export function readSystemAuthorities(env: Readonly<Record<string, string | unde
 
 let cached: { readonly inputs: readonly unknown[]; readonly context: SecureContext } | undefined;
 
-/** A TLS context that trusts these authorities and those of Node.js. The last one is kept: parsing them all is slow. */
-export function contextTrusting(
+/**
+ * A TLS context that trusts these authorities and those of Node.js. The last context is cached, because parsing the certificates
+ * is slow.
+ */
+export function tlsContextWithAuthorities(
   authorities: string,
   { cert, key }: Pick<SecureContextOptions, 'cert' | 'key'>,
 ): SecureContext {

@@ -2,12 +2,12 @@ import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
 import { send } from '../transport.ts';
 import type { ApiCredentials } from './credentials.ts';
-import { contextTrusting } from './system-authorities.ts';
+import { tlsContextWithAuthorities } from './system-authorities.ts';
 
 /** One request, ready to send. */
-export interface Outgoing {
+export interface OutgoingApiRequest {
   readonly method: string;
-  /** Below the server, such as `/api/v1/pods`. */
+  /** The path relative to the server's URL, such as `/api/v1/pods`. */
   readonly path: string;
   readonly query: Readonly<Record<string, string>>;
   readonly credentials: ApiCredentials;
@@ -19,7 +19,7 @@ const KEEP_ALIVE_MS = 30_000;
 
 /** Sends a request on a new connection, and resolves when the headers arrive. */
 export async function sendToApi(
-  { method, path, query, credentials, body }: Outgoing,
+  { method, path, query, credentials, body }: OutgoingApiRequest,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const { account, headers, tls, systemAuthorities } = credentials;
@@ -33,7 +33,8 @@ export async function sendToApi(
     ...tls,
     // As in kubectl, the cluster's CA is trusted even if it is an intermediate. Its issuer is not.
     allowPartialTrustChain: true,
-    secureContext: systemAuthorities === undefined ? undefined : contextTrusting(systemAuthorities, tls),
+    secureContext:
+      systemAuthorities === undefined ? undefined : tlsContextWithAuthorities(systemAuthorities, tls),
     method,
     host: hostname.replace(/^\[(.*)\]$/, '$1'),
     port: port === '' ? 443 : Number(port),
@@ -58,7 +59,7 @@ export class LineSplitter {
     this.#longest = longest;
   }
 
-  /** The lines that end in this piece, without those that are empty; undefined if one is too long. */
+  /** Returns the non-empty lines that end in this piece; undefined if a line is too long. */
   push(piece: Uint8Array): readonly string[] | undefined {
     const lines: string[] = [];
     let start = 0;
@@ -77,7 +78,7 @@ export class LineSplitter {
     return this.#length <= this.#longest;
   }
 
-  /** Decoded as a whole: a piece may end inside a character. */
+  /** Decodes the buffered line in one go, because a piece may end inside a UTF-8 character. */
   #take(): string {
     const text = Buffer.concat(this.#begun, this.#length).toString('utf8');
     this.#begun = [];

@@ -2,13 +2,13 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { ApiRefusal } from './list-pods.ts';
 
 const INITIAL_BACKOFF_MS = 1_000;
-/** While the server is down or overloaded: it may be back at any moment. */
+/** The maximum backoff while the server is down or overloaded. It is short, since the server may be back at any moment. */
 const MAX_OUTAGE_BACKOFF_MS = 4_000;
-/** While an operator has to fix something: a role, credentials, a certificate. */
+/** The maximum backoff while an operator has to fix something: a role, credentials or a certificate. */
 const MAX_REFUSAL_BACKOFF_MS = 30_000;
 /** The cap on Retry-After. */
 const MAX_RETRY_AFTER_MS = 60_000;
-/** A starting API server answers 401 or 403 until it has loaded its accounts and roles. */
+/** How long a refusal is put down to a starting API server, which answers 401 or 403 until it has loaded its accounts and roles. */
 const STARTUP_MS = 15_000;
 
 const MAY_BE_STARTING =
@@ -21,16 +21,16 @@ interface FailedAttempt {
   readonly endedMs: number;
 }
 
-/** What to report of a failed attempt, and how long to wait before the next. */
+/** The failure to report for an attempt, and how long to wait before the next attempt. */
 interface Retry {
   readonly failure: Failure;
   readonly delayMs: number;
 }
 
-/** The backoff of lists and watches. Outages and refusals are counted apart, since a restart is the one and then the other. */
+/** The backoff of lists and watches. Outages and refusals are counted separately, since a restart is an outage followed by refusals. */
 export class WatchBackoff {
   #streak: { readonly isOutage: boolean; readonly lastingFromMs: number; failures: number } | undefined;
-  /** A refusal of the very first request is reported with its remedy: `run --once` makes no second one. */
+  /** If the very first request is refused, the remedy is reported at once, because `run --once` makes no second request. */
   #isFirstAttempt = true;
 
   succeeded(): void {
@@ -56,7 +56,7 @@ export class WatchBackoff {
     const longestMs = isOutage ? MAX_OUTAGE_BACKOFF_MS : MAX_REFUSAL_BACKOFF_MS;
     const grownMs = Math.min(longestMs, INITIAL_BACKOFF_MS * 2 ** this.#streak.failures);
     this.#streak.failures += 1;
-    // An attempt that ran into its timeout has waited already.
+    // Subtract the attempt's own duration, since an attempt that timed out has already waited.
     return { failure, delayMs: Math.max(wantedMs, grownMs - (endedMs - beganMs)) };
   }
 }
@@ -70,7 +70,7 @@ const EMPTY_WATCHES_BEFORE_RELIST = 3;
 
 /** A finished watch that the server had accepted, including the list before it, if any. */
 export interface WatchRound {
-  /** From its beginning until now. */
+  /** The time from the start of the round until now. */
   readonly tookMs: number;
   /** Whether the watch delivered a change or a newer version. */
   readonly madeProgress: boolean;
@@ -106,7 +106,7 @@ export class WatchThrottle {
     return this.#shortRounds === 0 && this.#emptyWatches === 0;
   }
 
-  /** A relist found changes, so do not slow down. */
+  /** Records that a relist found changes, which lowers the count of empty watches so that the rounds do not slow down. */
   sawChange(): void {
     this.#emptyWatches = Math.min(this.#emptyWatches, EMPTY_WATCHES_BEFORE_RELIST - 1);
   }

@@ -1,8 +1,8 @@
 import { socketPath } from '#agent/observe/node/runtime-socket.ts';
 import type { Clock } from '#agent/ports.ts';
 import type { RuntimeAccess } from '#config/nodeqos/settings.ts';
-import { type Called, GrpcConnection } from '../grpc/connection.ts';
-import { failedCall, ownError, RuntimeUnreachable, timedOut } from './failures.ts';
+import { type GrpcCallResult, GrpcConnection } from '../grpc/connection.ts';
+import { failedCall, internalRuntimeError, RuntimeUnreachable, timedOut } from './failures.ts';
 import {
   type ContainerDetail,
   containerDetailOf,
@@ -14,7 +14,7 @@ import {
   sandboxDetailOf,
   sandboxesOf,
 } from './messages.ts';
-import { CRI_READING, CRI_SERVICE, type CriCall, type CriResponse, criDescriptor } from './wire.ts';
+import { CRI_DECODING_OPTIONS, CRI_SERVICE, type CriCall, type CriResponse, criDescriptor } from './wire.ts';
 
 /** A container runtime client. Every call throws Failure: 69 if it is unreachable or fails, 77 if not permitted. */
 export interface CriClient {
@@ -48,8 +48,8 @@ export interface CriClientOptions {
 
 const MS_PER_SECOND = 1000;
 /**
- * The grace period that CRI-O grants in StopPodSandbox. Calls deliberately carry no gRPC deadline: CRI-O would use all of it as
- * the grace period (stopTimeoutFromContext), and kill just as the call expires.
+ * The grace period that CRI-O grants in StopPodSandbox. Calls deliberately carry no gRPC deadline: CRI-O would use the whole
+ * deadline as the grace period (stopTimeoutFromContext), and kill just as the call expires.
  */
 const SANDBOX_GRACE_MS = 10_000;
 
@@ -61,7 +61,7 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
   const connection = new GrpcConnection<CriCall>({
     socket,
     clock,
-    service: { name: CRI_SERVICE, descriptor: criDescriptor(), reading: CRI_READING },
+    service: { name: CRI_SERVICE, descriptor: criDescriptor(), reading: CRI_DECODING_OPTIONS },
     failed: (call, error) => failedCall({ name, socket, call }, error),
     timedOut: (call, afterMs) => timedOut(name, call, afterMs),
   });
@@ -72,14 +72,14 @@ export function criClient({ socket: endpoint, access, clock }: CriClientOptions)
   const whole = async <C extends CriCall>(call: C, signal: AbortSignal): Promise<CriResponse<C>> => {
     const answer = await called(call, {}, signal);
     if (answer.kind === 'answer') return answer.response;
-    throw answer.kind === 'gone' ? ownError(name, call) : answer.failure;
+    throw answer.kind === 'gone' ? internalRuntimeError(name, call) : answer.failure;
   };
-  const orUnknown = <R, D>(answer: Called<R>, read: (response: R) => D): D | 'gone' | 'unknown' => {
+  const orUnknown = <R, D>(answer: GrpcCallResult<R>, read: (response: R) => D): D | 'gone' | 'unknown' => {
     if (answer.kind === 'unreachable') throw answer.failure;
     if (answer.kind === 'answer') return read(answer.response);
     return answer.kind === 'gone' ? 'gone' : 'unknown';
   };
-  const done = (answer: Called<object>): void => {
+  const done = (answer: GrpcCallResult<object>): void => {
     if (answer.kind === 'unreachable')
       throw new RuntimeUnreachable(answer.failure.status, answer.failure.message);
     if (answer.kind === 'error') throw answer.failure;

@@ -8,7 +8,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { polledSource } from '../polling.ts';
 import type { CriClient } from './cri-client.ts';
 import { DetailCache } from './detail-cache.ts';
-import { combined, type RunningCriPod } from './manifest-pods.ts';
+import { mergeWithManifests, type RunningCriPod } from './manifest-pods.ts';
 import type { ContainerDetail, SandboxDetail } from './messages.ts';
 import {
   CONFIG_SOURCE,
@@ -21,7 +21,7 @@ import {
 
 export interface CriPodsOptions {
   readonly client: CriClient;
-  /** The current static pod manifests, which supply what the runtime does not know. */
+  /** Returns the current static pod manifests, which supply the fields that the runtime does not know. */
   readonly manifests?: () => PodSnapshot;
   readonly everyMs: number;
   readonly clock: Clock;
@@ -115,10 +115,10 @@ function snapshotOf(
       warnings.push(warning('pod-left-out', `${name}: sandbox ${id} is ignored, because ${reading.message}`));
     }
   }
-  const stated = manifestsRead(manifests);
-  const { ofManifests, others } = combined(stated.pods, running);
+  const declared = manifestsRead(manifests);
+  const { ofManifests, others } = mergeWithManifests(declared.pods, running);
   const pods = [...ofManifests, ...others.map(withUnknowns)].toSorted(comparePods);
-  return { pods, warnings: [...stated.warnings, ...warnings, ...warningsOf(name, others)] };
+  return { pods, warnings: [...declared.warnings, ...warnings, ...warningsOf(name, others)] };
 }
 
 /** Unreadable manifests are only a warning: the running pods are still known. */
@@ -149,13 +149,16 @@ function withUnknowns(running: RunningCriPod): Pod {
   };
 }
 
-/** A BestEffort pod requests nothing, and a Guaranteed one its limits, unless it states them only for the whole pod. */
+/**
+ * Whether the requests can be inferred. A BestEffort pod requests nothing, and a Guaranteed pod requests its containers' limits,
+ * unless it declares limits only for the whole pod.
+ */
 function impliesRequests({ pod, qosClass }: RunningCriPod): boolean {
   if (qosClass !== 'Guaranteed') return qosClass === 'BestEffort';
   return pod.containers.length > 0 && pod.containers.every(({ limits }) => limits.has('memory'));
 }
 
-/** Warnings about what the runtime does not know. Their text does not depend on the number of pods. */
+/** Warnings that the runtime does not know priorities or requests. Their text does not depend on the number of pods. */
 function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warning[] {
   if (pods.length === 0) return [];
   const warnings = [
@@ -164,10 +167,12 @@ function warningsOf(name: string, pods: readonly RunningCriPod[]): readonly Warn
       `${name} does not report priorities or owners, so pods without a manifest are ranked with priority 0; those that a kubelet created or that are in ${SYSTEM_NAMESPACE} are not evicted, since they may be critical`,
     ),
   ];
-  const unstated = pods.filter(({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0);
-  if (unstated.length > 0) {
-    // On a host without a kubelet, credentials for an API server would turn evictions off.
-    const effect = unstated.some(({ isOfKubelet }) => isOfKubelet)
+  const withoutRequests = pods.filter(
+    ({ qosClass, pod }) => qosClass !== 'Guaranteed' && pod.containers.length > 0,
+  );
+  if (withoutRequests.length > 0) {
+    // Suggest api.kubeconfig only for a kubelet's pods: on a host without a kubelet, that setting would turn evictions off.
+    const effect = withoutRequests.some(({ isOfKubelet }) => isOfKubelet)
       ? 'so those of a Burstable pod are not known unless it has a manifest, and a ranking shows them as 0; to get them, set api.kubeconfig, or set --pods or pods.source to a kubelet, the API server or a file'
       : 'so they count as 0 unless a pod is Guaranteed or has a manifest; to state them, set --pods or pods.source to a file';
     warnings.push(warning('requests-not-known', `${name} does not report memory requests, ${effect}`));

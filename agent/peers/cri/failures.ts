@@ -11,14 +11,14 @@ const SOCKET_HINT =
 export class RuntimeUnreachable extends Failure {}
 
 /** Identifies a call in messages. */
-export interface RequestContext {
+export interface CriCallContext {
   readonly name: string;
   readonly socket: string;
   readonly call: CriCall;
 }
 
 /** Classifies a failed call. The runtime's error text is not passed on; it is in the runtime's log. */
-export function failedCall(context: RequestContext, error: unknown): FailedCall {
+export function failedCall(context: CriCallContext, error: unknown): FailedCall {
   const { name, socket, call } = context;
   const unreachable = (failure: Failure): FailedCall => ({ kind: 'unreachable', failure });
   switch (statusOf(error)) {
@@ -44,17 +44,17 @@ export function failedCall(context: RequestContext, error: unknown): FailedCall 
         ),
       );
     default:
-      return { kind: 'error', failure: ownError(name, call) };
+      return { kind: 'error', failure: internalRuntimeError(name, call) };
   }
 }
 
 /** An internal error of the runtime. */
-export function ownError(name: string, call: CriCall): Failure {
+export function internalRuntimeError(name: string, call: CriCall): Failure {
   const message = `${name} answered ${call} with an internal error; see its log`;
   return unavailable(message);
 }
 
-/** A call that timed out. */
+/** The Failure for a call that timed out. */
 export function timedOut(name: string, call: CriCall, deadlineMs: number): Failure {
   return unavailable(
     `${name} did not answer ${call} within ${deadlineMs / 1000} s; if it is only slow, raise runtime.deadline`,

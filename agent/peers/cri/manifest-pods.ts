@@ -12,8 +12,8 @@ export interface RunningCriPod {
 }
 
 /** Manifests merged with running pods. */
-export interface Combined {
-  /** Each manifest once: with UID, class and container IDs where it runs, else as it is. */
+export interface MergedPods {
+  /** One pod for each manifest. A running pod also has its UID, QoS class and container IDs. */
   readonly ofManifests: readonly Pod[];
   /** Running pods without a manifest. */
   readonly others: readonly RunningCriPod[];
@@ -24,10 +24,10 @@ export interface Combined {
  * kubelet appends to static pods, is unknown, a name prefix with the same containers matches too. The spec comes from the
  * manifest, the status from the runtime.
  */
-export function combined(manifests: readonly Pod[], running: readonly RunningCriPod[]): Combined {
+export function mergeWithManifests(manifests: readonly Pod[], running: readonly RunningCriPod[]): MergedPods {
   const left = new Set(running);
   const found = new Map<Pod, RunningCriPod>();
-  // The longest first: of `web` and `web-cache`, `web-cache-node` is the second one's.
+  // Match the longest names first, so that the pod `web-cache-node` goes to the manifest `web-cache` and not to `web`.
   const byLength = manifests.toSorted((a, b) => b.name.length - a.name.length);
   for (const isIts of [hasItsUid, hasItsName, beginsWithItsName]) {
     for (const manifest of byLength.filter((one) => !found.has(one))) {
@@ -77,7 +77,7 @@ function joined(manifest: Pod, { pod, qosClass }: RunningCriPod): Pod {
   };
 }
 
-/** In a running pod, an init container that is not running has completed. */
+/** Adds a running container's ID. In a running pod, an init container that is not running has completed. */
 function identified(container: Container, id: ContainerId | undefined): Container {
   if (id !== undefined) return { ...container, containerId: id, terminated: false, isWaiting: undefined };
   return container.type === 'init' ? { ...container, terminated: true } : container;

@@ -104,16 +104,16 @@ export function sandboxDetailOf({ status, info }: CriResponse<'PodSandboxStatus'
   };
 }
 
-/** `slice:prefix:id` for a runtime that goes through systemd, else a path (runc: cgroupsPath). */
+/** The parent cgroup in runc's cgroupsPath, which is `slice:prefix:id` if the runtime uses systemd, and otherwise a path. */
 function parentOf(cgroupsPath: string): string {
   const [slice = '', ...rest] = cgroupsPath.split(':');
   return rest.length > 0 ? slice : cgroupsPath.slice(0, Math.max(0, cgroupsPath.lastIndexOf('/')));
 }
 
-/** The limits of a container: in its status since containerd 1.7, before that in its specification only. */
+/** Reads a container's limits. Since containerd 1.7 they are in its status; before that, only in its OCI spec. */
 export function containerDetailOf({ status, info }: CriResponse<'ContainerStatus'>): ContainerDetail {
-  const stated = status?.resources?.linux ?? undefined;
-  return stated === undefined ? detailOfSpec(verboseInfo(info)) : detailOfStatus(stated);
+  const reported = status?.resources?.linux ?? undefined;
+  return reported === undefined ? detailOfSpec(verboseInfo(info)) : detailOfStatus(reported);
 }
 
 function detailOfStatus(linux: CriMessage<'LinuxContainerResources'>): ContainerDetail {

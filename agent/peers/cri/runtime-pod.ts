@@ -6,10 +6,10 @@ import { defined } from '#config/text/defined.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import type { ContainerDetail, RuntimeContainer, Sandbox, SandboxDetail } from './messages.ts';
 
-/** A pod as a runtime has it: its sandbox, and the containers in it that run. */
+/** A pod as the runtime sees it: its sandbox, and the running containers in it. */
 export interface RuntimePod {
   readonly sandbox: Sandbox;
-  /** Each name once, in order of the names. */
+  /** One container for each name, sorted by name. */
   readonly containers: readonly RuntimeContainer[];
 }
 
@@ -74,8 +74,8 @@ const ORIGIN = [CONFIG_SOURCE, 'kubernetes.io/config.hash', 'kubernetes.io/confi
 const GRACE = 'io.kubernetes.pod.terminationGracePeriod';
 
 /**
- * A runtime's pod as a v1 Pod. The runtime knows no requests: for a Guaranteed pod they default to the limits; for others
- * they are set to 0 to prevent that defaulting.
+ * Converts a runtime's pod to a v1 Pod. The runtime knows no requests. For a Guaranteed pod they default to the limits; for other
+ * pods they are set to 0 to prevent that defaulting.
  */
 export function podDocument(pod: KnownPod): PlainRecord {
   const { sandbox, containers, detail, limits, runtime } = pod;

@@ -65,7 +65,7 @@ export const CRI_MESSAGES = {
 type Table = typeof CRI_MESSAGES;
 type Scalars = { string: string; bool: boolean; int32: number; uint32: number; int64: string };
 
-/** A message of the table as the library decodes it with CRI_READING. An absent nested message is null. */
+/** A message of the table as the library decodes it with CRI_DECODING_OPTIONS. An absent nested message is null. */
 export type CriMessage<Name extends keyof Table> = {
   readonly [K in keyof Table[Name]]: Decoded<Table[Name][K]>;
 };
@@ -96,11 +96,11 @@ const CRI_CALLS = [
 
 export type CriCall = (typeof CRI_CALLS)[number];
 
-/** As the service is called on the wire. */
+/** The service's name on the wire. */
 export const CRI_SERVICE = 'runtime.v1.RuntimeService';
 
 /** Decoding options: field names as above, defaults filled in, 64-bit integers as strings, enums as numbers. */
-export const CRI_READING = { keepCase: true, defaults: true, longs: String } as const;
+export const CRI_DECODING_OPTIONS = { keepCase: true, defaults: true, longs: String } as const;
 
 /** The description of the service, with these calls and messages. */
 export function criDescriptor(

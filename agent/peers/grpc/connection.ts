@@ -11,13 +11,13 @@ export type FailedCall =
   | { readonly kind: 'gone' }
   /** The server responded with an error. */
   | { readonly kind: 'error'; readonly failure: Failure }
-  /** It is unreachable, timed out, or does not offer the service. */
+  /** The server is unreachable, timed out, or does not offer the service. */
   | { readonly kind: 'unreachable'; readonly failure: Failure };
 
 /** The result of a call. */
-export type Called<Response> = { readonly kind: 'answer'; readonly response: Response } | FailedCall;
+export type GrpcCallResult<Response> = { readonly kind: 'answer'; readonly response: Response } | FailedCall;
 
-/** One call. */
+/** The parameters of one call. */
 export interface Call<Name> {
   readonly call: Name;
   readonly request: object;
@@ -26,11 +26,14 @@ export interface Call<Name> {
 }
 
 interface Service {
-  /** As it is called on the wire. */
+  /** The service's name on the wire. */
   readonly name: string;
   readonly descriptor: Descriptor;
   readonly reading: Options;
-  /** A call that is polled. The same bytes as last time give the same object, and are not decoded again. */
+  /**
+   * The name of a call that is polled. If its response has the same bytes as last time, the previous object is returned without
+   * decoding.
+   */
   readonly polled?: string;
 }
 
@@ -38,7 +41,7 @@ export interface GrpcConnectionOptions<Name> {
   readonly socket: string;
   readonly clock: Clock;
   readonly service: Service;
-  /** Says what an error of gRPC means for this server. */
+  /** Classifies a gRPC error for this server. */
   failed(call: Name, error: unknown): FailedCall;
   timedOut(call: Name, deadlineMs: number): Failure;
 }
@@ -73,8 +76,8 @@ export class GrpcConnection<Name extends string> {
     this.#options = options;
   }
 
-  /** Makes a call. An aborted one comes back as an error of the server, which is harmless: its caller has stopped waiting. */
-  async call<Response>({ call, request, deadlineMs, signal }: Call<Name>): Promise<Called<Response>> {
+  /** Makes a call. An aborted call is reported as a server error, which is harmless, since its caller has stopped waiting. */
+  async call<Response>({ call, request, deadlineMs, signal }: Call<Name>): Promise<GrpcCallResult<Response>> {
     return await this.#attempt(call, async (client, method) => {
       const over = childController(signal);
       try {
@@ -106,7 +109,7 @@ export class GrpcConnection<Name extends string> {
   async stream(
     { call, request, signal }: Omit<Call<Name>, 'deadlineMs'>,
     onMessage: (message: unknown) => void,
-  ): Promise<Called<undefined>> {
+  ): Promise<GrpcCallResult<undefined>> {
     return await this.#attempt(call, async (client, method) => {
       if (signal.aborted) return undefined;
       const sent = client.makeServerStreamRequest(
@@ -148,7 +151,7 @@ export class GrpcConnection<Name extends string> {
   async #attempt<Response>(
     call: Name,
     send: (client: Client, method: Method) => Promise<Response>,
-  ): Promise<Called<Response>> {
+  ): Promise<GrpcCallResult<Response>> {
     this.#open ??= opened(this.#options.socket, this.#options.service);
     const connection = this.#open;
     const { client, methods } = await connection;

@@ -1,6 +1,6 @@
 import type { fromJSON } from '@grpc/proto-loader';
 
-/** What protobuf.js takes as a description of a service. */
+/** A service description in the format of protobuf.js. */
 export type Descriptor = Parameters<typeof fromJSON>[0];
 
 /** A field of a message, in the form of protobuf.js' descriptors. */

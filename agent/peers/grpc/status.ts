@@ -4,7 +4,7 @@ import { errorCode, isPermission } from '#cgroup/disk/system-error.ts';
 /** The maximum response size, the same as the kubelet's. */
 export const MAX_RESPONSE_MIB = 16;
 
-/** The gRPC status codes that are told apart (grpc.io, Status Codes). */
+/** The gRPC status codes that nodeqos distinguishes (grpc.io, Status Codes). */
 export const STATUS = {
   notFound: 5,
   permissionDenied: 7,
@@ -21,8 +21,9 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 /**
- * Why a socket is unreachable. Permission is judged by the error of connect(2), which gRPC reports only as text: access(2)
- * ignores capabilities, and would blame the service's user for the stale socket of a killed server.
+ * Finds out why a socket is unreachable. Missing permission is detected from the error of connect(2), which gRPC reports only as
+ * text. access(2) is not used: it ignores capabilities, and would blame the service's user for the stale socket of a killed
+ * server.
  */
 export function socketProblem(
   socket: string,

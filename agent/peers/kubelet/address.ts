@@ -23,21 +23,21 @@ const HINT = 'use https://HOST:10250, or http://HOST:10255 for a read-only port'
  * configuration. Throws Failure 64 without quoting possible secrets.
  */
 export function kubeletAddress(url: string): KubeletAddress {
-  const { protocol, hostname, port: stated, isPortStated } = partsOf(url);
+  const { protocol, hostname, port: parsedPort, hasExplicitPort } = partsOf(url);
   const scheme = protocol === 'https:' ? 'https' : 'http';
-  // URL drops the scheme's default port, which is not the kubelet's default.
+  // The URL parser drops an explicit :443 or :80, so restore it. Otherwise the kubelet's default port would be used.
   const schemesOwn = scheme === 'https' ? 443 : 80;
-  const port = isPortStated ? Number(stated === '' ? schemesOwn : stated) : PORTS[scheme];
+  const port = hasExplicitPort ? Number(parsedPort === '' ? schemesOwn : parsedPort) : PORTS[scheme];
   if (port === 0) throw refused(`has the invalid port 0; ${HINT}`);
   const host = hostname.replace(/^\[(.*)\]$/, '$1');
   return { scheme, host, port, text: `${scheme}://${hostname}:${port}`, isLoopback: isLoopback(host) };
 }
 
 interface UrlParts extends Pick<URL, 'protocol' | 'hostname' | 'port'> {
-  readonly isPortStated: boolean;
+  readonly hasExplicitPort: boolean;
 }
 
-/** Checks by hand what the URL parser would silently repair. */
+/** Splits the URL, and rejects the mistakes that the URL parser would silently repair. */
 function partsOf(url: string): UrlParts {
   const [, scheme = '', authority = '', rest = ''] = /^(https?):\/\/([^/?#\\\s]*)(.*)$/is.exec(url) ?? [];
   if (authority === '') throw refused(`is not valid; ${HINT}`);
@@ -52,11 +52,11 @@ function partsOf(url: string): UrlParts {
   const parsed = URL.canParse(base) ? new URL(base) : undefined;
   if (parsed === undefined || parsed.hostname === '') throw refused(`is not valid; ${HINT}`);
   const { protocol, hostname, port } = parsed;
-  return { protocol, hostname, port, isPortStated: /:\d+$/.test(bracketed) };
+  return { protocol, hostname, port, hasExplicitPort: /:\d+$/.test(bracketed) };
 }
 
 /**
- * Adds brackets to a bare IPv6 address, as results from status.hostIP followed by a port. Throws Failure 64 if the last
+ * Adds brackets to a bare IPv6 address, such as results from appending a port to status.hostIP. Throws Failure 64 if the last
  * group could be either address or port, as in `fd00::1:443`.
  */
 function withBrackets(authority: string): string {

@@ -6,7 +6,7 @@ import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
 
 /** The default credential files. */
-export interface KubeletFiles {
+export interface KubeletCredentialFiles {
   readonly tree: InputTree;
   /** The service account of the pod that nodeqos runs in, if it runs in one. */
   readonly serviceAccountToken: string;
@@ -15,8 +15,8 @@ export interface KubeletFiles {
   readonly ownCertificate: string;
 }
 
-/** `hostPathOf` says where a path of the node is on this machine. */
-export function kubeletFiles(hostPathOf: (path: string) => string): KubeletFiles {
+/** The default credential files of a node. `hostPathOf` maps a path on the node to a path on this machine. */
+export function kubeletCredentialFiles(hostPathOf: (path: string) => string): KubeletCredentialFiles {
   return {
     tree: HOST_PATHS,
     serviceAccountToken: hostPathOf(`${SERVICE_ACCOUNT_FOLDER}/token`),
@@ -26,7 +26,7 @@ export function kubeletFiles(hostPathOf: (path: string) => string): KubeletFiles
 }
 
 /** The files of this machine. */
-export const HOST_FILES: KubeletFiles = kubeletFiles((path) => path);
+export const HOST_FILES: KubeletCredentialFiles = kubeletCredentialFiles((path) => path);
 
 /** A bearer token and its file. The path may be logged, the token never. */
 interface BearerToken {
@@ -34,7 +34,7 @@ interface BearerToken {
   readonly file: string;
 }
 
-/** Used with or instead of a token. */
+/** A TLS client certificate, which is used with or instead of a token. */
 interface ClientCertificate {
   readonly certificate: string;
   readonly key: string;
@@ -60,7 +60,7 @@ export interface Credentials {
 export function readCredentials(
   access: KubeletAccess,
   address: KubeletAddress,
-  files: KubeletFiles,
+  files: KubeletCredentialFiles,
 ): Credentials {
   const client = clientCertificate(access, files);
   const token = client === undefined || access.tokenFile !== undefined ? bearer(access, files) : undefined;
@@ -80,12 +80,12 @@ export function hasKubeletCredentials(
   return isNamed || tree.readFile(serviceAccountToken).kind !== 'missing';
 }
 
-function bearer({ tokenFile }: KubeletAccess, files: KubeletFiles): BearerToken | undefined {
+function bearer({ tokenFile }: KubeletAccess, files: KubeletCredentialFiles): BearerToken | undefined {
   const file = tokenFile ?? files.serviceAccountToken;
   const text = tokenFile === undefined ? textIfThere(file, files) : textOf('kubelet.tokenFile', file, files);
   if (text === undefined) return undefined;
   const token = text.trim();
-  // Anything else would not fit a header, and may be another file of secrets.
+  // Accept only visible ASCII characters. Anything else is invalid in a header, and may mean that the file holds other secrets.
   if (!/^[\x21-\x7e]+$/.test(token)) {
     throw new Failure(
       EXIT.badData,
@@ -95,7 +95,10 @@ function bearer({ tokenFile }: KubeletAccess, files: KubeletFiles): BearerToken 
   return { token, file };
 }
 
-function clientCertificate(access: KubeletAccess, files: KubeletFiles): ClientCertificate | undefined {
+function clientCertificate(
+  access: KubeletAccess,
+  files: KubeletCredentialFiles,
+): ClientCertificate | undefined {
   const { clientCertificateFile: file, clientKeyFile: keyFile } = access;
   if (file === undefined || keyFile === undefined) return undefined;
   const certificate = textOf('kubelet.clientCertificateFile', file, files);
@@ -107,14 +110,15 @@ function clientCertificate(access: KubeletAccess, files: KubeletFiles): ClientCe
 function trustedCertificates(
   { caFile }: KubeletAccess,
   address: KubeletAddress,
-  files: KubeletFiles,
+  files: KubeletCredentialFiles,
 ): Pick<Credentials, 'trusted' | 'trustedFiles'> {
   if (caFile !== undefined) {
     const trusted = certificatesIn(textOf('kubelet.caFile', caFile, files), caFile);
     if (trusted.length === 0) throw noCertificate(caFile, 'kubelet.caFile');
     return { trusted, trustedFiles: [caFile] };
   }
-  // A kubelet's certificate is cluster-signed or self-signed; locally, both files are as trustworthy as their directories.
+  // A kubelet's certificate is signed by the cluster or self-signed, so trust the cluster's CA and, for the local kubelet, its own
+  // certificate. Both files are as trustworthy as their directories.
   const usual = [files.serviceAccountCa, ...(address.isLoopback ? [files.ownCertificate] : [])];
   const found = usual.flatMap((file) => {
     const text = textIfThere(file, files);
@@ -150,11 +154,11 @@ function noCertificate(file: string, setting: string): Failure {
   return new Failure(EXIT.badData, `${file} contains no PEM certificate; set ${setting} to a file that does`);
 }
 
-function textIfThere(file: string, { tree }: KubeletFiles): string | undefined {
+function textIfThere(file: string, { tree }: KubeletCredentialFiles): string | undefined {
   return tree.readFile(file).kind === 'missing' ? undefined : readInputFile(file, tree).text;
 }
 
-function textOf(setting: string, file: string, { tree }: KubeletFiles): string {
+function textOf(setting: string, file: string, { tree }: KubeletCredentialFiles): string {
   try {
     return readInputFile(file, tree).text;
   } catch (error) {

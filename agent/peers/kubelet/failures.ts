@@ -3,13 +3,13 @@ import { nodeOfUser } from '#agent/decide/node/node-name.ts';
 import type { Failure } from '#agent/exit.ts';
 import { connectionFailure } from '../connection-failure.ts';
 import { notPermitted, unavailable } from '../https.ts';
-import { TooLong } from '../transport.ts';
+import { BodyTooLarge } from '../transport.ts';
 import type { KubeletAddress } from './address.ts';
 import type { Credentials } from './credentials.ts';
 import type { Reply } from './transport.ts';
 
 /** Identifies a request in messages. */
-export interface RequestContext {
+export interface KubeletRequestContext {
   readonly address: KubeletAddress;
   readonly path: KubeletPath;
   readonly credentials: Credentials | undefined;
@@ -26,7 +26,7 @@ const RIGHTS = {
 
 /** Maps any response other than 200 with JSON to a Failure. */
 export function answerFailure(
-  context: RequestContext,
+  context: KubeletRequestContext,
   { status, contentType, contentEncoding }: Reply,
 ): Failure | undefined {
   const { address, path } = context;
@@ -48,8 +48,11 @@ export function answerFailure(
     : unavailable(`${who} answers ${path} with something other than JSON; ${CHECK_ENDPOINT}`);
 }
 
-/** A role for a kubelet would apply to the whole cluster, and so undo the limits of the Node authorizer. */
-function rightsRemedy({ path, credentials }: RequestContext): string {
+/**
+ * The remedy for a 403. It suggests no role for a kubelet's certificate, because such a role would apply to the whole cluster,
+ * and so undo the limits of the Node authorizer.
+ */
+function rightsRemedy({ path, credentials }: KubeletRequestContext): string {
   const { client } = credentials ?? {};
   if (client === undefined || !isKubeletCertificate(client.certificate)) return `grant it ${RIGHTS[path]}`;
   return `a kubelet's credentials are not meant for this, so replace kubelet.clientCertificateFile and clientKeyFile with a kubelet.tokenFile of nodeqos' own, and grant that ${RIGHTS[path]}`;
@@ -61,7 +64,7 @@ function isKubeletCertificate(pem: string): boolean {
 }
 
 /** The message for a status that is neither a redirect nor an authentication or authorization error. */
-function statusProblem({ address, path }: RequestContext, status: number): string {
+function statusProblem({ address, path }: KubeletRequestContext, status: number): string {
   if (status === 404) return `does not serve ${path}; check that the address points to a kubelet`;
   if (status === 429) return `is too busy to answer ${path}; retry later`;
   return status === 400 && address.scheme === 'http'
@@ -72,7 +75,7 @@ function statusProblem({ address, path }: RequestContext, status: number): strin
 /** The remedy for a response that a kubelet would not send. */
 export const CHECK_ENDPOINT = 'check that the address points to the kubelet and not to a proxy';
 
-function notAuthenticated({ address, path, credentials }: RequestContext): Failure {
+function notAuthenticated({ address, path, credentials }: KubeletRequestContext): Failure {
   const who = nameOf(address);
   if (credentials === undefined) {
     return notPermitted(
@@ -94,8 +97,11 @@ function notAuthenticated({ address, path, credentials }: RequestContext): Failu
   );
 }
 
-/** For a request that got no response, or a broken one. */
-export function requestFailure({ address, path, credentials }: RequestContext, error: unknown): Failure {
+/** The Failure for a request that got no response, or a broken one. */
+export function requestFailure(
+  { address, path, credentials }: KubeletRequestContext,
+  error: unknown,
+): Failure {
   const { client, trustedFiles = [] } = credentials ?? {};
   const peer = {
     name: nameOf(address),
@@ -111,22 +117,22 @@ export function requestFailure({ address, path, credentials }: RequestContext, e
         ? 'requires a client certificate; set kubelet.clientCertificateFile and clientKeyFile'
         : `does not accept the client certificate in ${client.file}; set kubelet.clientCertificateFile and clientKeyFile to a pair that is signed by the CA in the kubelet's clientCAFile`,
   };
-  if (error instanceof TooLong && path === '/pods') {
+  if (error instanceof BodyTooLarge && path === '/pods') {
     const remedy = `if the node has thousands of finished pods, delete them or give --pods api; otherwise ${CHECK_ENDPOINT}`;
     return connectionFailure({ ...peer, checkEndpoint: remedy }, error);
   }
   return connectionFailure(peer, error);
 }
 
-/** ` (node-1, 10.0.0.7)`: the certificate's subject alternative names, which are untrusted input. */
+/** Formats the certificate's subject alternative names as ` (node-1, 10.0.0.7)`. They are untrusted input, so they are filtered. */
 function namesOf(error: unknown): string {
   const certificate = error instanceof Error && 'cert' in error ? error.cert : undefined;
-  const stated =
+  const altNames =
     typeof certificate === 'object' && certificate !== null && 'subjectaltname' in certificate
       ? certificate.subjectaltname
       : undefined;
-  if (typeof stated !== 'string') return '';
-  const names = [...stated.matchAll(/(?:DNS|IP Address):([A-Za-z0-9.:*_-]{1,253})(?=,|$)/g)].map(
+  if (typeof altNames !== 'string') return '';
+  const names = [...altNames.matchAll(/(?:DNS|IP Address):([A-Za-z0-9.:*_-]{1,253})(?=,|$)/g)].map(
     ([, name = '']) => name,
   );
   return names.length === 0 ? '' : ` (${names.slice(0, 5).join(', ')})`;

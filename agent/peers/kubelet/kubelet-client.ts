@@ -6,8 +6,14 @@ import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { type BodyFilter, withTimeout } from '../transport.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
-import { type Credentials, HOST_FILES, type KubeletFiles, readCredentials } from './credentials.ts';
-import { answerFailure, type KubeletPath, nameOf, type RequestContext, requestFailure } from './failures.ts';
+import { type Credentials, HOST_FILES, type KubeletCredentialFiles, readCredentials } from './credentials.ts';
+import {
+  answerFailure,
+  type KubeletPath,
+  type KubeletRequestContext,
+  nameOf,
+  requestFailure,
+} from './failures.ts';
 import { get, KubeletConnections, type Reply } from './transport.ts';
 
 /** A client of the kubelet API. */
@@ -32,8 +38,8 @@ export interface KubeletClientOptions {
   readonly access: KubeletAccess;
   /** The node's name, if known. */
   readonly nodeName?: string;
-  /** Default: those of this machine. */
-  readonly files?: KubeletFiles;
+  /** The default credential files; if absent, those of this machine. */
+  readonly files?: KubeletCredentialFiles;
   readonly clock: Clock;
 }
 
@@ -52,16 +58,20 @@ export function kubeletClient({
   const { deadlineMs } = access;
 
   async function ask(path: KubeletPath, signal: AbortSignal, filter?: BodyFilter): Promise<Buffer> {
-    const context: RequestContext = { address, path, credentials: credentials() };
+    const context: KubeletRequestContext = { address, path, credentials: credentials() };
     const first = await reply(context, signal, filter);
     if (first.status !== 401) return bodyOf(context, first);
-    // The token may have been replaced after it was read.
-    const again: RequestContext = { ...context, credentials: credentials() };
+    // After a 401, retry once if the token has been rotated since it was read.
+    const again: KubeletRequestContext = { ...context, credentials: credentials() };
     const isNew = again.credentials?.token?.token !== context.credentials?.token?.token;
     return bodyOf(again, isNew ? await reply(again, signal, filter) : first);
   }
 
-  async function reply(context: RequestContext, signal: AbortSignal, filter?: BodyFilter): Promise<Reply> {
+  async function reply(
+    context: KubeletRequestContext,
+    signal: AbortSignal,
+    filter?: BodyFilter,
+  ): Promise<Reply> {
     try {
       return await get({ ...context, connections, filter }, signal);
     } catch (error) {
@@ -88,15 +98,15 @@ export function kubeletClient({
   };
 }
 
-function bodyOf(context: RequestContext, reply: Reply): Buffer {
+function bodyOf(context: KubeletRequestContext, reply: Reply): Buffer {
   const problem = answerFailure(context, reply);
   if (problem !== undefined) throw problem;
   return reply.body;
 }
 
 /**
- * The names accepted in the kubelet's certificate. A self-signed one has the host name and no address, so that name is
- * accepted for the local kubelet.
+ * The names accepted in the kubelet's certificate. A self-signed certificate has only the host name and no IP address, so the
+ * host name is accepted for the local kubelet.
  */
 function namesOf(
   { host, isLoopback }: KubeletAddress,

@@ -4,7 +4,7 @@ import { comparePods } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Pod, PodSnapshot } from '#agent/model/pod.ts';
 import { SharedAmounts } from '#agent/observe/files/fields.ts';
-import { type PodReading, readPod } from '#agent/observe/pods/podspec.ts';
+import { type PodParseResult, readPod } from '#agent/observe/pods/podspec.ts';
 import type { Clock, PodSource, SourcedSnapshot } from '#agent/ports.ts';
 import { parseJson } from '#config/text/document.ts';
 import { asRecord, asString, isList, type PlainValue, valueAt } from '#config/text/plain-value.ts';
@@ -19,7 +19,7 @@ export interface PodPollingOptions {
   readonly withFinishedPods?: boolean;
 }
 
-/** The client's own timeout has the better message and fires first; this one is a backstop. */
+/** Added to the client's timeout, so that the client's better message comes first and the poll's timeout is only a backstop. */
 const TIMEOUT_MARGIN_MS = 1000;
 /** How long a restarted kubelet may take to sync its pods from the API server. */
 const SYNC_TIMEOUT_MS = 5 * 60_000;
@@ -52,7 +52,7 @@ class PodResponses {
   #last: { readonly digest: string; readonly read: SourcedSnapshot } | undefined;
   /** Whether a request has failed since the last accepted response. */
   #wasUnavailable = false;
-  /** Since when it has been responding without the pods that it had before the outage. */
+  /** Since when the kubelet has been responding without the API server's pods that it had before the outage. */
   #unsyncedSinceMs: number | undefined;
 
   constructor(name: string, source: string, clock: Clock) {
@@ -110,7 +110,7 @@ function parsePodList(body: Buffer, name: string): PodSnapshot {
     throw badData(`${name} answers /pods with text that is not JSON; ${CHECK_ENDPOINT}`);
   const list = asRecord(value);
   const items = valueAt(list, 'items') ?? [];
-  // A kubelet without pods writes null.
+  // A kubelet without pods sends `items: null`, which counts as an empty list.
   if (asString(valueAt(list, 'kind')) !== 'PodList' || !isList(items)) {
     throw badData(`${name} answers /pods with JSON that is not a pod list; ${CHECK_ENDPOINT}`);
   }
@@ -119,15 +119,15 @@ function parsePodList(body: Buffer, name: string): PodSnapshot {
   return { pods: pods.toSorted(comparePods), warnings: [] };
 }
 
-function podOf(item: PlainValue, reading: PodReading, name: string): Pod {
+function podOf(item: PlainValue, reading: PodParseResult, name: string): Pod {
   if (reading.ok) return reading.value;
   throw unreadablePod(item, reading, name);
 }
 
-/** Failure 65 for a pod of a kubelet, which `name` describes. */
+/** The Failure (65) for a pod in a kubelet's list that cannot be parsed. `name` names the kubelet in the message. */
 export function unreadablePod(
   item: PlainValue,
-  reading: Extract<PodReading, { ok: false }>,
+  reading: Extract<PodParseResult, { ok: false }>,
   name: string,
 ): Failure {
   const metadata = asRecord(valueAt(asRecord(item), 'metadata'));

@@ -13,12 +13,12 @@ import type { KubeletClient } from './kubelet-client.ts';
  */
 export const KUBELET_SAMPLE_AGE_MS = 30_000;
 
-/** Twice the kubelet's sampling rate. */
+/** The polling interval, which gives twice the kubelet's sampling rate. */
 const EVERY_MS = 5000;
-/** A backstop behind the client's own timeout. */
+/** Added to the client's timeout, so that the poll's timeout is only a backstop. */
 const TIMEOUT_MARGIN_MS = 1000;
 
-/** Asks a kubelet for its /stats/summary. Throws Failure as KubeletClient.get does, and 65 for what is not JSON. */
+/** Asks a kubelet for its /stats/summary. Throws Failure as KubeletClient.get does, and 65 if the response is not JSON. */
 export async function kubeletSummaryText(client: KubeletClient, signal: AbortSignal): Promise<TextFile> {
   const text = (await client.get('/stats/summary', signal)).toString('utf8');
   if (parseJson(text) === undefined) {
@@ -34,13 +34,13 @@ export async function kubeletSummaryText(client: KubeletClient, signal: AbortSig
 export interface CachedSummary {
   /** The same object until the next response; undefined if there is no fresh summary. */
   readonly summary: TextFile | undefined;
-  /** Why there is no newer one. */
+  /** Why there is no newer summary. */
   readonly whyUnavailable?: string;
 }
 
 /** A kubelet's statistics, polled in the background. */
 export interface SummaryCache {
-  /** Never waits. */
+  /** Returns the cached summary without waiting. */
   now(): CachedSummary;
   /** Resolves at the first response or failure, or after `timeoutMs`. */
   firstUpdate(timeoutMs: number): Promise<void>;

@@ -29,12 +29,12 @@ export interface Reply {
   readonly status: number;
   readonly contentType: string;
   readonly contentEncoding: string;
-  /** Read for status 200 only. */
+  /** Empty unless the status is 200. */
   readonly body: Buffer;
 }
 
 /**
- * Sends one GET and follows no redirect. Rejects with the error of node:https, or TooLong. If a keep-alive connection turns
+ * Sends one GET and follows no redirect. Rejects with the error of node:https, or BodyTooLarge. If a keep-alive connection turns
  * out to be closed, the request is retried on another.
  */
 export async function get(request: KubeletRequest, signal: AbortSignal): Promise<Reply> {
@@ -42,7 +42,7 @@ export async function get(request: KubeletRequest, signal: AbortSignal): Promise
     try {
       return await getOnce(request, signal);
     } catch (error) {
-      // Bounded: each retry uses up one of the few keep-alive connections.
+      // This loop ends, because each retry uses up one of the few keep-alive connections.
       if (!(error instanceof StaleConnection) || signal.aborted) throw error;
     }
   }
@@ -133,7 +133,7 @@ function secureContext({ trusted, client }: Credentials): SecureContext {
       key: client?.key,
     });
   } catch {
-    // The library's error may quote the key.
+    // Do not pass on the library's error, which may quote the key.
     const files = client === undefined ? 'the trusted certificates' : `${client.file} and ${client.keyFile}`;
     const remedy = 'provide a certificate and its matching key in PEM format, without a passphrase';
     throw new Failure(EXIT.badData, `${files} are not a valid key pair; ${remedy}`);

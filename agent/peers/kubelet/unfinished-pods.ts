@@ -1,7 +1,7 @@
 // The kubelet's /pods has neither selectors nor pages, and thousands of finished pods would not fit the agent's memory.
 import { JsonListScanner, MAX_FRAME_BYTES, startOfItems } from '#config/text/json-list.ts';
 import { type PlainValue, valueIn } from '#config/text/plain-value.ts';
-import { TooLong } from '../transport.ts';
+import { BodyTooLarge } from '../transport.ts';
 
 const MAX_POD_MB = 8;
 
@@ -9,7 +9,7 @@ const MAX_POD_MB = 8;
 export async function* withoutFinishedPods(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let head = '';
   let items: ItemFilter | undefined;
-  // Latin-1 maps bytes to characters one to one, so a chunk may end inside a UTF-8 character.
+  // Decode as Latin-1, which maps bytes to characters one to one, so it does not matter if a chunk ends inside a UTF-8 character.
   for await (const chunk of chunks) {
     if (items !== undefined) {
       yield Buffer.from(items.push(chunk.toString('latin1')), 'latin1');
@@ -35,7 +35,7 @@ class ItemFilter {
   #separator = '';
   #isClosed = false;
 
-  /** Takes the next piece of text, and returns what can be passed on. Throws TooLong. */
+  /** Takes the next piece of text, and returns the text that can be passed on. Throws BodyTooLarge. */
   push(piece: string): string {
     if (this.#isClosed) return piece;
     this.#isClosed = this.#scanner.scan(piece) === 'closed';
@@ -51,13 +51,13 @@ class ItemFilter {
       kept += this.#separator + item;
       this.#separator = ',';
     }
-    if (this.#pending.length > MAX_POD_MB * 1024 * 1024) throw new TooLong(MAX_POD_MB);
+    if (this.#pending.length > MAX_POD_MB * 1024 * 1024) throw new BodyTooLarge(MAX_POD_MB);
     return this.#isClosed ? kept + delimiter + this.#pending : kept;
   }
 }
 
 function isFinishedPod(json: string): boolean {
-  // This saves parsing the running pods twice. A match is no proof, since it may be a label.
+  // This quick test saves parsing the running pods twice. A match still needs parsing, since it may come from a label.
   if (!/"phase":\s*"(?:Succeeded|Failed)"/.test(json)) return false;
   try {
     const phase = valueIn(JSON.parse(json) as PlainValue, ['status', 'phase']);

@@ -13,7 +13,10 @@ export interface DecodedPod {
   readonly warning?: Warning;
 }
 
-/** Reads a decoded Pod message by way of its JSON, so that there is one parser. `name` is that of the server, for messages. */
+/**
+ * Converts a decoded Pod message to its JSON form and parses that, so that only one parser is needed. `name` names the server in
+ * messages.
+ */
 export function decodedPod(message: object, name: string): DecodedPod | Failure {
   const document = documentOf(message, 'Pod');
   const reading = readPod(document);
@@ -21,7 +24,7 @@ export function decodedPod(message: object, name: string): DecodedPod | Failure 
   const pod = reading.value;
   const claims = asList(valueAt(asRecord(document['status']), 'extraNodeAllocatableResources')) ?? [];
   if (claims.length === 0) return { pod };
-  // Its request is higher than it seems, so it would be evicted for memory that is its own.
+  // Exempt the pod from eviction: its DRA request cannot be read, so it could be evicted for memory that it has requested.
   const text = `pod ${podName(pod)}: its resources from DRA cannot be read from the Pods API, so it is not evicted; set --pods or pods.source to api or kubelet:URL`;
   return { pod: { ...pod, mayBeCritical: true }, warning: podWarning('pods-source', podName(pod), text) };
 }
@@ -60,7 +63,7 @@ function plainOf(value: unknown, type: string): PlainValue {
   }
 }
 
-/** Null for the zero time, and for one beyond the calendar. */
+/** Formats a timestamp. Returns null for the zero time, and for a time outside the range of Date. */
 function timeText({ seconds }: { readonly seconds?: string }): string | null {
   const time = new Date(Number(seconds) * 1000);
   return Number.isNaN(time.getTime()) ? null : time.toISOString().replace('.000Z', 'Z');

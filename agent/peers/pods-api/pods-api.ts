@@ -19,14 +19,17 @@ export const PODS_API_SOCKET = '/var/lib/kubelet/pods-api/pods-api.sock';
 
 export interface PodsApiOptions {
   readonly socket: string;
-  /** For a list, and for the first state of a watch. */
+  /** The timeout for a list, and for the initial state of a watch. */
   readonly deadlineMs: number;
   readonly clock: Clock;
 }
 
 /** The shortest time between the starts of two watches. */
 const RETRY_MS = 1000;
-/** A watch has no heartbeat and its events no versions. Restarting it detects a hung kubelet, and corrects a stale event. */
+/**
+ * How often a watch is restarted. A watch has no heartbeat and its events have no versions, so only a restart detects a hung
+ * kubelet and corrects a stale event.
+ */
 const RESYNC_MS = 30_000;
 
 /** The kubelet's local Pods API (KEP-4188) as a pod source. Nothing is loaded and nothing connected before the first call. */
@@ -96,8 +99,8 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
   }
 
   /**
-   * A watch begins with every pod, and only then has a list. Its end after that is no failure: a kubelet drops a client that
-   * falls behind, and the next watch tells whether it is down.
+   * Runs one watch. The kubelet first sends every pod, and the list is reported only once it is complete. If the watch ends after
+   * that, it has not failed: a kubelet drops a client that falls behind, and the next watch shows whether the kubelet is down.
    */
   async #watchOnce(
     onPods: (pods: readonly DecodedPod[]) => void,
@@ -126,13 +129,13 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
       },
     );
     over.abort();
-    // A connection on which nothing came may be dead.
+    // Reconnect after a failure, since a connection that delivered nothing may be dead.
     if (failure !== undefined) this.close();
     if (failure !== undefined || watched.isComplete) return failure;
     return 'failure' in called ? called.failure : brokenAnswer(socket);
   }
 
-  /** The previous snapshot if nothing that nodeqos reads has changed. */
+  /** Builds a snapshot, or returns the previous one if no field that nodeqos reads has changed. */
   #snapshotOf(decoded: readonly DecodedPod[]): SourcedSnapshot {
     const sorted = decoded.toSorted((a, b) => comparePods(a.pod, b.pod));
     const snapshot = {
@@ -145,7 +148,7 @@ export class PodsApi implements PodSource<SourcedSnapshot> {
   }
 }
 
-/** The unfinished pods that the events of one watch add up to. */
+/** Builds the list of unfinished pods from the events of one watch. */
 class WatchedPods {
   isComplete = false;
   readonly #server: string;
@@ -158,12 +161,15 @@ class WatchedPods {
     this.#awaited = new Set(previous.map(({ uid }) => uid));
   }
 
-  /** A restarted kubelet 1.36 calls an empty first state complete, and adds its pods in the next seconds. */
+  /**
+   * Whether the list is held back until the previous pods reappear. A restarted kubelet 1.36 reports an empty initial state as
+   * complete, and adds its pods in the next seconds.
+   */
   get isWaiting(): boolean {
     return this.isComplete && this.#awaited.size > 0;
   }
 
-  /** Returns whether a list was being held back. */
+  /** Stops waiting for the previous pods. Returns whether a list was being held back. */
   stopWaiting(): boolean {
     const { isWaiting } = this;
     this.#awaited.clear();
@@ -174,7 +180,7 @@ class WatchedPods {
     return [...this.#byUid.values()];
   }
 
-  /** Returns why a pod cannot be read. An event of an unknown type is skipped. */
+  /** Applies an event. Returns a Failure if its pod cannot be read. An event of an unknown type is skipped. */
   apply({ type, pod = {} }: WatchPodsEvent): Failure | undefined {
     if (type === EVENT_TYPE.initialSyncComplete) {
       this.isComplete = true;

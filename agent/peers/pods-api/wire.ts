@@ -2,7 +2,7 @@ import { type Messages, many, mapOf, one, serviceDescriptor } from '../grpc/desc
 
 /**
  * The fields of a v1 Pod that observe/pods/podspec.ts reads, under their names in JSON. Field numbers are those of k8s.io/api,
- * core/v1/generated.proto, and of k8s.io/apimachinery. JSON has the fields of `inline` in its place.
+ * core/v1/generated.proto, and of k8s.io/apimachinery. In JSON, the fields of an `inline` message belong directly to its parent.
  */
 export const POD_MESSAGES: Messages = {
   Pod: { metadata: one('ObjectMeta', 1), spec: one('PodSpec', 2), status: one('PodStatus', 3) },
@@ -84,7 +84,7 @@ export const POD_MESSAGES: Messages = {
     allocatedResources: mapOf('Quantity', 19),
     resources: one('ResourceRequirements', 20),
     nodeAllocatableResourceClaimStatuses: many('ClaimStatus', 21),
-    // The numbers of the fields inside are not known.
+    // The field numbers inside this message are not known, so only its presence is read.
     extraNodeAllocatableResources: many('Unread', 24),
   },
   PodCondition: {
@@ -125,7 +125,7 @@ export const POD_MESSAGES: Messages = {
 
   Quantity: { string: one('string', 1) },
   Time: { seconds: one('int64', 1) },
-  /** Only its presence counts. */
+  /** Stands for any message of which only the presence matters. */
   Unread: {},
 };
 
@@ -150,7 +150,10 @@ export interface WatchPodsEvent {
 
 const NAME = 'v1alpha1.Pods';
 
-/** Of k8s.io/kubelet, pkg/apis/pods/v1alpha1/api.proto. It has pods as bytes, which on the wire is the same as a message. */
+/**
+ * The service from k8s.io/kubelet, pkg/apis/pods/v1alpha1/api.proto. That file declares pods as bytes, which on the wire is the
+ * same as a nested message.
+ */
 export const PODS_SERVICE = {
   name: NAME,
   descriptor: serviceDescriptor(NAME, METHODS, {

@@ -17,7 +17,7 @@ export interface RotatedFile {
 export interface Appended {
   /** How many lines were written completely, counting from the first. */
   readonly written: number;
-  /** The errno code, if not all were. */
+  /** The errno code, if some lines could not be written. */
   readonly failed?: string;
   /** The errno code, if rotation failed. The file then keeps growing. */
   readonly notRotated?: string;
@@ -49,8 +49,8 @@ async function appendSome(target: RotatedFile, lines: readonly string[], progres
   try {
     const size = await repairedSize(handle);
     const grows = size === undefined || progress.notRotated !== undefined;
-    const room = grows ? Infinity : Number(target.maxBytes) - size;
-    const batch = linesThatFit(lines.slice(progress.written), room, size);
+    const bytesLeft = grows ? Infinity : Number(target.maxBytes) - size;
+    const batch = linesThatFit(lines.slice(progress.written), bytesLeft, size);
     if (batch.length > 0) {
       await writeWhole(handle, batch.join(''), size);
       progress.written += batch.length;
@@ -63,9 +63,13 @@ async function appendSome(target: RotatedFile, lines: readonly string[], progres
   if (code !== undefined) progress.notRotated = code;
 }
 
-/** The leading lines that fit into `room` bytes. An empty file takes one line of any length. */
-function linesThatFit(lines: readonly string[], room: number, size: number | undefined): readonly string[] {
-  let left = room;
+/** The leading lines that fit into `bytesLeft`. An empty file takes one line of any length. */
+function linesThatFit(
+  lines: readonly string[],
+  bytesLeft: number,
+  size: number | undefined,
+): readonly string[] {
+  let left = bytesLeft;
   const fitting: string[] = [];
   for (const line of lines) {
     left -= Buffer.byteLength(line);
@@ -135,7 +139,7 @@ async function writeWhole(handle: FileHandle, text: string, size: number | undef
       done += (await handle.write(bytes, done)).bytesWritten;
     }
   } catch (error) {
-    // If that fails too, the next open repairs the torn line.
+    // If the rollback fails too, the next open repairs the torn line.
     if (size !== undefined) await handle.truncate(size).catch(() => undefined);
     throw error;
   }
@@ -147,17 +151,18 @@ async function writeWhole(handle: FileHandle, text: string, size: number | undef
  */
 async function rotate({ file, keep }: RotatedFile): Promise<string | undefined> {
   try {
-    for (let beyond = Math.max(keep, 1); await removed(`${file}.${beyond}`); beyond += 1);
-    for (let place = keep; place > 1; place -= 1) await moved(`${file}.${place - 1}`, `${file}.${place}`);
-    if (keep === 0) await removed(file);
-    else await moved(file, `${file}.1`);
+    for (let beyond = Math.max(keep, 1); await removeIfExists(`${file}.${beyond}`); beyond += 1);
+    for (let place = keep; place > 1; place -= 1)
+      await renameIfExists(`${file}.${place - 1}`, `${file}.${place}`);
+    if (keep === 0) await removeIfExists(file);
+    else await renameIfExists(file, `${file}.1`);
     return undefined;
   } catch (error) {
     return errorCode(error);
   }
 }
 
-async function removed(file: string): Promise<boolean> {
+async function removeIfExists(file: string): Promise<boolean> {
   try {
     await rm(file);
     return true;
@@ -167,7 +172,7 @@ async function removed(file: string): Promise<boolean> {
   }
 }
 
-async function moved(from: string, to: string): Promise<void> {
+async function renameIfExists(from: string, to: string): Promise<void> {
   try {
     await rename(from, to);
   } catch (error) {

@@ -7,13 +7,13 @@ import { jsonText } from '#agent/text/json-text.ts';
 import { type Appended, appendLines, type RotatedFile } from './append-lines.ts';
 import { auditRecord, lostRecord } from './audit-record.ts';
 
-/** Why records cannot be written, reported once per change; `over` on recovery. */
+/** Why records cannot be written. It is reported once per change, and again with `over` set on recovery. */
 export interface AuditFailure {
   readonly message: string;
   readonly over: boolean;
 }
 
-/** Records that wait for room on the disk: enough for an incident, and bounded, since a full disk can last. */
+/** The most records that are queued while the disk is full: enough for an incident, but bounded, since the disk may stay full. */
 const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 4 << 20;
 
@@ -44,9 +44,9 @@ class AuditFile {
   readonly #onFailure: (failure: AuditFailure) => void;
   readonly #unwritten: UnwrittenCount | undefined;
   #isStarted = false;
-  /** Set once the loss is reported at the end; that report comes back as an event, and must not change the count. */
+  /** Set once `close` has reported the lost records. That report comes back as an event, which must not change their count. */
   #hasGivenUp = false;
-  /** A line stands for one record, or for all that a `lost` record counts. */
+  /** The queued lines. `records` is 1, except for a `lost` record, where it is the number of records that were lost. */
   #waiting: { readonly line: string; readonly records: number }[] = [];
   #waitingBytes = 0;
   #lost = 0;
@@ -92,7 +92,7 @@ class AuditFile {
     return this.#flushing;
   }
 
-  /** Tries once more, and reports what is lost. */
+  /** Tries once more to write the queue, and reports how many records are lost. */
   async close(): Promise<void> {
     await this.flush();
     const records = this.#unwrittenRecords();
@@ -108,7 +108,7 @@ class AuditFile {
     );
   }
 
-  /** What an earlier run could not write comes before the first record of this one. */
+  /** Queues a `lost` record for the records that an earlier run could not write, ahead of this run's first record. */
   async #inheritLoss(first: TimedEvent): Promise<void> {
     const loss = await this.#unwritten?.load();
     if (loss === undefined) return;
@@ -193,8 +193,9 @@ function errorText(code: string): string {
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /**
- * How many audit records exist in memory only, kept for the next run in case this one ends or is killed. The count is the
- * length of a sparse file that is made at the start: setting it needs no free block, so it works on a full disk.
+ * Stores how many audit records exist only in memory, so that the next run can report them if this one exits or is killed. The
+ * count is the length of a sparse file that is created at startup. Setting a length needs no free block, so it works on a full
+ * disk.
  */
 class UnwrittenCount {
   readonly #path: string;
@@ -204,7 +205,7 @@ class UnwrittenCount {
     this.#path = path;
   }
 
-  /** What earlier runs left, and when it last changed. */
+  /** Returns the count that earlier runs left and the time of its last change, or undefined if nothing was lost. */
   async load(): Promise<{ readonly records: number; readonly wallMs: number } | undefined> {
     const stats = await lstat(this.#path).catch(() => undefined);
     return stats?.isFile() === true && stats.size > 0
@@ -225,7 +226,7 @@ class UnwrittenCount {
     }
   }
 
-  /** When all records are written. A file that stays behind is empty, which means the same. */
+  /** Removes the file once all records are written. A failure is harmless, since an empty file also means a count of 0. */
   async remove(): Promise<void> {
     if (this.#saved === 0) await unlink(this.#path).catch(() => undefined);
   }

@@ -1,13 +1,14 @@
 import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
-import { evictingFields, evictionFields, nameFields } from './eviction-fields.ts';
+import { evictingFields, evictionFields, nameFields, unresumedFields } from './eviction-fields.ts';
 
 /**
  * The audit record of an event. Its field names are a stable interface. An eviction's `rank` holds its candidates, the
  * first ten of the ranking.
  */
 export function auditRecord({ event, wallMs, mode }: TimedEvent): object {
-  return { time: new Date(wallMs).toISOString(), kind: event.kind, mode, ...fieldsOf(event) };
+  const kind = event.kind === 'unresumed-eviction' ? 'eviction' : event.kind;
+  return { time: new Date(wallMs).toISOString(), kind, mode, ...fieldsOf(event) };
 }
 
 /** Marks where records were lost, so that a gap is never mistaken for silence; `last` is the last lost event. */
@@ -41,6 +42,8 @@ function fieldsOf(event: AgentEvent): object {
       return evictingFields(event);
     case 'eviction':
       return evictionFields(event);
+    case 'unresumed-eviction':
+      return unresumedFields(event);
     case 'no-eviction':
       return withheldFields(event);
     case 'start':
@@ -73,7 +76,7 @@ function reloadFields({ ok, changes, error }: EventOf<'reload'>): object {
   return { ok, changes, error };
 }
 
-/** `signal` holds only the first signal; `signals` holds all of them. */
+/** In the record, `signal` is only the first signal, and `signals` lists all of them. */
 function conditionFields({ type, status, signals }: EventOf<'condition'>): object {
   return { type, status, signal: signals[0] ?? null, signals };
 }

@@ -1,19 +1,22 @@
-// Writes the records of an eviction. Their types come from the schema that reads them back.
+// Builds the audit records of an eviction. Their types come from the schema that reads them back.
 import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import { amountsOf } from '#agent/decide/signals/accounting.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
-import type {
-  EvictionEvidence,
-  EvictionOrder,
-  EvictionOutcome,
-  FreezeReport,
+import {
+  type EvictionEvidence,
+  type EvictionOrder,
+  type EvictionOutcome,
+  type EvictionTrigger,
+  type FreezeReport,
+  RESUMED_MESSAGE,
 } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type {
-  RecordedCause,
-  RecordedEnd,
-  RecordedShortage,
-  RecordedStart,
+import {
+  type RecordedCause,
+  type RecordedEnd,
+  type RecordedShortage,
+  type RecordedStart,
+  UNKNOWN_EVICTOR,
 } from '#agent/model/recorded-eviction.ts';
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
@@ -61,6 +64,29 @@ export function evictionFields({
   };
 }
 
+/**
+ * The record of an eviction that an earlier run began and this run did not resume. It has fewer details: pending.json does not
+ * store the ranking, the evictor or the pod's controller, and no agent measured how long the pod took to terminate.
+ */
+export function unresumedFields({
+  pod,
+  trigger,
+  gracePeriodSeconds,
+  outcome,
+}: EventOf<'unresumed-eviction'>): RecordedStart & RecordedEnd {
+  return {
+    ...nameFields(pod),
+    ...triggerFields(trigger),
+    gracePeriodSeconds,
+    rank: [],
+    message: RESUMED_MESSAGE,
+    evictor: UNKNOWN_EVICTOR,
+    outcome: outcome.kind,
+    ...whyOf(outcome),
+    unresumed: true,
+  };
+}
+
 function freezeFields({ frozenMs, killed, alsoFrozen }: FreezeReport): RecordedEnd {
   const others = alsoFrozen.map((one) => ({ ...nameFields(one.pod), frozenMs: Math.round(one.frozenMs) }));
   return {
@@ -85,31 +111,28 @@ function whyOf(outcome: EvictionOutcome): RecordedEnd {
 
 function orderFields(order: EvictionOrder): OrderFields {
   const { pod, trigger, gracePeriodSeconds, candidates, message, evidence } = order;
-  // null: the pod has no controller to recreate it.
-  const name = {
+  return {
     ...nameFields(pod),
+    // null: the pod has no controller to recreate it.
     controller: pod.controllerKind ?? null,
     attempt: order.retry && order.retry.attempt,
-  };
-  if (trigger.kind !== 'threshold') {
-    const what =
-      trigger.kind === 'taint' ? { signal: null, taint: trigger.taint } : { signal: trigger.limit };
-    const limit = { ...name, ...what, threshold: null, available: null };
-    return { ...limit, ...evidenceFields(evidence), gracePeriodSeconds, rank: candidates, message };
-  }
-  const { signal, type, value } = trigger.threshold;
-  const memoryLimitBytes = podMemoryLimitBytes(pod);
-  return {
-    ...name,
-    memoryLimitBytes: memoryLimitBytes ?? undefined,
-    signal,
-    threshold: { signal, type, value },
-    ...amountsOf(trigger),
+    ...(trigger.kind === 'threshold' ? { memoryLimitBytes: podMemoryLimitBytes(pod) ?? undefined } : {}),
+    ...triggerFields(trigger),
     ...evidenceFields(evidence),
     gracePeriodSeconds,
     rank: candidates,
     message,
   };
+}
+
+function triggerFields(trigger: EvictionTrigger): Pick<RecordedStart, 'signal' | 'taint'> & RecordedCause {
+  if (trigger.kind === 'threshold') {
+    const { signal, type, value } = trigger.threshold;
+    return { signal, threshold: { signal, type, value }, ...amountsOf(trigger) };
+  }
+  const what = trigger.kind === 'taint' ? { signal: null, taint: trigger.taint } : { signal: trigger.limit };
+  const withoutThreshold = { ...what, threshold: null, available: null };
+  return withoutThreshold;
 }
 
 /** Field names follow NodeStatus, except for the time, which is formatted like the record's other times. */

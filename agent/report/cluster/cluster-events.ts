@@ -4,10 +4,10 @@ import type { TickRecord } from '#agent/model/tick.ts';
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
 import {
   answerFailure,
-  asked,
   forbiddenText,
-  isDone,
+  isSuccessStatus,
   missingKind,
+  responseOrMessage,
   retryAfter,
   statusCauses,
 } from '#agent/peers/api/failures.ts';
@@ -23,13 +23,19 @@ import {
   thresholdEvents,
   withheldEvents,
 } from './event-content.ts';
-import { eventDocument, eventName, eventNamespace, type KnownEvent, repetition } from './event-document.ts';
+import {
+  eventDocument,
+  eventName,
+  eventNamespace,
+  type KnownEvent,
+  repeatedEventPatch,
+} from './event-document.ts';
 import { ownerOfReplicaSet } from './replica-set-owner.ts';
 
 /** A repeat for the same object within this time increments the existing Event's count (client-go: aggregation). */
 const SAME_EVENT_MS = 600_000;
 const MAX_KNOWN = 256;
-/** More Events than a node produces during an upgrade of the API server. */
+/** The queue's size, which is more than the Events that a node produces during an upgrade of the API server. */
 const MAX_QUEUED = 100;
 const MAX_TRIES = 6;
 const INITIAL_BACKOFF_MS = 1000;
@@ -70,7 +76,7 @@ class ClusterEvents implements ClosableSink {
   readonly name = 'events';
   readonly #deps: ClusterEventsDependencies;
   readonly #queue: KubernetesEvent[] = [];
-  /** Held until the tick is over, so that no request goes before the eviction's own. */
+  /** `Evicting` Events. They wait for the end of the tick or the eviction's outcome, so that the eviction's own request goes first. */
   readonly #begun: KubernetesEvent[] = [];
   readonly #known = new Map<string, KnownEvent & { readonly wallMs: number }>();
   readonly #closing = new AbortController();
@@ -129,7 +135,7 @@ class ClusterEvents implements ClosableSink {
     for (let content = this.#queue.shift(); content !== undefined; content = this.#queue.shift()) {
       if (this.#closing.signal.aborted) return;
       await this.#send(content);
-      // People look at the Deployment, which also outlives its ReplicaSets.
+      // Send the Event to the ReplicaSet's Deployment too, since users check that, and it outlives its ReplicaSets.
       const owner = await ownerOfReplicaSet(content.involved, this.#deps.client, this.#closing.signal);
       if (owner !== undefined) await this.#send({ ...content, involved: owner });
     }
@@ -140,7 +146,7 @@ class ClusterEvents implements ClosableSink {
     let backoffMs = INITIAL_BACKOFF_MS;
     for (let tries = 1; ; tries += 1) {
       const failure = await this.#sendOnce(content);
-      // A refusal that follows an outage may be that of a server that is starting.
+      // A non-retryable error is final only on the first try. After an outage it may come from a server that is still starting.
       const isOver = failure === undefined || (!failure.isRetryable && tries === 1) || tries === MAX_TRIES;
       if (isOver) reportFailure(failure?.message);
       if (isOver || this.#closing.signal.aborted) return;
@@ -157,12 +163,16 @@ class ClusterEvents implements ClosableSink {
     if (known === undefined) return await this.#create(content);
     const count = known.count + 1;
     const { namespace, name } = known;
-    const answer = await this.#request('PATCH', eventPath(namespace, name), repetition(content, count));
-    if (typeof answer !== 'string' && isDone(answer)) {
+    const answer = await this.#request(
+      'PATCH',
+      eventPath(namespace, name),
+      repeatedEventPatch(content, count),
+    );
+    if (typeof answer !== 'string' && isSuccessStatus(answer)) {
       this.#remember(content, { namespace, name, count });
       return undefined;
     }
-    // Events expire after an hour, and may be deleted earlier.
+    // Create the Event again if it is gone. Events expire after an hour, and may be deleted earlier.
     if (typeof answer !== 'string' && answer.status === 404) {
       this.#known.delete(keyOf(content));
       return await this.#create(content);
@@ -176,19 +186,20 @@ class ClusterEvents implements ClosableSink {
     this.#serial = (this.#serial + 1) % 1000;
     const document = eventDocument(content, name, this.#deps.nodeName());
     const answer = await this.#request('POST', eventPath(namespace), document);
-    if (typeof answer !== 'string' && isDone(answer)) this.#remember(content, { namespace, name, count: 1 });
+    if (typeof answer !== 'string' && isSuccessStatus(answer))
+      this.#remember(content, { namespace, name, count: 1 });
     return this.#failureOf(answer, 'create');
   }
 
   async #request(method: 'POST' | 'PATCH', path: string, body: PlainRecord): Promise<ApiAnswer | string> {
     const { client } = this.#deps;
     const type = method === 'PATCH' ? { contentType: 'application/strategic-merge-patch+json' } : {};
-    return await asked(client.request(method, path, { body, ...type }, this.#closing.signal));
+    return await responseOrMessage(client.request(method, path, { body, ...type }, this.#closing.signal));
   }
 
   #failureOf(answer: ApiAnswer | string, verb: string): SendFailure | undefined {
     if (typeof answer === 'string') return { message: answer, isRetryable: true };
-    if (isDone(answer) || isNamespaceGone(answer)) return undefined;
+    if (isSuccessStatus(answer) || isNamespaceGone(answer)) return undefined;
     const { status } = answer;
     const asking = {
       client: this.#deps.client,
@@ -217,7 +228,7 @@ class ClusterEvents implements ClosableSink {
   }
 }
 
-/** Events in a deleted or terminating namespace are of no use. */
+/** Whether the namespace is deleted or terminating. An Event there is of no use, so this does not count as a failure. */
 function isNamespaceGone(answer: ApiAnswer): boolean {
   return (
     missingKind(answer) === 'namespaces' ||

@@ -1,4 +1,4 @@
-import type { RoomRequest } from '#agent/model/room.ts';
+import type { MakeRoomRequest } from '#agent/model/make-room.ts';
 import { readTextFile } from '#cgroup/disk/bounded-read.ts';
 import { failureOf, replaceDurably } from '#cgroup/disk/state-files.ts';
 import { NODE_CONDITIONS } from '#config/signal.ts';
@@ -6,26 +6,27 @@ import { asRecord, asString, type PlainValue } from '#config/text/plain-value.ts
 import type { LastMet } from './node-conditions.ts';
 
 const SCHEMA_VERSION = 1;
-/** A time is saved this much later than it is, so that a lasting shortage needs a write only this often. */
+/** Each `lastMet` time is saved this far in the future, so that a lasting shortage needs only one write per such interval. */
 const AHEAD_MS = 10_000;
 
-/** What the next agent needs to restore the Node's conditions and taints. */
+/** The state from which a restarted agent restores the Node's conditions and taints. */
 export interface StoredMarks {
   readonly lastMet: LastMet;
-  readonly lastRequest?: RoomRequest;
+  readonly lastRequest?: MakeRoomRequest;
 }
 
 export interface MarksStore {
   read(): StoredMarks;
-  /** Writes in the background, and only what is new. */
+  /** Writes the file in the background, and only if it is out of date. */
   save(marks: StoredMarks): void;
   /** Resolves when no write is in progress. */
   idle(): Promise<void>;
 }
 
 /**
- * Keeps when each condition was last met and when room was last asked for, so that their periods outlast a restart. Without
- * the file a taint ends early and nothing worse, so a failure is left to the state directory's other users to report.
+ * Stores when each condition was last met and when the make-room taint was last requested, so that their periods survive a restart.
+ * Losing the file only ends a taint early, so a failed write is not reported here. The other code that writes to the state
+ * directory reports such failures.
  */
 export class ConditionsFile implements MarksStore {
   readonly #directory: string;
@@ -38,7 +39,7 @@ export class ConditionsFile implements MarksStore {
     this.#path = `${stateDirectory}/conditions.json`;
   }
 
-  /** What an earlier run saved; nothing if the file is missing, damaged or of another version. */
+  /** Returns the state that an earlier run saved, or an empty state if the file is missing, damaged or of another version. */
   read(): StoredMarks {
     try {
       this.#saved = parseMarks(readTextFile(this.#path));
@@ -73,10 +74,10 @@ function parseMarks(text: string): StoredMarks {
   const room = asRecord(content['room']) ?? {};
   const [pod, cause] = [asString(room['pod']), asString(room['cause'])];
   const requestedAtMs = timeOf(room['requestedAt']);
-  const isWhole = pod !== undefined && cause !== undefined && !Number.isNaN(requestedAtMs);
+  const isComplete = pod !== undefined && cause !== undefined && !Number.isNaN(requestedAtMs);
   return {
     lastMet: new Map(times.filter(([, wallMs]) => !Number.isNaN(wallMs))),
-    lastRequest: isWhole ? { pod, cause, requestedAtMs } : undefined,
+    lastRequest: isComplete ? { pod, cause, requestedAtMs } : undefined,
   };
 }
 

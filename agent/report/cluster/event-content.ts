@@ -10,8 +10,8 @@ import { withoutFullStop } from '#agent/text/sentences.ts';
 import { visible } from '#agent/text/visible.ts';
 import { defined } from '#config/text/defined.ts';
 
-/** What a Kubernetes Event is about. */
-export interface Involved {
+/** The object that a Kubernetes Event is about (its `involvedObject`). */
+export interface InvolvedObject {
   /** Absent for v1. */
   readonly apiVersion?: string;
   /** Pod, Node, or the kind of a pod's controller. */
@@ -24,7 +24,7 @@ export interface Involved {
 
 /** The content of a Kubernetes Event. */
 export interface KubernetesEvent {
-  readonly involved: Involved;
+  readonly involved: InvolvedObject;
   /** In CamelCase, from a small vocabulary. */
   readonly reason: string;
   readonly message: string;
@@ -38,7 +38,10 @@ export const CONTAINER_ANNOTATION = 'nodeqos.dev/container';
 /** The limit of an Event's message (events.k8s.io: note), in bytes. */
 const MAX_MESSAGE_BYTES = 1024;
 
-/** The Events for an eviction that begins, while its pod can still be described; none for a retry, and in dry-run. */
+/**
+ * The Events for the start of an eviction, when `kubectl describe` can still show the pod. There are none for a retry or in
+ * dry-run.
+ */
 export function evictingEvents({ event, mode, wallMs }: TimedEvent): readonly KubernetesEvent[] {
   if (mode !== 'enforce' || event.kind !== 'evicting') return [];
   const { order, evictor } = event;
@@ -67,13 +70,13 @@ export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
 }
 
-/** Why this pod of all was chosen, after a colon; empty if it was simply first in the kubelet's order. */
+/** A colon and the reason why this pod was chosen over the others; empty if it was simply first in the kubelet's order. */
 function becauseText(order: EvictionOrder): string {
   const { firstBecause } = order.candidates.find(({ uid }) => uid === order.pod.uid) ?? {};
   return firstBecause === undefined ? '' : `: ${forOwner(firstBecause, order)}`;
 }
 
-/** A reason that may name other pods, without the names of those in other namespaces. */
+/** Prepares a reason for the pod's owner, by hiding the names of any pods in other namespaces. */
 function forOwner(text: string, { pod, candidates }: EvictionOrder): string {
   const { firstBy } = candidates.find(({ uid }) => uid === pod.uid) ?? {};
   if (firstBy !== 'stand-in' && firstBy !== 'growth') return visible(text);
@@ -82,7 +85,10 @@ function forOwner(text: string, { pod, candidates }: EvictionOrder): string {
   );
 }
 
-/** The API deletes an evicted pod, so its owner looks at the controller. That of a mirror pod is its Node, which has its own Events. */
+/**
+ * Addresses an Event to the pod and to its controller, where the owner can still find it after the API has deleted the pod. The
+ * controller of a mirror pod is its Node, which is skipped because it gets its own Events.
+ */
 function aboutPodAndController(
   pod: Pod,
   content: Omit<KubernetesEvent, 'involved'>,
@@ -107,14 +113,14 @@ function aboutPodAndController(
   return [own, { ...content, involved: { apiVersion, kind, namespace, name, uid }, message }];
 }
 
-/** The Event of a kill by the kernel, about the Node where the pod is not known; undefined for everything else, and in dry-run. */
+/** The Event for a kernel OOM kill. It is about the Node if the pod is unknown. Returns undefined for other events, and in dry-run. */
 export function oomKillEvent(
   { event, mode, wallMs }: TimedEvent,
   nodeName: string,
 ): KubernetesEvent | undefined {
   if (mode !== 'enforce' || event.kind !== 'oom-kill') return undefined;
   const { pod, container } = event;
-  // A namespace is not shown the pods of others.
+  // An Event about a pod must not reveal the pods of other namespaces.
   const growing = event.growing?.filter(({ namespace }) => pod === undefined || namespace === pod.namespace);
   return {
     involved: pod === undefined ? { kind: 'Node', name: nodeName, uid: nodeName } : involvedPod(pod),
@@ -158,7 +164,7 @@ export function forecastEvents(
     .slice(0, 1)
     .map(({ uid, ...pod }) => involvedPod(uid === null ? pod : { ...pod, uid }));
   return [{ kind: 'Node', name: nodeName, uid: nodeName } as const, ...pods].map((involved) => {
-    // A namespace is not shown the pods of others.
+    // An Event about a pod must not reveal the pods of other namespaces.
     const forecast =
       involved.kind === 'Pod' ? { ...event.forecast, growing: growing.slice(0, 1) } : event.forecast;
     return {
@@ -172,8 +178,8 @@ export function forecastEvents(
 }
 
 /**
- * Returns all resources that are being reclaimed, and an Event in the kubelet's wording for each that is not in `before`.
- * Nothing is reclaimed unless evictions are enabled.
+ * Returns all resources that are being reclaimed, and an Event in the kubelet's wording for each that is not in `before`. No
+ * resource counts as being reclaimed unless the agent is enforcing and evictions are enabled.
  */
 export function thresholdEvents(
   record: TickRecord,
@@ -187,7 +193,7 @@ export function thresholdEvents(
   const events = [...reclaimed]
     .filter((resource) => !before.has(resource))
     .map((resource) => ({
-      // kubectl describe node looks for the name in the place of the UID, where the kubelet puts it too.
+      // Use the Node's name as its UID, as the kubelet does, because `kubectl describe node` searches for Events that way.
       involved: { kind: 'Node', name: nodeName, uid: nodeName } as const,
       reason: 'EvictionThresholdMet',
       message: `Attempting to reclaim ${resource}`,
@@ -199,7 +205,7 @@ export function thresholdEvents(
 
 type Ended = Extract<AgentEvent, { kind: 'eviction' }>;
 
-/** Why the owner finds exit code 137. */
+/** Explains to the pod's owner why its containers exited with code 137. */
 const KILLED: Readonly<Record<Kill['because'], string>> = {
   'running-out':
     'nodeqos killed its containers during their grace period, because memory was nearly exhausted or had dropped sharply.',
@@ -241,7 +247,7 @@ function reasonAndMessage({
   }
 }
 
-/** It begins with the kubelet's own message, which programs may match. */
+/** The message of an `Evicted` Event. It begins with the kubelet's own message, which programs may match. */
 function evictedMessage(order: EvictionOrder, killed: Kill | undefined): string {
   const because = becauseText(order);
   const added = [because && `nodeqos chose this pod${because}.`, killed && KILLED[killed.because]].filter(
@@ -250,13 +256,13 @@ function evictedMessage(order: EvictionOrder, killed: Kill | undefined): string 
   return added.length === 0 ? order.message : [order.message.trimEnd(), ...added].join(' ');
 }
 
-function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): Involved {
+function involvedPod({ namespace, name, uid }: Pick<Pod, 'namespace' | 'name' | 'uid'>): InvolvedObject {
   return { kind: 'Pod', namespace, name, ...(uid === undefined ? {} : { uid }) };
 }
 
 type Eviction = Extract<AgentEvent, { kind: 'evicting' | 'eviction' }>;
 
-/** Annotations with what the kubelet's message leaves out; `starved_resource` is the kubelet's own. */
+/** Annotations with the details that the kubelet's message leaves out. The kubelet also sets `starved_resource`. */
 function annotationsOf(event: Eviction): Readonly<Record<string, string>> {
   const { order, evictor } = event;
   const { frozenMs, killed } = (event.kind === 'eviction' ? event.freezeReport : undefined) ?? {};
@@ -290,7 +296,7 @@ function thresholdOf({ trigger }: EvictionOrder): Readonly<Record<string, string
   };
 }
 
-/** Cut between characters, never in one. */
+/** Truncates a message to the API's limit, without splitting a multi-byte character. */
 function boundedMessage(message: string): string {
   const bytes = new TextEncoder().encode(message);
   if (bytes.length <= MAX_MESSAGE_BYTES) return message;

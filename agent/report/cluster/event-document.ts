@@ -1,23 +1,23 @@
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import type { Involved, KubernetesEvent } from './event-content.ts';
+import type { InvolvedObject, KubernetesEvent } from './event-content.ts';
 
 /** The reporting component, which `kubectl get events` shows and field selectors match. */
 const COMPONENT = 'nodeqos';
 /** Events about cluster-scoped objects are stored in this namespace. */
 const CLUSTER_NAMESPACE = 'default';
-/** A name has at most 253 characters, of which a dot and 16 digits come after the pod's. */
+/** An Event's name has at most 253 characters: the object's name, followed by a dot and 16 hex digits. */
 const MAX_PREFIX_LENGTH = 253 - 17;
 const NS_PER_MS = 1_000_000n;
 
-/** What patching an existing Event needs. */
+/** An Event that was already created, with the fields needed to patch it. */
 export interface KnownEvent {
   readonly namespace: string;
   readonly name: string;
   readonly count: number;
 }
 
-/** Where the Events about an object are kept. */
-export function eventNamespace({ namespace }: Involved): string {
+/** The namespace that stores the Events about an object. */
+export function eventNamespace({ namespace }: InvolvedObject): string {
   return namespace ?? CLUSTER_NAMESPACE;
 }
 
@@ -54,7 +54,10 @@ export function eventDocument(content: KubernetesEvent, name: string, nodeName: 
 }
 
 /** The patch for an Event that has occurred again. */
-export function repetition({ message, annotations, wallMs }: KubernetesEvent, count: number): PlainRecord {
+export function repeatedEventPatch(
+  { message, annotations, wallMs }: KubernetesEvent,
+  count: number,
+): PlainRecord {
   return {
     ...(Object.keys(annotations).length === 0 ? {} : { metadata: { annotations } }),
     message,
@@ -63,7 +66,7 @@ export function repetition({ message, annotations, wallMs }: KubernetesEvent, co
   };
 }
 
-/** As the API writes times: whole seconds, UTC. */
+/** Formats a time as the API does: whole seconds, UTC. */
 export function timestamp(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}Z`;
 }

@@ -1,8 +1,8 @@
 import { finishesWithin } from '#agent/deadline.ts';
-import { roomTaint } from '#agent/decide/eviction/protect/room-taint.ts';
-import type { ReportedRoomTaint, RoomRequest } from '#agent/model/room.ts';
+import { makeRoomTaint } from '#agent/decide/eviction/protect/make-room-taint.ts';
+import type { MakeRoomRequest, ReportedMakeRoomTaint } from '#agent/model/make-room.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
-import type { KeepRoomFree } from '#agent/ports.ts';
+import type { RequestMakeRoomTaint } from '#agent/ports.ts';
 import type { ClosableSink } from './cluster-events.ts';
 import type { MarksStore } from './conditions-file.ts';
 import {
@@ -21,7 +21,7 @@ import { NodeWriter, type NodeWriterDependencies, type SyncFailure } from './nod
 
 const INITIAL_BACKOFF_MS = 5000;
 const MAX_BACKOFF_MS = 60_000;
-/** How often a tainted Node is read. The chart's hook unmarks every Node, also where agents go on enforcing. */
+/** How often a tainted Node is read again. The Helm chart's hook unmarks every Node, even those whose agent is still enforcing. */
 const TAINT_CHECK_MS = 30_000;
 /** How long a shutdown waits for nodeqos' conditions and taints to be removed. */
 const LAST_PATCH_MS = 5000;
@@ -34,8 +34,8 @@ export interface MarkSettings {
   /** Whether each pressure condition comes with a taint. */
   readonly taints: boolean;
   readonly transitionPeriodMs: number;
-  /** How long the Node is tainted after a request for room; 0 if it never is. */
-  readonly roomTaintMs: number;
+  /** How long the Node stays tainted after an eviction that makes room for a pod; 0 disables that taint. */
+  readonly makeRoomTaintMs: number;
 }
 
 export interface NodeMarkerDependencies extends NodeWriterDependencies, NodeNoticesDependencies {
@@ -44,10 +44,10 @@ export interface NodeMarkerDependencies extends NodeWriterDependencies, NodeNoti
 }
 
 /**
- * The one writer of nodeqos' conditions and taints on the Node. In enforce, it patches the Node in the background on every
- * change, and checks it every five minutes. It removes its marks on shutdown and on a switch to dry-run, since nothing would
- * end them otherwise; the next run restores those whose period lasts. An agent that starts in dry-run only reports what an
- * earlier run has left.
+ * The only writer of nodeqos' conditions and taints (its marks) on the Node. In enforce mode, it patches the Node in the background
+ * on every change, and checks it every five minutes. It removes its marks on shutdown and on a switch to dry-run, since nothing
+ * else would. The next run restores the marks whose period has not ended. An agent that starts in dry-run only reports the marks
+ * that an earlier run has left.
  */
 export class NodeMarker implements ClosableSink {
   readonly name = 'node';
@@ -57,7 +57,7 @@ export class NodeMarker implements ClosableSink {
   #writer: NodeWriter;
   #history: ConditionHistory;
   #conditions = NO_CONDITIONS;
-  #lastRequest: RoomRequest | undefined;
+  #lastRequest: MakeRoomRequest | undefined;
   /** undefined: the agent has never enforced, and does not change the Node. */
   #desired: NodeMarks | undefined;
   /** The marks of the last attempt to patch the Node, whether or not it succeeded. */
@@ -76,8 +76,8 @@ export class NodeMarker implements ClosableSink {
     this.#lastRequest = lastRequest;
   }
 
-  /** The taint that keeps room free, once the Node is known to have it. */
-  get roomTaint(): ReportedRoomTaint | undefined {
+  /** The make-room taint, once the Node is known to have it. */
+  get roomTaint(): ReportedMakeRoomTaint | undefined {
     return this.#notices.roomTaint;
   }
 
@@ -86,8 +86,8 @@ export class NodeMarker implements ClosableSink {
     return this.#desired !== undefined && this.#mayBeTainted;
   }
 
-  /** It ignores the backoff, since a replacement can be scheduled within milliseconds. */
-  readonly keepRoomFree: KeepRoomFree = (room) => {
+  /** Sets the make-room taint at once, even during a backoff, since the victim's replacement can be scheduled within milliseconds. */
+  readonly requestMakeRoomTaint: RequestMakeRoomTaint = (room) => {
     this.#followNodeName();
     const earlier = this.#lastRequest;
     const isProlonged = this.#desired?.room !== undefined;
@@ -114,7 +114,7 @@ export class NodeMarker implements ClosableSink {
       const { desired, ...history } = desiredConditions(record, this.#history, transitionPeriodMs);
       [this.#conditions, this.#history] = [desired, history];
     }
-    // Dry-run only cleans up after this run's own time in enforce.
+    // In dry-run, remove the marks only if this same run was enforcing earlier.
     if (record.agent.mode === 'enforce') this.#enforce();
     else if (this.#desired !== undefined) this.#desired = NO_MARKS;
     if (this.#working === undefined && this.#isDue())
@@ -138,7 +138,7 @@ export class NodeMarker implements ClosableSink {
     if (mustUnmark) await this.#notices.closed(this.#writer.node, failure);
   }
 
-  /** The name can be learnt late, from the kubelet's certificate. Nothing that was known of the other Node applies to this one. */
+  /** Starts over with a new writer if the Node's name has changed. The name can be learnt late, from the kubelet's certificate. */
   #followNodeName(): void {
     if (this.#deps.nodeName() === this.#writer.nodeName) return;
     this.#writer = new NodeWriter(this.#deps, this.#closing.signal);
@@ -160,18 +160,21 @@ export class NodeMarker implements ClosableSink {
     return wantsTaint(taintStates(this.#desired ?? NO_MARKS)) || hasOwnTaints(this.#writer.node);
   }
 
-  /** Updates the marks that an enforcing agent wants, and stores what the next one needs to restore them. */
+  /** Updates the marks that an enforcing agent wants, and stores the state from which the next run restores them. */
   #enforce(): NodeMarks {
     const { clock, store, conditions, settings } = this.#deps;
-    const { taints, roomTaintMs } = settings();
-    const room = roomTaint(this.#lastRequest, clock.wallMs(), roomTaintMs);
+    const { taints, makeRoomTaintMs } = settings();
+    const room = makeRoomTaint(this.#lastRequest, clock.wallMs(), makeRoomTaintMs);
     this.#lastRequest = room;
     store.save({ lastMet: this.#history.lastMet, lastRequest: room });
     this.#desired = desiredMarks(this.#conditions, room, { conditions, taints });
     return this.#desired;
   }
 
-  /** The backoff only delays a repeat. A taint that is forbidden must not hold back a new condition. */
+  /**
+   * Whether a request to the API server is due. Changed marks skip the backoff, so that a forbidden taint cannot delay a new
+   * condition.
+   */
   #isDue(): boolean {
     const isTime = this.#deps.clock.nowMs() >= this.#nextAtMs;
     if (this.#desired === undefined) return isTime;
@@ -187,7 +190,7 @@ export class NodeMarker implements ClosableSink {
     this.#working = working;
   }
 
-  /** Reports what an earlier run has left, until somebody has removed it. */
+  /** Reads the Node and reports the marks that an earlier run has left. This repeats until somebody has removed them. */
   async #inspect(): Promise<void> {
     const failure = await this.#writer.read();
     if (this.#closing.signal.aborted) return;
@@ -206,7 +209,7 @@ export class NodeMarker implements ClosableSink {
     const followsOutage = this.#isInOutage;
     this.#isInOutage = failure !== undefined && failure.denied === undefined;
     if (followsOutage && failure?.denied !== undefined) {
-      // A server that is starting rejects every client: blame the role only if it happens again.
+      // An API server that is starting rejects every client, so report missing permissions only if the next attempt is denied too.
       this.#nextAtMs = nowMs + INITIAL_BACKOFF_MS;
       return;
     }
@@ -214,7 +217,7 @@ export class NodeMarker implements ClosableSink {
     const backoffMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** (this.#failures - 1));
     const intervalMs = hasOwnTaints(this.#writer.node) ? TAINT_CHECK_MS : HEARTBEAT_MS;
     this.#nextAtMs = nowMs + (failure === undefined ? intervalMs : backoffMs);
-    // The next taint must not wait for the audit log's disk.
+    // Not awaited, so that the next taint does not wait for the audit log's disk write.
     void this.#notices.synced(marks, this.#writer.node, failure);
   }
 }

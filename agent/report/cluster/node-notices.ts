@@ -1,8 +1,8 @@
 import type { AgentEvent } from '#agent/model/agent-event.ts';
-import type { ReportedRoomTaint, RoomTaint } from '#agent/model/room.ts';
+import type { MakeRoomTaint, ReportedMakeRoomTaint } from '#agent/model/make-room.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import type { NodeMarks } from './node-conditions.ts';
-import { hasOwnTaints, hasRoomTaint, marksText } from './node-patches.ts';
+import { hasMakeRoomTaint, hasOwnTaints, marksText } from './node-patches.ts';
 import type { SyncFailure } from './node-writer.ts';
 
 export interface NodeNoticesDependencies {
@@ -12,10 +12,10 @@ export interface NodeNoticesDependencies {
   readonly reportFailure: (message: string | undefined) => Promise<void> | void;
 }
 
-/** Reports what has become of nodeqos' marks on the Node. `node` is always the Node as it was last seen. */
+/** Reports the results of setting and removing nodeqos' conditions and taints. `node` is always the Node as it was last seen. */
 export class NodeNotices {
   /** The taint that was last reported as set. */
-  roomTaint: ReportedRoomTaint | undefined;
+  roomTaint: ReportedMakeRoomTaint | undefined;
   readonly #deps: NodeNoticesDependencies;
   #hasWarned = false;
 
@@ -34,7 +34,7 @@ export class NodeNotices {
     ]);
   }
 
-  /** For an agent in dry-run. Returns whether the Node is known to have no marks. */
+  /** Reports leftover marks that an agent in dry-run has found. Returns whether the Node is known to have none. */
   async inspected(node: PlainRecord | undefined, failure: SyncFailure | undefined): Promise<boolean> {
     const left = node && marksText(node, this.#deps.nodeName());
     await this.#deps.reportFailure(left ?? failure?.message);
@@ -48,22 +48,25 @@ export class NodeNotices {
   }
 
   async #follow(
-    wanted: RoomTaint | undefined,
+    wanted: MakeRoomTaint | undefined,
     node: PlainRecord | undefined,
     failure: SyncFailure | undefined,
   ): Promise<void> {
     const before = this.roomTaint;
-    if (wanted !== undefined && hasRoomTaint(node)) {
+    if (wanted !== undefined && hasMakeRoomTaint(node)) {
       const taint = { pod: wanted.pod, cause: wanted.cause, until: new Date(wanted.untilMs).toISOString() };
       this.roomTaint = taint;
       if (taint.until !== before?.until) await this.#deps.report({ kind: 'taint', outcome: 'set', ...taint });
-    } else if (before !== undefined && (failure === undefined || !hasRoomTaint(node))) {
+    } else if (before !== undefined && (failure === undefined || !hasMakeRoomTaint(node))) {
       this.roomTaint = undefined;
       await this.#deps.report({ kind: 'taint', outcome: 'ended' });
     }
   }
 
-  /** The taint for room is on by default, so credentials that may not set it get one warning, and are no failure. */
+  /**
+   * Reports a failed sync. The make-room taint is on by default, so credentials that may not set it cause one warning, not a
+   * failure.
+   */
   async #failed(marks: NodeMarks, node: PlainRecord | undefined, failure: SyncFailure): Promise<void> {
     const { report, reportFailure } = this.#deps;
     const isAskedFor = marks.taints.size > 0 || (marks.conditions.size > 0 && failure.isOfTaints !== true);

@@ -3,7 +3,7 @@ import { asList, asRecord, asString, type PlainRecord, type PlainValue } from '#
 import { timestamp } from './event-document.ts';
 import { type ConditionState, type DesiredConditions, NO_CONDITIONS } from './node-conditions.ts';
 
-/** Nothing that a kubelet or a controller writes is in this domain. */
+/** The prefix of nodeqos' conditions and taints. No kubelet or controller writes anything under it. */
 const DOMAIN = 'nodeqos.dev';
 /** The maximum age of a condition's heartbeat (kubelet: nodeStatusReportFrequency). */
 export const HEARTBEAT_MS = 300_000;
@@ -74,7 +74,7 @@ export function taintPatch(
   if (missing.length === 0 && kept.length === taints.length) return undefined;
   const wanted = [...kept, ...missing.map(({ key, effect }) => ({ key, effect }))];
   return [
-    // The API server omits an empty list, and takes a missing field to be null.
+    // The API server omits an empty list, and treats a missing field as null.
     { op: 'test', path: '/spec/taints', value: taints.length === 0 ? null : taints },
     { op: 'add', path: '/spec/taints', value: wanted },
   ];
@@ -88,7 +88,7 @@ export function hasOwnTaints(node: PlainRecord | undefined): boolean {
   return node !== undefined && taintPatch(node, NO_CONDITIONS) !== undefined;
 }
 
-export function hasRoomTaint(node: PlainRecord | undefined): boolean {
+export function hasMakeRoomTaint(node: PlainRecord | undefined): boolean {
   return taintsOf(node).some(isOf(MEMORY_TAINT, 'NoSchedule'));
 }
 
@@ -134,7 +134,7 @@ function ownConditions(node: PlainRecord): ReadonlyMap<string, PlainRecord> {
   );
 }
 
-/** A time far in the future comes from a wrong clock, and counts as old too. */
+/** Whether the condition's heartbeat is due. A time far in the future comes from a wrong clock, and counts as old too. */
 function isOld(condition: PlainRecord, wallMs: number): boolean {
   const writtenMs = Date.parse(asString(condition['lastHeartbeatTime']) ?? '');
   return !(Math.abs(wallMs - writtenMs) < HEARTBEAT_MS);
@@ -145,7 +145,7 @@ interface ReasonAndMessage {
   readonly message: string;
 }
 
-/** Constant for each status: a message with numbers in it would need a patch every second. */
+/** The reason and message are constant for each status, since a message with numbers in it would need a patch every second. */
 function reasonAndMessage(condition: NodeCondition, status: ConditionStatus): ReasonAndMessage {
   const what = WHAT[condition];
   switch (status) {

@@ -1,5 +1,11 @@
 import type { ApiAnswer, ApiClient } from '#agent/peers/api/api-client.ts';
-import { answerFailure, asked, forbiddenText, isDone, missingKind } from '#agent/peers/api/failures.ts';
+import {
+  answerFailure,
+  forbiddenText,
+  isSuccessStatus,
+  missingKind,
+  responseOrMessage,
+} from '#agent/peers/api/failures.ts';
 import type { Clock } from '#agent/ports.ts';
 import { asList, asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { type DesiredConditions, type NodeMarks, taintStates } from './node-conditions.ts';
@@ -19,7 +25,7 @@ export interface SyncFailure {
 export interface NodeWriterDependencies {
   readonly client: ApiClient;
   readonly nodeName: () => string;
-  /** Whether it manages the conditions too. */
+  /** Whether the writer manages the Node's conditions as well as its taints. */
   readonly conditions: boolean;
   readonly clock: Clock;
 }
@@ -28,7 +34,7 @@ export interface NodeWriterDependencies {
 export class NodeWriter {
   /** The Node as it was last seen. */
   node: PlainRecord | undefined;
-  /** The name that it had when this writer was created. */
+  /** The Node's name at the time when this writer was created. */
   readonly nodeName: string;
   readonly #deps: NodeWriterDependencies;
   readonly #path: string;
@@ -42,9 +48,9 @@ export class NodeWriter {
     this.#signal = signal;
   }
 
-  /** Updates `node`. */
+  /** Reads the Node from the API server into `node`. */
   async read(): Promise<SyncFailure | undefined> {
-    const answer = await asked(this.#deps.client.request('GET', this.#path, {}, this.#signal));
+    const answer = await responseOrMessage(this.#deps.client.request('GET', this.#path, {}, this.#signal));
     return this.#take(answer, 'get', 'nodes');
   }
 
@@ -54,7 +60,7 @@ export class NodeWriter {
     this.#hasFailed = failure !== undefined;
     afterTaints?.();
     if (failure !== undefined && failure.isOfTaints !== true) return failure;
-    // A node's own credentials may set conditions, but no taints.
+    // Sync the conditions even if the taints failed: a node's own credentials may set conditions, but not taints.
     return (await this.#syncConditions(marks.conditions)) ?? failure;
   }
 
@@ -87,14 +93,14 @@ export class NodeWriter {
 
   #patch(path: string, kind: string, body: PlainValue): Promise<ApiAnswer | string> {
     const request = { body, contentType: `application/${kind}+json` };
-    return asked(this.#deps.client.request('PATCH', path, request, this.#signal));
+    return responseOrMessage(this.#deps.client.request('PATCH', path, request, this.#signal));
   }
 
-  /** Keeps the Node of an answer, or says why it has none. */
+  /** Stores the Node that a response contains, or returns the failure if it contains none. */
   #take(answer: ApiAnswer | string, verb: string, resource: string): SyncFailure | undefined {
     if (typeof answer === 'string') return { message: answer };
     const node = asRecord(answer.body);
-    if (isDone(answer) && node !== undefined) {
+    if (isSuccessStatus(answer) && node !== undefined) {
       this.node = node;
       return undefined;
     }
@@ -117,7 +123,10 @@ const NEEDED_FOR_CONDITIONS =
 const NEEDED_FOR_TAINTS =
   'overlays/protect grants it, and so does the chart with ownNode=true wherever its agents evict';
 
-/** A JSON patch whose test fails gets the status 422. So does one that is invalid, but that answer names its causes. */
+/**
+ * Whether a patch lost a race with another update. A failed `test` gets the status 422, as does an invalid patch, but only the
+ * latter lists causes.
+ */
 function isConflict(answer: ApiAnswer | string): boolean {
   if (typeof answer === 'string') return false;
   const causes = asList(asRecord(asRecord(answer.body)?.['details'])?.['causes']);

@@ -2,11 +2,11 @@ import type { RequestListener } from 'node:http';
 import type { Server, Socket } from 'node:net';
 
 /**
- * Keeps at most so many connections. A new one is never refused: the address that holds the most loses its oldest, so clients
- * that never finish a request displace each other and not a probe.
+ * Limits the open connections to `max`. A new one is never refused: instead, the address with the most connections loses its
+ * oldest. Clients that never finish a request therefore displace each other, and not a health probe.
  */
 export function limitConnections(server: Server, max: number): void {
-  /** With their addresses, oldest first. */
+  /** The open sockets with their remote addresses, oldest first. */
   const open = new Map<Socket, string | undefined>();
   server.on('connection', (socket) => {
     open.set(socket, socket.remoteAddress);
@@ -19,8 +19,8 @@ export function limitConnections(server: Server, max: number): void {
 }
 
 /**
- * Closes a connection that has sent more than `max` requests without waiting for the answer before. Node.js would queue an
- * answer to each, which is megabytes for one read.
+ * Closes a connection that has pipelined more than `max` requests. Node.js would otherwise queue a response to each, so that a
+ * single read from the socket could cost megabytes.
  */
 export function limitPipelining(onRequest: RequestListener, max: number): RequestListener {
   const counts = new WeakMap<Socket, number>();
@@ -41,7 +41,8 @@ export function limitRequestsPerRead(server: Server, max: number): void {
       const requests = chunk.toString('latin1').split(/\n\r?\n/, max + 2).length - 1;
       if (requests <= max) return;
       socket.destroy();
-      // Node.js parses the read even so, and builds objects for each request. Now it stops at the first byte.
+      // Node.js still parses the chunk, and would build objects for each request. Zeroing it makes the parser stop at the first
+      // byte.
       chunk.fill(0);
     });
   });

@@ -1,15 +1,16 @@
 import type { AgentStatus, TickRecord } from '#agent/model/tick.ts';
+import { componentFailureText } from '#agent/text/component-failure.ts';
 import { humanDuration } from '#agent/text/human.ts';
 
 /** Whether the agent is working, or why it is not. */
 export type Health = { readonly ok: true } | { readonly ok: false; readonly why: string };
 
-/** What health depends on in a tick. */
+/** The fields of a tick that health depends on. */
 interface TickHealth extends Pick<TickRecord, 'atMs' | 'tookMs'> {
   readonly agent: Pick<AgentStatus, 'blindTicks' | 'ownBlindTicks' | 'failures'>;
 }
 
-/** What is known of the agent's ticks. Monotonic milliseconds. */
+/** The input of the health and readiness checks. Times are monotonic milliseconds. */
 export interface HealthInput {
   /** undefined: no tick has finished yet. */
   readonly record: TickHealth | undefined;
@@ -17,15 +18,18 @@ export interface HealthInput {
   readonly nowMs: number;
   /** The configured interval between ticks. */
   readonly intervalMs: number;
-  /** What keeps the agent from doing what it is configured to do, and would not end with a restart. */
+  /** A problem that keeps the agent from doing its configured job, and that a restart would not fix. */
   readonly whyNotReady?: string;
 }
 
-/** An agent that has been blind for this many ticks no longer protects the node. */
+/** After this many blind ticks (without memory.available or a pod list), the agent no longer protects the node. */
 const MAX_BLIND_TICKS = 5;
-/** A tick may wait for a slow machine, and a machine that slow should not also lose its agent too soon. */
+/**
+ * The agent is unhealthy after this many intervals without a tick. It is generous, so that a slow machine does not also lose its
+ * agent.
+ */
 const MAX_INTERVALS = 10;
-/** However short the interval is. */
+/** The lower bound on that timeout, however short the interval is. */
 const MIN_STALL_MS = 5000;
 
 /**
@@ -46,7 +50,7 @@ export function health({ record, startedAtMs, nowMs, intervalMs }: HealthInput):
   return { ok: true };
 }
 
-/** Ready: healthy, able to act, and a tick has finished that saw memory and pods. A rollout stops at an agent that is not. */
+/** The agent is ready if it is healthy, can act, and its last tick read memory and the pods. A rollout stops at an unready agent. */
 export function readiness(input: HealthInput): Health {
   const state = health(input);
   if (!state.ok) return state;
@@ -57,6 +61,8 @@ export function readiness(input: HealthInput): Health {
 }
 
 function blindness(record: TickHealth | undefined): string {
-  const failures = (record?.agent.failures ?? []).filter((failure) => !failure.startsWith('blindness: '));
+  const failures = (record?.agent.failures ?? [])
+    .filter(({ component }) => component !== 'blindness')
+    .map(componentFailureText);
   return failures.length === 0 ? 'memory.available or the list of pods is missing' : failures.join('; ');
 }

@@ -1,14 +1,16 @@
 // Both ends of the thread that serves HTTP. The thread runs this very module, so it must only ever be imported with import():
 // that makes it a small chunk of its own in the bundle, and the thread loads nothing else of the program.
+
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
+import { componentFailureText } from '#agent/text/component-failure.ts';
 import { type HealthInput, health, readiness } from './health.ts';
 import { type RouteHandlers, type Server, startServer } from './server.ts';
 
-/** What the thread knows of the loop. It has a clock of its own, by which it notices a loop that hangs. */
+/** The main loop's state, as sent to the server thread. The thread reads the clock itself, so that it notices a hung loop. */
 export type Heartbeat = Omit<HealthInput, 'nowMs'>;
 
-/** What only the main thread can answer. */
+/** The routes that only the main thread can answer. */
 type Documents = Pick<RouteHandlers, 'metrics' | 'state' | 'overview'>;
 type DocumentName = keyof Documents;
 
@@ -18,7 +20,7 @@ interface ThreadData {
 }
 
 interface SharedData extends ThreadData {
-  /** When the last tick ended. It is shared memory, so that a tick without other news does not wake the thread. */
+  /** When the last tick ended. It is in shared memory, so that a tick that changes nothing else does not wake the thread. */
   readonly tickEndMs: BigInt64Array;
 }
 
@@ -41,12 +43,15 @@ export interface ServerThread {
 
 /** How long a request for a document waits for the main thread. */
 const DOCUMENT_TIMEOUT_MS = 9000;
-/** V8 would let 8 MiB of garbage pile up first, which takes this thread hours and looks like a leak. */
+/**
+ * How often the thread forces a garbage collection. V8 would wait for 8 MiB of garbage, which takes hours here and looks like a
+ * leak.
+ */
 const GC_INTERVAL_MS = 60_000;
 
 /**
- * Serves from a thread, so that /healthz and /readyz wait for no tick, not even one that is blocked in the kernel. Rejects
- * where no thread can be started; `onCrash` is called where it dies later, once its address is free again.
+ * Serves HTTP from a worker thread, so that /healthz and /readyz never wait for a tick, even one that is blocked in the kernel.
+ * Rejects if the thread cannot be started. If the thread dies later, `onCrash` is called once its address is free again.
  */
 export function startServerThread(
   data: ThreadData,
@@ -60,7 +65,7 @@ export function startServerThread(
       workerData: { serverThread: { ...data, tickEndMs } satisfies SharedData },
       // By default the young generation alone grows to 48 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
-      // Not piped into the streams of the agent.
+      // Keep the thread's output out of the agent's stdout and stderr.
       stdout: true,
       stderr: true,
     });
@@ -93,7 +98,9 @@ export function startServerThread(
           if (record === undefined) return;
           Atomics.store(tickEndMs, 0, BigInt(Math.floor(record.atMs + record.tookMs)));
           const { blindTicks, ownBlindTicks, failures } = record.agent;
-          const news = [intervalMs, blindTicks, ownBlindTicks, ...failures].join('\n');
+          const news = [intervalMs, blindTicks, ownBlindTicks, ...failures.map(componentFailureText)].join(
+            '\n',
+          );
           if (news !== sentNews) send({ kind: 'heartbeat', heartbeat });
           sentNews = news;
         },
@@ -110,7 +117,7 @@ async function documentMessage(documents: Documents, name: DocumentName): Promis
   }
 }
 
-/** A document of the main thread. Clients that ask at the same time share one request, so they cannot flood the loop. */
+/** Fetches a document from the main thread. Concurrent clients share one request, so they cannot flood the loop. */
 class RemoteDocument<Name extends DocumentName> {
   readonly #port: MessagePort;
   readonly #name: Name;

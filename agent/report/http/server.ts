@@ -19,7 +19,7 @@ import { clearStaleSocket } from './stale-socket.ts';
 /** Produces the content of each route. */
 export interface RouteHandlers {
   metrics(): Promise<{ readonly text: string; readonly contentType: string }>;
-  /** JSON; undefined: before the first tick. */
+  /** The state as JSON, or undefined before the first tick. */
   state(): Promise<string | undefined>;
   overview(): Promise<string | undefined>;
   health(): Health;
@@ -54,7 +54,7 @@ export async function startServer(listen: string, handlers: RouteHandlers): Prom
   });
 }
 
-/** An HTTP listener with the bounds above. `setting` says in error messages where its address is given. */
+/** Starts an HTTP listener with the limits above. `setting` names the address's setting or flag in error messages. */
 export async function startListener(
   listen: string,
   setting: string,
@@ -66,7 +66,7 @@ export async function startListener(
   const server = createServer(LIMITS, limitPipelining(onRequest, MAX_PIPELINED));
   limitRequestsPerRead(server, MAX_PIPELINED + 1);
   limitConnections(server, MAX_CONNECTIONS);
-  // Else a client that closes its side after the request, as netcat does, gets no answer that takes a moment.
+  // Without this, a client that half-closes after its request, as netcat does, would miss any response that is not immediate.
   Object.assign(server, { httpAllowHalfOpen: true });
   server.setTimeout(IDLE_MS);
   try {
@@ -75,7 +75,7 @@ export async function startListener(
   } catch (error) {
     return { kind: 'failed', message: cannotListen(listen, setting, errorCode(error)) };
   }
-  // Once it listens, an error such as EMFILE ends one connection and not the agent.
+  // Ignore errors once the server listens, so that one such as EMFILE ends a connection and not the agent.
   server.on('error', () => undefined);
   return { kind: 'listening', address: addressOf(server), close: () => close(server) };
 }
@@ -201,14 +201,14 @@ function stateReply(state: string | undefined): Reply {
     : { status: 200, text: `${state}\n`, contentType: 'application/json' };
 }
 
-/** It names every pod, and in a cluster any other pod can reach the port. So it is for clients on this machine only. */
+/** Serves /overview to local clients only, because it names every pod, and in a cluster any other pod can reach the port. */
 async function overviewReply(socket: Socket, handlers: RouteHandlers): Promise<Reply> {
   return isLocalClient(socket)
     ? stateReply(await handlers.overview())
     : { status: 403, text: '/overview is served only to clients on the same machine\n' };
 }
 
-/** A unix socket has neither address. */
+/** Whether the client is on this machine. On a unix socket both addresses are undefined, and so equal. */
 function isLocalClient({ localAddress, remoteAddress }: Socket): boolean {
   return remoteAddress === localAddress || (remoteAddress !== undefined && isLoopback(remoteAddress));
 }
@@ -250,7 +250,7 @@ function isLoopback(address: string): boolean {
   return address === '::1' || /^(?:::ffff:)?127\./.test(address);
 }
 
-/** An endpoint that is fed already, and does not listen yet. */
+/** An endpoint that already receives the agent's data, but does not listen until `open` is called. */
 export interface HttpEndpoint {
   open(): Promise<void>;
   close(): Promise<void>;

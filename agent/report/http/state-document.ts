@@ -3,6 +3,7 @@ import { pressureTaints, signalEntries, type ThresholdEntry } from '#agent/decid
 import type { AgentState, MemoryQosOutcome, ReportedThreshold } from '#agent/model/agent-state.ts';
 import type { PendingEviction, ThresholdStatus } from '#agent/model/eviction.ts';
 import { type TaintEvictionStatus, type TickRecord, wallClockMs } from '#agent/model/tick.ts';
+import { componentFailureText } from '#agent/text/component-failure.ts';
 import { API_VERSION } from '#config/api-version.ts';
 
 /**
@@ -31,11 +32,13 @@ export function stateDocument(
       mode: agent.mode,
       evictions: agent.evictions,
       evictionsBecause: agent.evictionsBecause,
+      summary: agent.summary,
       startedAt: timeText(agent.startedAtMs),
       lastTickAt: timeText(record.wallMs),
       configurationValid: agent.configurationValid,
       configurationError: agent.configurationError,
       psiTrigger: agent.psiTrigger,
+      requestsDoNotFit: agent.requestsDoNotFit,
       roomTaint: agent.roomTaint,
       configurationLoadedAt: timeText(agent.configurationLoadedAtMs),
       blindTicks: agent.blindTicks,
@@ -52,7 +55,7 @@ export function stateDocument(
     withheld: decision.withheld,
     taintEvictions: record.taints && taintEntry(record.taints, record),
     pending: record.pending.map((eviction) => pendingEntry(eviction, record)),
-    troubles: agent.failures,
+    troubles: agent.failures.map(componentFailureText),
   };
   return document;
 }

@@ -3,7 +3,7 @@ import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
-import { ladderLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
+import { preEvictionReclaimLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
 import {
   type AgentComponent,
   type AgentEvent,
@@ -13,17 +13,18 @@ import {
   type TimedEvent,
 } from '#agent/model/agent-event.ts';
 import type { EvictionOrder, FreezeReport, Kill } from '#agent/model/eviction.ts';
+import { summaryLines } from '#agent/text/configuration-summary.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { makeRoomTaintText } from '#agent/text/make-room-taint.ts';
 import { protectionText } from '#agent/text/rereads.ts';
-import { roomTaintText } from '#agent/text/room-taint.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { IMAGES_FIRST } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { evictionModeText } from './eviction-mode-text.ts';
 import { orderText } from './eviction-text.ts';
 
-/** Syslog's levels, as far as an agent's lines need them. */
+/** The syslog levels that the agent uses. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';
 
 /** An event as a log line. */
@@ -32,7 +33,7 @@ export interface EventLine {
   readonly line: string;
   /** Further lines of the same level. */
   readonly details?: readonly string[];
-  /** Something that could not be done, as opposed to something that was decided. */
+  /** Whether the line reports a failure, as opposed to a decision. */
   readonly isFailure: boolean;
 }
 
@@ -60,7 +61,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'condition':
       return conditionLine(event);
     case 'taint':
-      return roomTaintLine(event);
+      return makeRoomTaintLine(event);
     case 'plan-applied':
       return appliedLine(event);
     case 'write':
@@ -76,7 +77,7 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
     case 'reclaim':
       return reclaimLine(event);
     case 'ladder':
-      return ladderLine(event);
+      return preEvictionReclaimLine(event);
     case 'stuck':
       return stuckLine(event);
     case 'drift':
@@ -85,6 +86,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return evictingLine(event);
     case 'eviction':
       return evictionLine(event);
+    case 'unresumed-eviction':
+      return unresumedLine(event);
     case 'no-eviction':
       return withheldLine(event);
     case 'start':
@@ -126,7 +129,7 @@ function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>,
 
 type EventOf<K extends AgentEvent['kind']> = Extract<AgentEvent, { kind: K }>;
 
-function startLine({ version, pid, host, watched = [] }: EventOf<'start'>, mode: AgentMode): Line {
+function startLine({ version, pid, host, summary, watched = [] }: EventOf<'start'>, mode: AgentMode): Line {
   const { profile, ...machine } = host;
   const facts = Object.entries(machine)
     .filter(([, fact]) => ['string', 'number', 'bigint', 'boolean'].includes(typeof fact))
@@ -135,6 +138,7 @@ function startLine({ version, pid, host, watched = [] }: EventOf<'start'>, mode:
     level: 'info',
     text: `nodeqos ${version} starts (${mode}, PID ${pid}${typeof profile === 'string' ? `, profile ${profile}` : ''})`,
     details: [
+      ...(summary === undefined ? [] : summaryLines(summary)),
       ...(facts.length === 0 ? [] : [`node: ${facts.join(', ')}`]),
       ...(watched.length === 0 ? [] : [`watching ${watched.join(', ')}`]),
     ],
@@ -152,7 +156,7 @@ function stopText({ reason, values }: EventOf<'stop'>): string {
   return `nodeqos is stopping: ${reason}${values === undefined ? '' : `; ${VALUES_AT_STOP[values]}`}`;
 }
 
-/** A fact's name ends in its unit. */
+/** Formats a fact about the host. The suffix of its name (`Bytes` or `Ms`) gives the unit. */
 function factText(name: string, fact: unknown): string {
   const isNumber = typeof fact === 'number' || typeof fact === 'bigint';
   if (isNumber && name.endsWith('Bytes')) return `${name.replace(/Bytes$/, '')} ${humanBytes(BigInt(fact))}`;
@@ -253,7 +257,7 @@ function driftText(event: EventOf<'drift'>): string {
   return `${change}; repairs are paused for ${humanDuration(leftAlone.forMs)}, likely written by ${leftAlone.likelyWriter}`;
 }
 
-/** Waiting for an eviction to take effect is the normal course, and no reason to warn. */
+/** The line for a withheld eviction. Waiting for an earlier eviction to free memory is normal, so it is not a warning. */
 function withheldLine(event: EventOf<'no-eviction'>): Line {
   if (!('taint' in event) && event.waitsFor === 'release')
     return { level: 'info', text: `no further eviction for ${event.signal}: ${event.why}` };
@@ -267,7 +271,7 @@ function withheldText(event: EventOf<'no-eviction'>): string {
     : `${event.pod === undefined ? 'no eviction' : `${event.pod} is not evicted`} for ${event.signal}: ${event.why}`;
 }
 
-/** A request that is merely repeated has its audit record, but no line at the default level. */
+/** A retried eviction gets an audit record, but is logged only at debug level. */
 function evictingLine({ order, evictor, insteadOf }: EventOf<'evicting'>): Line {
   const text = `evicting ${orderText(order)}`;
   return insteadOf === undefined
@@ -310,7 +314,7 @@ function freezeClauses(
   ];
 }
 
-/** A dry run frees nothing, so it never gets to the pods that would follow. */
+/** Dry-run frees nothing, so it never reports the further pods that a real run would evict. This sentence warns of them. */
 const NOT_ENOUGH = 'This pod alone would not be enough, so more pods could follow';
 
 function dryRunText(order: EvictionOrder): string {
@@ -371,7 +375,7 @@ function outcomeLine({
           level: 'warning',
           text: `it is not known whether ${name} has terminated: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
         };
-      // The outage has its lines as the failure `evictor`.
+      // Debug level is usually enough, since the outage is logged separately as a failure of the component `evictor`.
       return {
         level: isFallback === true ? 'error' : 'debug',
         text: `cannot evict ${name}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
@@ -384,17 +388,24 @@ function outcomeLine({
   }
 }
 
-function graceText({ trigger, gracePeriodSeconds, candidates }: EvictionOrder, grantedMs = Infinity): string {
-  // A resumed eviction has no candidates, and spent part of its grace period under the earlier run.
-  if (trigger.kind !== 'threshold' || candidates.length === 0 || grantedMs >= gracePeriodSeconds * 1000)
-    return '';
+function unresumedLine({ pod, outcome }: EventOf<'unresumed-eviction'>): Line {
+  const name = podName(pod);
+  if (!('why' in outcome))
+    return { level: 'notice', text: `${name} has terminated; an earlier run of nodeqos had evicted it` };
+  return outcome.kind === 'still-there'
+    ? { level: 'error', text: `${name} is still running after its eviction: ${outcome.why}` }
+    : { level: 'notice', text: `${name} was not evicted: ${outcome.why}` };
+}
+
+function graceText({ trigger, gracePeriodSeconds }: EvictionOrder, grantedMs = Infinity): string {
+  if (trigger.kind !== 'threshold' || grantedMs >= gracePeriodSeconds * 1000) return '';
   return grantedMs === 0
     ? ', with no grace period because memory was nearly exhausted or had dropped sharply'
     : `, with its grace period cut to ${humanDuration(grantedMs)} because available memory kept falling`;
 }
 
-function roomTaintLine(event: EventOf<'taint'>): Line {
-  if (event.outcome === 'set') return { level: 'notice', text: roomTaintText(event) };
+function makeRoomTaintLine(event: EventOf<'taint'>): Line {
+  if (event.outcome === 'set') return { level: 'notice', text: makeRoomTaintText(event) };
   if (event.outcome === 'ended')
     return { level: 'notice', text: 'the Node is no longer tainted to keep room free' };
   return {
@@ -411,7 +422,10 @@ function failureLine({ part, sentence, over }: EventOf<'trouble'>): Line {
   return { level: SEVERITY.get(part) ?? 'error', isFailure: true, text: `${part}: ${sentence}` };
 }
 
-/** Without statistics or pods the agent is blind; without the native module or the service manager it is only degraded. */
+/**
+ * The log level of each component's failure; the default is `error`. Without statistics or pods the agent is blind, but without the
+ * native module or the service manager it is only degraded.
+ */
 const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['blindness', 'crit'],
   ['pods', 'crit'],
@@ -430,7 +444,7 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['unlisted', 'warning'],
 ]);
 
-/** Wording for the problems whose end "recovered" would misdescribe. */
+/** The recovery message of each component for which "recovered" would be misleading. */
 const RECOVERY: ReadonlyMap<AgentComponent, string> = new Map([
   ['blindness', 'no longer blind'],
   ['drift', 'all repairs have resumed'],

@@ -1,4 +1,4 @@
-// What the log says when evictions are turned on or off. Alongside a kubelet, `enforce` alone does not say whether pods are evicted.
+// The log text for evictions being turned on or off. Alongside a kubelet, `enforce` alone does not say whether pods are evicted.
 
 import { isDiskSignal } from '#agent/decide/signals/usage.ts';
 import type { EvictionSetup, ReportedEvictionMode } from '#agent/model/agent-event.ts';
@@ -27,9 +27,9 @@ function modeText(evictions: ReportedEvictionMode['evictions'], because: string 
 const NO_DISK_USAGE = "the pods' disk usage is not measured";
 
 function setupTexts({ thresholds, isWithoutStorage, evictor, hasKubelet }: EvictionSetup): readonly string[] {
-  const stated = thresholds.filter(({ derived }) => !derived);
-  const unmeasured = stated.filter(({ signal }) => isWithoutStorage === true && isDiskSignal(signal));
-  const evicting = stated.filter((one) => !unmeasured.includes(one));
+  const configured = thresholds.filter(({ derived }) => !derived);
+  const unmeasured = configured.filter(({ signal }) => isWithoutStorage === true && isDiskSignal(signal));
+  const evicting = configured.filter((one) => !unmeasured.includes(one));
   const remedy = hasKubelet ? ' (stats.source: kubelet:URL has it)' : '';
   const signals = [...new Set(unmeasured.map(({ signal }) => signal))];
   return [

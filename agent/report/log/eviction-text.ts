@@ -1,4 +1,4 @@
-// What the log says of an eviction: who goes and why, and then the state of the node. `explain` and the audit log have the details.
+// The log text of an eviction: the pod and the reason, then the state of the node. `explain` and the audit log have the details.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { availableForThresholds } from '#agent/decide/signals/own-pages.ts';
@@ -32,7 +32,10 @@ function victimText({ firstBy, firstBecause, request, overRequest, why }: Evicti
     : `${firstBecause}, and is ${humanBytes(overRequest)} over its request of ${humanBytes(request)}`;
 }
 
-/** The threshold of `profile: protect` is not what makes an eviction due, so only a configured one is named. */
+/**
+ * Describes the shortage. Only a configured threshold is named, since the threshold of `profile: protect` does not itself make an
+ * eviction due.
+ */
 function shortageText(shortage: Shortage): string {
   const { threshold, capacity, expectedGrowthBytes } = shortage;
   const { signal, type, value } = threshold;
@@ -50,7 +53,7 @@ function shortageText(shortage: Shortage): string {
     return `${signal === 'memory.available' ? 'The node has' : 'The pods together have'} only ${humanBytes(greatest(0n, left))} of memory to spare`;
   const amount = amountIn(value, capacity);
   if (left >= amount) return `${subject}, not yet above ${limit} by the minimum reclaim`;
-  // Rounded, a signal that has just crossed reads the same as its threshold.
+  // Add the difference if rounding makes the signal and its threshold print the same.
   const margin = leftText === amountText(signal, amount) ? `${amountText(signal, amount - left)} ` : '';
   return `${subject}, ${margin}below ${limit}`;
 }

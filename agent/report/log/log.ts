@@ -1,22 +1,22 @@
-// The index of winston also loads its file and HTTP transports, and with them TLS and zlib.
+// Import winston's files directly. Its index also loads the file and HTTP transports, and with them TLS and zlib.
 
 import type { Logform, Logger } from 'winston';
 import createLogger from 'winston/lib/winston/create-logger.js';
 import StreamTransport from 'winston/lib/winston/transports/stream.js';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
 import type { EventSink } from '#agent/ports.ts';
-import { REPORT_INTERVAL_MS } from '#cgroup/write/zeroings.ts';
+import { REPORT_INTERVAL_MS } from '#cgroup/write/external-resets.ts';
 import { eventLine } from './event-line.ts';
 
 export interface LogTarget {
   readonly stream: NodeJS.WritableStream;
-  /** The journal keeps time and level itself: lines get its `<N>` prefix and nothing else. */
+  /** Whether the stream goes to journald, which records the time and level itself. Lines then get only the `<N>` level prefix. */
   readonly underJournal: boolean;
-  /** The least important of syslog's levels that is written. */
+  /** The lowest syslog level that is written. */
   readonly level: string;
-  /** Lines of an agent begin with their time: `info.wallMs`, in milliseconds since the epoch. */
+  /** Whether lines begin with their time, as an agent's do. It comes from `info.wallMs`, in milliseconds since the epoch. */
   readonly dated?: boolean;
-  /** The level is coloured: only on a terminal, and not with NO_COLOR. */
+  /** Whether the level is coloured, which it is only on a terminal and without NO_COLOR. */
   readonly coloured?: boolean;
 }
 
@@ -52,7 +52,7 @@ function lineOf({ level, message, wallMs }: Logform.TransformableInfo, target: L
   return `${time}${target.coloured === true ? inColour(level) : level}: ${text}`;
 }
 
-/** SGR colours: red for what failed, yellow for what may, bold for what was done. */
+/** Colours the level with SGR codes: red for errors, yellow for warnings and bold for notices. */
 function inColour(level: string): string {
   const code = COLOURS.get(level);
   return code === undefined ? level : `\u001b[${code}m${level}\u001b[0m`;
@@ -91,7 +91,10 @@ export function createLogSink(targets: LogSinkTargets): EventSink & { close(): v
   };
 }
 
-/** Nearly every pod's protection is reset as it starts, which is routine. One line an hour shows that it happens, and is repaired. */
+/**
+ * Picks the first reset of a pod's protection in each hour, to be logged at info level. Nearly every pod's protection is reset as
+ * it starts, so one line an hour is enough to show that this happens and is repaired.
+ */
 function firstPodResets(): (timed: TimedEvent) => boolean {
   let loggedAtMs: number | undefined;
   return ({ event, wallMs }) => {
@@ -102,7 +105,7 @@ function firstPodResets(): (timed: TimedEvent) => boolean {
   };
 }
 
-/** The least important of syslog's levels for `log.level` of nodeqos.yaml. */
+/** Converts `log.level` of nodeqos.yaml to its syslog level. */
 export function syslogLevel(level: 'error' | 'warn' | 'info' | 'debug'): string {
   return level === 'warn' ? 'warning' : level;
 }

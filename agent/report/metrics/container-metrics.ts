@@ -9,7 +9,7 @@ import type { MemoryQosPolicy } from '#config/policy.ts';
 import { labelText } from './label-text.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';
 
-/** More than a node of 110 pods with a sidecar each. */
+/** The most containers that get series. It is enough for a node of 110 pods with a sidecar each. */
 const MAX_CONTAINERS = 250;
 const LABELS = ['namespace', 'pod', 'container'];
 
@@ -22,8 +22,8 @@ type ContainerText = (
 ) => Promise<string>;
 
 /**
- * What a lack of memory costs each running container. The kernel's counters are shown as they are, so a restart resets them.
- * Returns the function that prints them.
+ * Declares the metrics that show how each running container suffers from a lack of memory, and returns the function that prints
+ * them. The kernel's counters are exported unchanged, so a container's restart resets them.
  */
 export function containerMetrics(metrics: MetricSet): ContainerText {
   let ranked: ReturnType<typeof worstFirst> | undefined;
@@ -35,23 +35,23 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   };
   counter(
     'nodeqos_container_memory_stall_seconds_total',
-    'Time in which some task of a container waited for memory, in seconds (PSI).',
+    'Time during which at least one task of a container was waiting for memory, in seconds (PSI).',
     ({ stalledUs }) => (stalledUs === undefined ? undefined : Number(stalledUs) / 1e6),
   );
   counter(
     'nodeqos_container_memory_refaulted_bytes_total',
-    'Page cache that a container read back after reclaim had taken it, in bytes.',
+    'Page cache that a container had to read again after it was reclaimed, in bytes.',
     ({ refaultedBytes }) => refaultedBytes,
   );
   metrics.scraped(
     'nodeqos_container_memory_reread_bytes_total',
-    'Page cache that a container read back, by the cause of the reclaim that had taken it, in bytes; no series for a cause without rereads.',
+    'Page cache that a container had to read again, in bytes, by the reason why it was reclaimed. A cause has no series until its first reread.',
     [...LABELS, 'cause'],
     () => shown().flatMap(rereadSeries),
   );
   metrics.scraped(
     'nodeqos_container_memory_protected',
-    "Whether the agent protects a container's request; 0 in dry-run, and no series until it has reread within that request.",
+    "Whether the agent protects a container's memory request, which it never does in dry-run. The series appears once the container has reread page cache that it lost within its request.",
     LABELS,
     () =>
       shown()
@@ -66,17 +66,17 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   );
   counter(
     'nodeqos_container_memory_throttles_total',
-    'How often a container was throttled at memory.high.',
+    'Number of times that a container was throttled at memory.high.',
     ({ highEvents }) => highEvents,
   );
   metrics.scraped(
     'nodeqos_containers_omitted',
-    `Running containers without series: only the ${MAX_CONTAINERS} that suffer most have them.`,
+    `Number of running containers that have no series. Only the ${MAX_CONTAINERS} containers that suffer most from a lack of memory are exported.`,
     [],
     () => [[{}, ranked && Math.max(0, ranked.length - MAX_CONTAINERS)]],
   );
 
-  // These are most of the series, and on a node at rest none changes between two scrapes.
+  // Cache the text: these are most of the agent's series, and on an idle node none changes between two scrapes.
   let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
   return async (containers, enforced, outcome, nowMs) => {
     if (nowMs === undefined) return await metrics.text();
@@ -105,7 +105,7 @@ function rereadSeries({
     : REREAD_CAUSES.map((cause) => [`${key},${labelText({ cause })}`, rereads.bytes[cause]]);
 }
 
-/** Each as `namespace/pod/container`; undefined if the verdict is unknown. */
+/** The containers whose protection is failing, as `namespace/pod/container`; undefined if the verdict is unknown. */
 function failingNames(outcome: ProtectionOutcome | undefined): readonly string[] | undefined {
   if (outcome?.state === 'unknown') return undefined;
   return outcome?.containers.map(({ pod, container }) => `${pod}/${container}`);
@@ -133,7 +133,7 @@ function worstFirst(containers: readonly WatchedContainer[], nowMs: number) {
       const key = labelText(containerLabels(one.pod, one.container.name));
       return { key, watched: one, rise: lastMinute(one, nowMs) };
     });
-  // Of a pod and its replacement under the same name, the later one counts.
+  // If a pod and its replacement have the same name, keep the later one.
   const unique = [...new Map(running.map((one) => [one.key, one])).values()];
   if (unique.length <= MAX_CONTAINERS) return unique;
   return unique.sort(
@@ -146,7 +146,10 @@ function worstFirst(containers: readonly WatchedContainer[], nowMs: number) {
   );
 }
 
-/** The exposition format escapes no control character but the line feed, and people read it with curl. */
+/**
+ * A container's labels, with control characters escaped. The exposition format escapes only the line feed, and people read it with
+ * curl.
+ */
 export function containerLabels(
   pod: { readonly namespace: string; readonly name: string },
   container: string,

@@ -1,8 +1,8 @@
-// The metrics that count events. Each function declares some, and says which event feeds them.
+// The metrics that count events. Each function below declares a group of them, and subscribes to the events that update them.
 
 import { EVICTION_LIMITS, type EvictionTrigger } from '#agent/model/eviction.ts';
-import { LADDER_OUTCOMES, STUCK_ACTIONS } from '#agent/model/mitigation-events.ts';
-import { LADDER_STEPS } from '#config/nodeqos/mitigation-settings.ts';
+import { PRE_EVICTION_RECLAIM_OUTCOMES, STUCK_ACTIONS } from '#agent/model/mitigation-events.ts';
+import { PRE_EVICTION_RECLAIM_STEPS } from '#config/nodeqos/mitigation-settings.ts';
 import { containerLabels } from './container-metrics.ts';
 import type { MetricSet } from './metric-set.ts';
 
@@ -10,7 +10,7 @@ export const EVENT_METRICS = [evictionMetrics, writeMetrics, healthMetrics, oomM
 
 const EVICTION_OUTCOMES = ['gone', 'still-there', 'refused', 'unreachable', 'dry-run'];
 const FILES = ['memory.min', 'memory.low', 'memory.high'];
-/** Taints are one series, whatever their names: those are the operator's, and there may be many. */
+/** All taints share one label value, since the operator chooses their names and there may be many. */
 const TAINT = 'taint';
 /** Pod names are unbounded, so only the latest victims have a series. */
 const MAX_VICTIMS = 32;
@@ -18,30 +18,30 @@ const MAX_VICTIMS = 32;
 function evictionMetrics(metrics: MetricSet): void {
   const evictions = metrics.counter(
     'nodeqos_evictions_total',
-    'Evictions that ended, by the signal, storage limit or taint behind them and by outcome.',
+    'Number of finished evictions, by outcome and by the signal, storage limit or taint that triggered them.',
     { signal: [], outcome: [] },
   );
   const withheld = metrics.counter(
     'nodeqos_evictions_withheld_total',
-    'Times that no pod was evicted although a threshold was past its grace period, or a pod stayed in spite of a taint; counted once per change of the reason.',
+    'Number of times that a threshold or a taint called for an eviction, but no pod was evicted. An ongoing case is counted again only when its reason changes.',
     { signal: [] },
   );
   const limited = metrics.counter(
     'nodeqos_evictions_limited_total',
-    'Times that a limit of eviction.limits or the stop file began to hold back an eviction.',
+    'Number of times that a rate limit in eviction.limits, or the stop file, began to block an eviction.',
     { limit: EVICTION_LIMITS },
   );
   const reaction = metrics.histogram(
     'nodeqos_eviction_reaction_seconds',
-    'From the sample that crossed the threshold to the call of the evictor, in seconds.',
+    'Time from the reading that crossed a threshold until the start of the eviction, in seconds.',
     [0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
   );
   const duration = metrics.histogram(
     'nodeqos_eviction_duration_seconds',
-    'From the call of the evictor to its outcome, in seconds; without dry-run.',
+    'Time from the start of an eviction until its outcome is known, in seconds. Evictions in dry-run are not counted.',
     [0.1, 0.5, 1, 5, 10, 30, 60, 120],
   );
-  // A signal is counted from 0 once it has a threshold.
+  // Start a signal's counters at 0 as soon as it has a threshold.
   const known = new Set<string>();
   metrics.onTick(({ decision }) => {
     for (const { signal } of decision.thresholds.map(({ threshold }) => threshold)) {
@@ -55,6 +55,9 @@ function evictionMetrics(metrics: MetricSet): void {
     evictions.inc({ signal: signalOf(order.trigger), outcome: outcome.kind });
     if (reactionMs !== undefined) reaction.observe(reactionMs / 1000);
     if (outcome.kind !== 'dry-run') duration.observe(tookMs / 1000);
+  });
+  metrics.on('unresumed-eviction', ({ trigger, outcome }) => {
+    evictions.inc({ signal: signalOf(trigger), outcome: outcome.kind });
   });
   metrics.on('no-eviction', (event) => {
     withheld.inc({ signal: 'taint' in event ? TAINT : event.signal });
@@ -70,22 +73,22 @@ export function signalOf(trigger: EvictionTrigger): string {
 function writeMetrics(metrics: MetricSet): void {
   const writes = metrics.counter(
     'nodeqos_memory_qos_writes_total',
-    'Writes of cgroup files by outcome; wanted: skipped by dry-run.',
+    'Number of writes to cgroup files, by outcome. The writes that dry-run skipped are counted as outcome="wanted".',
     { file: FILES, outcome: ['written', 'failed', 'vanished', 'wanted'] },
   );
   const drifts = metrics.counter(
     'nodeqos_memory_qos_drifts_total',
-    'Values that another writer changed after nodeqos had written them, other than resets of protection.',
+    'Number of times that another program changed a value that nodeqos had written. Resets of protection to 0 are counted separately.',
     { file: FILES },
   );
   const resets = metrics.counter(
     'nodeqos_memory_qos_resets_total',
-    'Times that a memory.min or memory.low of nodeqos was reset to 0, as happens every minute beside a kubelet.',
+    'Number of times that another program set a memory.min or memory.low that nodeqos had written back to 0. A kubelet does that every minute.',
     { file: ['memory.min', 'memory.low'] },
   );
   const backoffs = metrics.counter(
     'nodeqos_memory_qos_left_alone_total',
-    'Times that a value was left alone for a while because another writer kept changing it.',
+    'Number of times that the agent backed off from repairing a value because another program kept changing it.',
     { file: FILES },
   );
   metrics.on('write', ({ file, outcome }) => {
@@ -100,19 +103,19 @@ function writeMetrics(metrics: MetricSet): void {
 function healthMetrics(metrics: MetricSet): void {
   const reloads = metrics.counter(
     'nodeqos_config_reloads_total',
-    'Reloads of the configuration by outcome.',
+    'Number of configuration reloads, by outcome.',
     {
       outcome: ['success', 'failure'],
     },
   );
   const failures = metrics.counter(
     'nodeqos_troubles_total',
-    'Times that a part of the agent could not do its work, by part.',
+    'Number of times that a component of the agent has failed.',
     { part: [] },
   );
   const failing = metrics.gauge(
     'nodeqos_trouble',
-    'Whether a part of the agent cannot do its work at the moment; parts that never failed are left out.',
+    'Whether a component of the agent is failing now. A component that has never failed has no series.',
     ['part'],
   );
   metrics.on('reload', ({ ok }) => {
@@ -127,15 +130,15 @@ function healthMetrics(metrics: MetricSet): void {
 function oomMetrics(metrics: MetricSet): void {
   const kills = metrics.counter(
     'nodeqos_oom_kills_total',
-    "Processes of pods that the kernel's OOM killer killed, by QoS class.",
+    'Number of processes in pods that the kernel has OOM-killed, by QoS class.',
     { qos_class: ['Guaranteed', 'Burstable', 'BestEffort'] },
   );
   const lastKill = metrics.gauge(
     'nodeqos_last_oom_kill_timestamp_seconds',
-    `When an OOM kill in a container was last seen, in seconds since the epoch; the latest ${MAX_VICTIMS} containers.`,
+    `Time at which the agent last saw an OOM kill in a container, in seconds since the epoch. Only the ${MAX_VICTIMS} most recent containers are exported.`,
     ['namespace', 'pod', 'container'],
   );
-  /** The latest is last. */
+  /** The labels of each OOM-killed container, oldest first. */
   const victims = new Map<string, Record<string, string>>();
   metrics.on('oom-kill', ({ qosClass, processes, pod, container = '' }, wallMs) => {
     kills.inc({ qos_class: qosClass }, processes);
@@ -155,17 +158,17 @@ function oomMetrics(metrics: MetricSet): void {
 function mitigationMetrics(metrics: MetricSet): void {
   const attempts = metrics.counter(
     'nodeqos_reclaim_attempts_total',
-    'Shortages in which reclaim was tried before an eviction, by outcome; cleared: an eviction was avoided.',
-    { outcome: LADDER_OUTCOMES },
+    'Number of shortages in which the agent tried reclaim before evicting a pod, by outcome. If no eviction was needed, the attempt is counted as outcome="cleared".',
+    { outcome: PRE_EVICTION_RECLAIM_OUTCOMES },
   );
   const freed = metrics.counter(
     'nodeqos_reclaim_freed_bytes_total',
-    'Memory that was reclaimed from pods before an eviction, by step, in bytes.',
-    { step: LADDER_STEPS },
+    'Memory that the agent reclaimed from pods to avoid an eviction, in bytes, by reclaim step.',
+    { step: PRE_EVICTION_RECLAIM_STEPS },
   );
   const stuck = metrics.counter(
     'nodeqos_stuck_containers_total',
-    'Times that a container was found stuck at memory.high, by action.',
+    'Number of times that a container was found stalled at memory.high, by the action that the agent took.',
     { action: STUCK_ACTIONS },
   );
   metrics.on('ladder', ({ outcome }) => {

@@ -1,4 +1,5 @@
-// The index of prom-client also loads its Pushgateway and default metrics, and with them TLS, zlib and OpenTelemetry.
+// Import prom-client's files directly. Its index also loads the Pushgateway and default metrics, and with them TLS, zlib and
+// OpenTelemetry.
 import Counter from 'prom-client/lib/counter.js';
 import Gauge from 'prom-client/lib/gauge.js';
 import Histogram from 'prom-client/lib/histogram.js';
@@ -41,7 +42,10 @@ export class MetricSet {
     return new Histogram({ name, help, buckets, registers: this.#registers });
   }
 
-  /** A metric that is read at each scrape, which keeps ticks cheap. By convention, a name in `_total` is a counter. */
+  /**
+   * Declares a metric that is read at each scrape, which keeps ticks cheap. It is a counter if its name ends in `_total`, else a
+   * gauge.
+   */
   scraped(name: string, help: string, labelNames: readonly string[], read: () => readonly Series[]): void {
     const config = { name, help, labelNames, registers: this.#registers };
     const metric = name.endsWith('_total') ? new Counter(config) : new Gauge(config);
@@ -50,7 +54,7 @@ export class MetricSet {
     this.#scraped.set(name, read);
   }
 
-  /** Scraped series bypass prom-client, which would validate, hash, keep and copy the labels of each. */
+  /** Prints all metrics. Scraped series bypass prom-client, which would validate, hash, store and copy the labels of each. */
   async text(): Promise<string> {
     const parts: string[] = [];
     for (const { name } of this.registry.getMetricsAsArray()) {

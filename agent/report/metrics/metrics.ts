@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { enforcedPolicy, type ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
+import type { Lru } from '#agent/model/node.ts';
 import { PROTECTION_STATES, type ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { ContainerHistory, WatchedContainer } from '#agent/model/sizing.ts';
 import type { EventSink } from '#agent/ports.ts';
@@ -12,19 +13,20 @@ import { sizeMetrics, trialMetrics } from './workload-metrics.ts';
 
 /** Metrics of the agent, for Prometheus. */
 export interface Metrics extends EventSink {
-  /** In the text format of Prometheus. */
+  /** Returns all metrics in the Prometheus text format. */
   text(): Promise<string>;
   readonly contentType: string;
 }
 
-/** What is read at each scrape. */
+/** The sources that are read at each scrape. */
 interface MetricSources {
   readonly stats?: () => ProcessUsage;
   readonly containers?: () => readonly WatchedContainer[];
   readonly protection?: () => ProtectionSettings & { readonly outcome: ProtectionOutcome };
-  /** In bytes, by top-level cgroup. */
+  /** The bytes that system services have refaulted, by top-level cgroup. */
   readonly serviceRefaults?: () => ReadonlyMap<string, bigint | undefined>;
   readonly profile?: () => string;
+  readonly lru?: () => Lru | undefined;
   readonly workloads?: () => readonly ContainerHistory[] | undefined;
 }
 
@@ -37,28 +39,45 @@ export async function createMetrics(
     protection,
     serviceRefaults,
     profile,
+    lru,
     workloads,
   }: MetricSources = {},
 ): Promise<Metrics> {
-  // prom-client is loaded only where metrics are wanted.
+  // Import dynamically, so that prom-client is loaded only if metrics are enabled.
   const { MetricSet } = await import('./metric-set.ts');
   const metrics = new MetricSet();
-  metrics.gauge('nodeqos_build_info', 'The version that runs; always 1.', ['version']).set({ version }, 1);
+  metrics
+    .gauge('nodeqos_build_info', 'The running version of nodeqos, as a label. The value is always 1.', [
+      'version',
+    ])
+    .set({ version }, 1);
   for (const declare of [tickMetrics, ...EVENT_METRICS, trialMetrics]) declare(metrics);
-  metrics.scraped('nodeqos_profile_info', 'The profile in force; always 1.', ['profile'], () =>
-    profile === undefined ? [] : [[{ profile: profile() }, 1]],
+  metrics.scraped(
+    'nodeqos_profile_info',
+    'The active profile, as a label. The value is always 1.',
+    ['profile'],
+    () => (profile === undefined ? [] : [[{ profile: profile() }, 1]]),
+  );
+  metrics.scraped(
+    'nodeqos_node_lru_info',
+    'The LRU that the kernel uses, classic or multi-generational, as a label. The value is always 1.',
+    ['lru'],
+    () => {
+      const inUse = lru?.();
+      return inUse === undefined ? [] : [[{ lru: inUse }, 1]];
+    },
   );
   // Each cgroup has a series, because a sum would fall when one of them is removed, and that reads as a reset of the counter.
   metrics.scraped(
     'nodeqos_service_memory_refaulted_bytes_total',
-    "Page cache that the system's services read back after reclaim had taken it, by top-level cgroup, in bytes.",
+    'Page cache that system services had to read again after it was reclaimed, in bytes, by top-level cgroup.',
     ['cgroup'],
     () => Array.from(serviceRefaults?.() ?? [], ([cgroup, bytes]) => [{ cgroup: visible(cgroup) }, bytes]),
   );
   let outcome: ProtectionOutcome | undefined;
   metrics.scraped(
     'nodeqos_protection_verdict',
-    'The verdict on protection, as nodeqos status gives it; 1 for the present state, 0 for the others.',
+    'The verdict on protection, as nodeqos status shows it. The current state has the value 1, and the others have 0.',
     ['state'],
     () => PROTECTION_STATES.map((state) => [{ state }, outcome && Number(state === outcome.state)]),
   );
@@ -86,7 +105,7 @@ export interface ProcessUsage {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
   readonly startedAtSeconds: number;
-  /** undefined where /proc does not show them. */
+  /** undefined if /proc/self/fd cannot be read. */
   readonly openDescriptors: number | undefined;
 }
 
@@ -101,7 +120,7 @@ export function processUsage(): ProcessUsage {
   };
 }
 
-/** Without the one that the counting itself needs. */
+/** Counts the open file descriptors, except the one that is used to list them. */
 function openDescriptors(): number | undefined {
   try {
     return readdirSync('/proc/self/fd').length - 1;
@@ -121,7 +140,7 @@ function processMetrics(metrics: MetricSet): (usage: ProcessUsage) => void {
   show(
     'startedAtSeconds',
     'process_start_time_seconds',
-    'When the agent was started, in seconds since the epoch.',
+    'Time at which the agent started, in seconds since the epoch.',
   );
   show('openDescriptors', 'process_open_fds', 'Open file descriptors of the agent.');
   return (now) => {

@@ -16,73 +16,73 @@ interface Reader {
 
 const PSI_KINDS = ['some', 'full'] as const;
 
-/** By name, in the order in which they are printed. */
+/** The metrics that are read from the last tick, by name, in the order in which they are printed. */
 const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>> = {
   nodeqos_agent_info: {
-    help: 'What the agent may do: its mode, and whether evictions are enabled; always 1.',
+    help: "The agent's mode and whether evictions are enabled, as labels. The value is always 1.",
     labels: ['mode', 'evictions'],
     read: ({ agent: { mode, evictions } }) => [[{ mode, evictions }, 1]],
   },
   nodeqos_last_tick_timestamp_seconds: {
-    help: 'When the last tick finished, in seconds since the epoch.',
+    help: 'Time at which the last tick finished, in seconds since the epoch.',
     ...single(({ wallMs }) => seconds(wallMs)),
   },
   nodeqos_next_tick_delay_seconds: {
-    help: 'How long after the last tick the next one was due, in seconds.',
+    help: 'Planned delay between the last tick and the next one, in seconds.',
     ...single(({ nextInMs }) => seconds(nextInMs)),
   },
   nodeqos_consecutive_blind_ticks: {
-    help: 'Ticks in a row without memory.available or without a list of pods.',
+    help: 'Number of consecutive ticks in which the agent had no reading of memory.available or no pod list.',
     ...single(({ agent }) => agent.blindTicks),
   },
   nodeqos_psi_trigger_armed: {
-    help: 'Whether the kernel wakes the agent when memory stalls (PSI trigger).',
+    help: 'Whether a PSI trigger is set, so that the kernel wakes the agent when tasks stall for memory.',
     ...single(({ agent }) => Number(agent.psiTrigger)),
   },
   nodeqos_config_last_reload_successful: {
-    help: 'Whether the configuration as it is on disk is the one in force.',
+    help: 'Whether the configuration that is on disk now was loaded successfully.',
     ...single(({ agent }) => Number(agent.configurationValid)),
   },
   nodeqos_config_last_reload_success_timestamp_seconds: {
-    help: 'When the configuration in force was read, in seconds since the epoch.',
+    help: 'Time at which the active configuration was loaded, in seconds since the epoch.',
     ...single(({ agent }) => seconds(agent.configurationLoadedAtMs)),
   },
 
   nodeqos_signal_available_bytes: {
-    help: 'What is available of a signal, in bytes.',
+    help: 'Available amount of the resource that an eviction signal measures, in bytes.',
     ...perSignal('bytes', 'available'),
   },
   nodeqos_signal_honest_available_bytes: {
-    help: 'Free and reclaimable memory less protected page cache, in bytes.',
+    help: 'Memory that is free or reclaimable, excluding protected page cache, in bytes.',
     ...perSignal('bytes', 'honestBytes'),
   },
   nodeqos_signal_swappable_bytes: {
-    help: 'What pods could still swap out, in bytes; no series without swap.',
+    help: 'Memory that pods could still swap out, in bytes. Absent on a node without swap.',
     ...perSignal('bytes', 'swappableBytes'),
   },
   nodeqos_signal_capacity_bytes: {
-    help: 'The capacity of a signal, in bytes.',
+    help: 'Capacity of the resource that an eviction signal measures, in bytes.',
     ...perSignal('bytes', 'capacity'),
   },
   nodeqos_signal_available_items: {
-    help: 'What is available of a signal: inodes or process IDs.',
+    help: 'Number of available inodes or process IDs, by eviction signal.',
     ...perSignal('items', 'available'),
   },
   nodeqos_signal_capacity_items: {
-    help: 'The capacity of a signal: inodes or process IDs.',
+    help: 'Total number of inodes or process IDs, by eviction signal.',
     ...perSignal('items', 'capacity'),
   },
 
   nodeqos_threshold_bytes: {
-    help: 'Below this many bytes a threshold is met.',
+    help: 'An eviction threshold, in bytes. It is met when its signal falls below this value.',
     ...perThreshold((status, record) => thresholdIn('bytes', status, record)),
   },
   nodeqos_threshold_items: {
-    help: 'Below this many inodes or process IDs a threshold is met.',
+    help: 'An eviction threshold, in inodes or process IDs. It is met when its signal falls below this value.',
     ...perThreshold((status, record) => thresholdIn('items', status, record)),
   },
   nodeqos_threshold_met: {
-    help: 'Whether a threshold is met; no series while its signal is not observed.',
+    help: 'Whether a threshold is met. Absent while the agent has no reading of its signal.',
     ...perThreshold(({ met }) => (met === undefined ? undefined : Number(met))),
   },
   nodeqos_threshold_in_grace: {
@@ -90,19 +90,19 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     ...perThreshold(({ inGrace }) => Number(inGrace)),
   },
   nodeqos_threshold_met_since_timestamp_seconds: {
-    help: 'Since when a threshold has been met, in seconds since the epoch; no series while it is not.',
+    help: 'Time at which the signal fell below a threshold, in seconds since the epoch. Absent while the threshold is not met.',
     ...perThreshold(({ met, metSinceMs }, record) =>
       met === true && metSinceMs !== undefined ? seconds(wallClockMs(record, metSinceMs)) : undefined,
     ),
   },
   nodeqos_threshold_time_left_seconds: {
-    help: 'The time until a threshold is reached, in seconds; no series unless its signal falls steadily.',
+    help: 'Estimated time until a threshold is reached, in seconds. Absent unless its signal is falling steadily.',
     ...perThreshold(({ threshold }, { forecasts }) =>
       seconds(forecasts?.find((one) => one.threshold.id === threshold.id)?.timeLeftMs),
     ),
   },
   nodeqos_pod_growth_ratio: {
-    help: "A pod's growth as a share of a signal's fall; for up to three pods while a threshold is approaching.",
+    help: "A pod's growth rate divided by the rate at which a signal is falling. Exported for up to three pods while the signal approaches a threshold.",
     labels: ['signal', 'namespace', 'pod'],
     read: ({ forecasts = [] }) =>
       forecasts.flatMap(({ threshold: { signal }, fallPerSecond, growing = [] }) =>
@@ -114,7 +114,7 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
   },
 
   nodeqos_memory_pressure_ratio: {
-    help: 'Share of the time that some or all tasks of the node were stalled for memory, from 0 to 1 (PSI).',
+    help: "Fraction of the time during which some or all of the node's tasks were waiting for memory, from 0 to 1 (PSI).",
     labels: ['kind', 'window'],
     read: ({ psi }) =>
       PSI_KINDS.flatMap((kind) =>
@@ -129,36 +129,39 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     ...single(({ memAvailableBytes }) => memAvailableBytes),
   },
   nodeqos_node_condition: {
-    help: 'Whether a node condition holds, with its transition period.',
+    help: 'Whether a node condition is true. It stays true for the pressure transition period after the pressure has ended.',
     labels: ['condition'],
     read: ({ decision }) =>
       NODE_CONDITIONS.map((condition) => [{ condition }, Number(decision.conditions.includes(condition))]),
   },
 
-  nodeqos_pods: { help: 'Pods of this node that count.', ...single(({ podCount }) => podCount) },
+  nodeqos_pods: {
+    help: "Number of pods in the agent's pod list for this node.",
+    ...single(({ podCount }) => podCount),
+  },
   nodeqos_pods_age_seconds: {
-    help: 'How old the list of pods is, in seconds.',
+    help: "Age of the agent's pod list, in seconds.",
     ...single(({ podsAgeMs }) => seconds(podsAgeMs)),
   },
-  nodeqos_tier_pods: { help: 'Pods of a QoS class.', ...perTier('pods') },
+  nodeqos_tier_pods: { help: 'Number of pods in a QoS class.', ...perTier('pods') },
   nodeqos_tier_memory_request_bytes: {
-    help: "Sum of the memory requests of a QoS class' pods, in bytes.",
+    help: 'Sum of the memory requests of the pods in a QoS class, in bytes.',
     ...perTier('requestBytes'),
   },
   nodeqos_tier_memory_usage_bytes: {
-    help: "What a QoS class' cgroups use (memory.current), in bytes.",
+    help: 'Memory usage (memory.current) of the cgroups of a QoS class, in bytes.',
     ...perTier('usageBytes'),
   },
   nodeqos_evictions_pending: {
-    help: 'Evicted pods that are not gone yet.',
+    help: 'Number of evicted pods that have not terminated yet.',
     ...single(({ pending }) => pending.length),
   },
   nodeqos_taint_evictions_waiting: {
-    help: 'Pods that a NoExecute taint of the node lets stay for a while or that are due; no series where taints do not evict.',
+    help: 'Number of pods that are due to be evicted for a NoExecute taint, now or when their toleration ends. Absent unless the agent evicts for taints.',
     ...single(({ taints }) => taints?.waiting.length),
   },
   nodeqos_memory_qos_values: {
-    help: 'Planned values of cgroup files by state; no series while Memory QoS is off.',
+    help: 'Number of cgroup values in the plan, by state. Absent while Memory QoS is off.',
     labels: ['state'],
     read: ({ memoryQos }) => [
       [{ state: 'in_flight' }, memoryQos?.inFlight],
@@ -169,19 +172,19 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     ],
   },
   nodeqos_memory_qos_protection_not_in_force: {
-    help: 'Values of memory.min and memory.low that have been below the plan for a minute; 0 in dry-run, no series while Memory QoS is off.',
+    help: 'Number of memory.min and memory.low files that have been below their planned value for a minute. It is 0 in dry-run, and absent while Memory QoS is off.',
     ...single(({ memoryQos }) => memoryQos?.notInForce),
   },
   nodeqos_keep_free_goal_bytes: {
-    help: "How much memory should be free above the kernel's watermarks, in bytes; no series unless the agent keeps memory free.",
+    help: "Memory that the agent aims to keep free above the kernel's watermarks, in bytes. Absent unless the agent keeps memory free.",
     ...single(({ keepFree }) => keepFree?.keptBytes),
   },
   nodeqos_keep_free_actual_bytes: {
-    help: "How much memory was free above the kernel's watermarks when the agent last looked, in bytes.",
+    help: "Free memory above the kernel's watermarks at the agent's last poll, in bytes.",
     ...single(({ keepFree }) => keepFree?.freeBytes),
   },
   nodeqos_keep_free_limited: {
-    help: 'Why the goal is below memoryQos.keepFree: little-cache, unreachable-cache or unprotected-pods; always 1, and no series otherwise.',
+    help: 'Present, with the value 1, while the agent aims to keep less memory free than memoryQos.keepFree. The reason is little-cache, unreachable-cache, or unprotected-pods while their protection has yet to be written.',
     labels: ['reason'],
     read: ({ keepFree }) => (keepFree?.limitedBy === undefined ? [] : [[{ reason: keepFree.limitedBy }, 1]]),
   },
@@ -190,7 +193,7 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     ...single(({ keepFree }) => keepFree?.reclaimedBytes),
   },
   nodeqos_memory_pressure_stall_seconds_total: {
-    help: 'Time that some or all tasks of the node were stalled for memory, in seconds (PSI).',
+    help: "Time during which some or all of the node's tasks were waiting for memory, in seconds (PSI).",
     labels: ['kind'],
     read: ({ psi }) => PSI_KINDS.map((kind) => [{ kind }, psi?.[kind] && Number(psi[kind].totalUs) / 1e6]),
   },
@@ -206,7 +209,7 @@ export function tickMetrics(metrics: MetricSet): void {
   );
   const blind = metrics.counter(
     'nodeqos_blind_ticks_total',
-    'Ticks without memory.available or without a list of pods.',
+    'Number of ticks in which the agent had no reading of memory.available or no pod list.',
     {},
   );
   metrics.onTick(({ tookMs, agent }) => {

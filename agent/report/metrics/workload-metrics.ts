@@ -1,4 +1,4 @@
-// What `advise --prometheus` and `trial` rest on. No label names a pod or a revision, so a rollout replaces no series.
+// The metrics that `advise --prometheus` and `trial` read. No label names a pod or a revision, so a rollout replaces no series.
 
 import { podKey } from '#agent/decide/eviction/state/state.ts';
 import { isJob, workloadContainer } from '#agent/decide/sizing/workload.ts';
@@ -7,25 +7,31 @@ import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts
 import {
   CONTAINER_LABELS,
   PEAKS,
-  type Sighting,
   type SizeName,
   TRAIT_LABELS,
   type TrialReason,
   WORKLOAD_LABELS,
   WORKLOAD_SERIES,
+  type WorkloadObservation,
 } from '#agent/model/workload-series.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { signalOf } from './event-metrics.ts';
 import { labelText } from './label-text.ts';
 import type { MetricSet, Series, Value } from './metric-set.ts';
 
-/** A node of 250 pods with a sidecar each, all of different workloads. */
+/** Enough for a node of 250 pods with a sidecar each, all of different workloads. */
 const MAX_CONTAINERS = 500;
 const MAX_VICTIMS = 100;
-/** Dry-run leaves its victim running, and so decides on it again. That is one eviction until it has paused for this long. */
+/**
+ * Dry-run leaves its victim running, and so chooses it repeatedly. The repeats count as one eviction until there is a gap this
+ * long.
+ */
 const SAME_EVICTION_MS = 10 * MINUTE_MS;
 
-/** Returns the function that sets the histories for a scrape; undefined if the agent keeps none. */
+/**
+ * Declares the sizing metrics. Returns the function that sets the histories for a scrape, which takes undefined if the agent keeps
+ * none.
+ */
 export function sizeMetrics(
   metrics: MetricSet,
 ): (histories: readonly ContainerHistory[] | undefined) => void {
@@ -43,31 +49,37 @@ export function sizeMetrics(
   };
   declare(
     WORKLOAD_SERIES.peak,
-    "Today's peaks of a workload's container over its replicas on the node, in bytes.",
+    "Today's peak memory usage of a workload's container, across its replicas on this node, in bytes.",
     ['of'],
     (one, names) => seriesBy(`${names},of`, PEAKS, (key) => one[key]),
   );
   declare(
     WORKLOAD_SERIES.size,
-    "The request and limit of that container in its newest pod, and the node's room for it, in bytes.",
+    "Memory request and limit of a container in its workload's newest pod, and the largest request that would fit on this node, in bytes.",
     ['of'],
     (one, names) => seriesBy(`${names},of`, sizesOf(one), (bytes) => bytes),
   );
   declare(
     WORKLOAD_SERIES.seen,
-    'What else was seen of it today, such as a start; 1, or the number of OOM kills. No series for what was not.',
+    "Events that the agent observed in a workload's container today, such as a start. The value is 1, or the number of OOM kills. An event that did not occur has no series.",
     ['what'],
-    (one, names) => seriesBy(`${names},what`, sightingsOf(one), (seen) => Number(seen) || undefined),
+    (one, names) => seriesBy(`${names},what`, observationsOf(one), (seen) => Number(seen) || undefined),
   );
-  declare(WORKLOAD_SERIES.replicas, 'Its replicas on the node.', [], ({ listed }, names) => [
-    [names, listed?.replicas ?? 0],
-  ]);
-  declare(WORKLOAD_SERIES.watched, 'For how long it was watched today, in seconds.', [], (one, names) => [
-    [names, one.watchedMs / 1000],
-  ]);
+  declare(
+    WORKLOAD_SERIES.replicas,
+    "Number of replicas of a workload's container on this node.",
+    [],
+    ({ listed }, names) => [[names, listed?.replicas ?? 0]],
+  );
+  declare(
+    WORKLOAD_SERIES.watched,
+    "Time for which the agent has watched a workload's container today, in seconds.",
+    [],
+    (one, names) => [[names, one.watchedMs / 1000]],
+  );
   declare(
     WORKLOAD_SERIES.podStart,
-    'When its newest pod started, in seconds since the epoch; the labels are those traits of that pod that hold.',
+    "Time at which a workload's newest pod started, in seconds since the epoch. The labels describe that pod, and are left out where they do not apply.",
     TRAIT_LABELS,
     (one, names) => [
       [[names, labelText(traitsOf(one))].filter(Boolean).join(), (one.podStartMs ?? one.firstSeenMs) / 1000],
@@ -75,7 +87,7 @@ export function sizeMetrics(
   );
   metrics.scraped(
     WORKLOAD_SERIES.omitted,
-    `Containers of workloads without series: only ${MAX_CONTAINERS} have them, first those that run.`,
+    `Number of workload containers that have no series. At most ${MAX_CONTAINERS} are exported, and running containers come first.`,
     [],
     () => [[{}, all && Math.max(0, all.length - MAX_CONTAINERS)]],
   );
@@ -97,7 +109,7 @@ function seriesBy<T>(label: string, all: Readonly<Record<string, T>>, read: (one
   return series;
 }
 
-/** The names are bounded and plain already. */
+/** These names need no escaping or truncation, since they are already plain and of bounded length. */
 function workloadLabels({ namespace, kind, workload }: WorkloadContainer): Record<string, string> {
   return { workload_namespace: namespace, workload_kind: kind, workload_name: workload };
 }
@@ -105,14 +117,14 @@ function workloadLabels({ namespace, kind, workload }: WorkloadContainer): Recor
 function sizesOf({ requestBytes, limitBytes, listed }: ContainerHistory): Record<SizeName, Value> {
   return {
     request: requestBytes,
-    // A series that is lost must not read as "no limit".
+    // Export "no limit" as +Inf, so that a missing series is not mistaken for it.
     limit: limitBytes ?? Number.POSITIVE_INFINITY,
     'highest-limit': listed?.limitBytes === limitBytes ? undefined : listed?.limitBytes,
     room: listed?.roomBytes,
   };
 }
 
-function sightingsOf(one: ContainerHistory): Record<Sighting, boolean | number | undefined> {
+function observationsOf(one: ContainerHistory): Record<WorkloadObservation, boolean | number | undefined> {
   return {
     start: one.hasStart,
     growing: one.isGrowing === true && (one.isGone === undefined || isJob(one)),
@@ -140,15 +152,21 @@ function traitsOf(one: ContainerHistory): Record<string, string> {
   );
 }
 
-/** A time and not a counter: Prometheus would miss the first increase of a series that did not exist at 0. */
+/**
+ * Exports dry-run evictions as timestamps. With a counter, Prometheus would miss the first increase of a series that did not start
+ * at 0.
+ */
 export function trialMetrics(metrics: MetricSet): void {
-  /** The latest is last. */
+  /** The series of the dry-run victims, oldest first. */
   const victims = new Map<string, Series>();
-  /** By pod, since one shortage can meet several thresholds, and for changing reasons. */
+  /**
+   * When each pod was last chosen. The key is only the pod, since one shortage can meet several thresholds, and the reason can
+   * change.
+   */
   const lastChosenMs = new Map<string, number>();
   metrics.scraped(
     WORKLOAD_SERIES.trial,
-    `When dry-run would last have evicted a pod of a workload, in seconds since the epoch; the latest ${MAX_VICTIMS} series.`,
+    `Time at which an agent in dry-run would last have evicted a pod of a workload, in seconds since the epoch. Only the ${MAX_VICTIMS} most recent series are exported.`,
     [...WORKLOAD_LABELS, 'signal', 'reason', 'room_for'],
     () => [...victims.values()],
   );

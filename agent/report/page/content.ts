@@ -3,7 +3,9 @@ import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
 import type { MemoryQosSummary } from '#agent/model/agent-state.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision, PageMemoryQos, PagePlan } from '#agent/model/page.ts';
+import { PROTECTION_STATES } from '#agent/model/rereads.ts';
 import { memoryQosFacts } from '#agent/text/memory-qos.ts';
+import { isKnown } from '#agent/text/unrecognised.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
@@ -19,6 +21,7 @@ const OUTCOMES = new Map([
   ['already-deleted', 'was already deleted when nodeqos chose it'],
   ['dry-run', 'would have been evicted by nodeqos'],
   ['still-there', 'kept running after nodeqos evicted it'],
+  ['unknown', 'was being evicted by nodeqos'],
 ]);
 
 export function evictionDecision(
@@ -27,10 +30,11 @@ export function evictionDecision(
 ): PageDecision {
   const { atMs, pod, cause, outcome, insteadOf } = eviction;
   const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
+  const unknown = outcome === 'unknown' ? '; the agent was restarted, and recorded no outcome' : '';
   const what = OUTCOMES.get(shownOutcome(eviction));
   return {
     atMs,
-    text: `${what ?? `could not be evicted by nodeqos (${outcome})`} for ${cause}${instead}`,
+    text: `${what ?? `could not be evicted by nodeqos (${outcome})`} for ${cause}${instead}${unknown}`,
     eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
 }
@@ -40,13 +44,17 @@ export function newestFirst(a: PageDecision, b: PageDecision): number {
   return (b.atMs ?? 0) - (a.atMs ?? 0);
 }
 
-/** `isDryRun` is about the running agent. Without one, only the absence of all protection is known. */
+/**
+ * `isDryRun` is the running agent's mode. Without a running agent there is no verdict, so the state is `none` if no pod is
+ * protected, and otherwise `unknown`.
+ */
 export function pageMemoryQos(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos {
   const state = summary.protection?.state ?? (summary.protected?.podsBytes === 0n ? 'none' : 'unknown');
-  return { state: summary.setup.enabled ? state : 'off', facts: memoryQosFacts(summary, isDryRun) };
+  const known = isKnown(PROTECTION_STATES, state) ? state : 'unknown';
+  return { state: summary.setup.enabled ? known : 'off', facts: memoryQosFacts(summary, isDryRun) };
 }
 
-/** The journal says which throttles the agent has raised. */
+/** The plan as the page shows it. The journal supplies the memory.high values that the agent has temporarily raised. */
 export function pagePlan(entries: readonly PlanEntry[], summary: PlanSummary, journal?: Journal): PagePlan {
   const writes = entries.filter(({ action }) => action === 'write').slice(0, MAX_WRITES);
   return {

@@ -29,7 +29,7 @@ export function isLower(a: MemorySample, b: MemorySample): boolean {
  * A bounded history. It keeps the lowest sample of each step, since an average would hide the dip that caused an eviction.
  * When it is full the step doubles, and at `maxStepMs` the oldest sample is dropped instead.
  */
-export class History<Sample extends MemorySample = MemorySample> {
+export class MemorySampleHistory<Sample extends MemorySample = MemorySample> {
   readonly #capacity: number;
   readonly #maxStepMs: number;
   #stepMs = 125;
@@ -44,7 +44,7 @@ export class History<Sample extends MemorySample = MemorySample> {
     return this.#samples;
   }
 
-  /** Times must not decrease. */
+  /** Adds a sample, whose time must not be earlier than the previous sample's. */
   add(sample: Sample): void {
     this.#merge(sample);
     while (this.#samples.length > this.#capacity && this.#stepMs < this.#maxStepMs) {

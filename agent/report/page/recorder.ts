@@ -1,4 +1,4 @@
-import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { isContinuedBy, overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { endedInShortageEntry, endedPods, kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -12,11 +12,14 @@ import { conditionOf, type NodeCondition } from '#config/signal.ts';
 import { auditRecord } from '../audit/audit-record.ts';
 import { eventLine } from '../log/event-line.ts';
 
-/** Of evictions, and of other decisions. */
+/** How many evictions are kept, and separately how many other decisions. */
 const KEPT = 50;
-/** How long after a threshold was met a pod can leave the list because of that. The kubelet gives its victim time to terminate. */
+/**
+ * A pod that ends within this time after a threshold was met may have ended because of the shortage. The dry-run victim gets
+ * longer, since the kubelet gives its victim time to terminate.
+ */
 const AFTERMATH_MS = { ofVictim: 60_000, ofOthers: 2000 } as const;
-/** Writes are summed up by `plan-applied`, and current failures are the overview's warnings. */
+/** Events that are not listed. `plan-applied` sums up the writes, and the overview shows current failures as warnings. */
 const OMITTED: readonly AgentEvent['kind'][] = ['start', 'write', 'trouble'];
 
 interface KeptEviction extends OverviewEviction {
@@ -25,27 +28,43 @@ interface KeptEviction extends OverviewEviction {
   readonly insteadOf: string | undefined;
 }
 
-/** The agent's latest decisions. It keeps records and lines, since an event holds on to the usage of all pods. */
+/**
+ * Keeps the agent's latest decisions as audit records and log lines. Keeping the events would retain the usage of all pods in
+ * memory.
+ */
 export class DecisionRecorder {
-  /** By the key of their report, oldest first. That is the `podKey`, with a time if the pod was evicted before. */
+  /** The evictions by their report's key, oldest first. The key is the `podKey`, plus a time if the pod was evicted before. */
   readonly evictions = new Map<string, KeptEviction>();
-  /** Oldest first. */
+  /** All other decisions, oldest first. */
   readonly others: PageDecision[] = [];
-  /** The pod that dry-run last chose under each node condition that still holds. */
+  /** The pod that dry-run last chose under each node condition that is still true. */
   readonly #chosen = new Map<NodeCondition, string>();
   #pods: readonly Pod[] = [];
   #shortAtMs = -Infinity;
 
-  /** Call after every tick. It notes the pods that others have ended, as the kubelet does where nodeqos only logs evictions. `isShort` means that a threshold is met. */
-  followPods({ pods, podsAgeMs, node }: Observation, wallMs: number, isShort: boolean): void {
+  /**
+   * Call after every tick. It records pods that something else has ended, such as the kubelet while nodeqos only logs evictions.
+   * `isShort` means that a threshold is met. The eviction state is passed because it includes the evictions of earlier runs.
+   */
+  trackEndedPods(
+    { pods, podsAgeMs, node }: Observation,
+    wallMs: number,
+    isShort: boolean,
+    { evictions, recent }: Pick<EvictionState, 'evictions' | 'recent'>,
+  ): void {
     if (isShort) this.#shortAtMs = wallMs;
     if (pods === this.#pods || podsAgeMs === Infinity) return;
     for (const pod of endedPods(this.#pods, pods)) {
-      const own = [...this.evictions.values()].findLast((one) => one.podKey === podKey(pod));
+      const key = podKey(pod);
+      const own = [...this.evictions.values()].findLast((one) => one.podKey === key);
       const isChosen = own?.outcome === 'dry-run';
+      const wasEvicted = evictions.has(key) || recent.some((one) => one.key === key);
       const wasShort = wallMs - this.#shortAtMs <= AFTERMATH_MS[isChosen ? 'ofVictim' : 'ofOthers'];
       const isSuspect =
-        wasShort && pod.phase !== 'Succeeded' && (isChosen || (own === undefined && !pod.terminating));
+        wasShort &&
+        !wasEvicted &&
+        pod.phase !== 'Succeeded' &&
+        (isChosen || (own === undefined && !pod.terminating));
       const entry =
         kubeletEvictionEntry(pod, wallMs) ??
         (isSuspect ? endedInShortageEntry(pod, wallMs, node?.hasKubelet === true) : undefined);
@@ -56,12 +75,12 @@ export class DecisionRecorder {
 
   add(timed: TimedEvent): void {
     const { event, wallMs } = timed;
-    if (event.kind === 'evicting' || event.kind === 'eviction') {
+    if (event.kind === 'evicting' || event.kind === 'eviction' || event.kind === 'unresumed-eviction') {
       const record = auditRecord(timed);
       const eviction = overviewEviction(record);
       if (eviction === undefined) return;
-      const { pod } = event.order;
-      const atMs = event.kind === 'eviction' ? wallMs - event.tookMs : wallMs;
+      const { pod } = 'order' in event ? event.order : event;
+      const atMs = wallMs - ageMsOf(event);
       const [continued] = [...this.evictions].find(([, earlier]) => isContinuedBy(earlier, eviction)) ?? [];
       const own = continued ?? (this.evictions.has(podKey(pod)) ? `${podKey(pod)}@${wallMs}` : podKey(pod));
       const insteadOf = this.#replaceChoice(event);
@@ -74,7 +93,7 @@ export class DecisionRecorder {
     }
   }
 
-  /** Dry-run removes no pod, so a second victim is a change of the first choice. Returns the pod that it replaces. */
+  /** Dry-run removes no pod, so a second victim in the same shortage replaces the first. Returns the replaced pod, if any. */
   #replaceChoice(event: AgentEvent): string | undefined {
     if (event.kind !== 'eviction' || event.outcome.kind !== 'dry-run') return undefined;
     const { pod, trigger } = event.order;
@@ -85,7 +104,10 @@ export class DecisionRecorder {
     return before === podName(pod) ? undefined : before;
   }
 
-  /** Of reloads that changed nothing only the last is kept, so that they push out no decision. */
+  /**
+   * Records an event that is not an eviction. Only the last reload that changed nothing is kept, so that such reloads displace no
+   * decision.
+   */
   #addOther(timed: TimedEvent): void {
     const { event, wallMs } = timed;
     const { level, line } = eventLine(timed);
@@ -100,4 +122,10 @@ export class DecisionRecorder {
     this.others.push(decision);
     if (this.others.length > KEPT) this.others.shift();
   }
+}
+
+/** How long before this event its eviction began, as far as that is known. */
+function ageMsOf(event: AgentEvent): number {
+  if (event.kind === 'eviction') return event.tookMs + (event.resumedAfterMs ?? 0);
+  return event.kind === 'unresumed-eviction' ? (event.ageMs ?? 0) : 0;
 }

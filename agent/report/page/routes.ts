@@ -11,7 +11,10 @@ const MAX_VIEWERS = 8;
 /** A client that misses this many updates in a row is disconnected. */
 const MAX_MISSED = 10;
 
-/** What the page shows: an agent, a capture or a trace. `moment` selects a time of a trace. undefined: there is no such thing. */
+/**
+ * The page's data source: an agent, a capture or a trace. `moment` selects a time in a trace. A method returns undefined if the
+ * requested data does not exist.
+ */
 export interface PageSource {
   snapshot(moment?: number): Promise<PageSnapshot | undefined>;
   whatIf(availableBytes: bigint, moment?: number): Promise<ShortageOutcome | undefined>;
@@ -27,7 +30,7 @@ interface Reply {
 
 const UPDATE_PAUSE_MS = 2000;
 const MAX_WAITING = 2 * MAX_VIEWERS;
-const MAX_REST_MS = 250;
+const MAX_PAUSE_MS = 250;
 
 const NOTHING_ALLOWED =
   "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; img-src data:";
@@ -43,7 +46,7 @@ export function pageRoutes(source: PageSource): RequestListener {
     const immediate = refusal(request) ?? asset(path);
     if (immediate !== undefined) send(response, immediate);
     else if (path === '/events') subscribe(stream, request, response);
-    else inTurn(response, () => computed(source, path, new URLSearchParams(query)));
+    else inTurn(response, () => computeReply(source, path, new URLSearchParams(query)));
   };
 }
 
@@ -94,12 +97,12 @@ function subscribe(stream: EventStream, request: IncomingMessage, response: Serv
     response.end();
     return;
   }
-  // The listener keeps half-closed connections, which here would hold a viewer's place.
+  // Close a half-closed connection. The listener would keep it open, and it would count against MAX_VIEWERS.
   request.socket.once('end', () => response.destroy());
   stream.add(response);
 }
 
-/** Replies are computed on the thread that also ticks, so they take turns, and a rest follows each. */
+/** Replies are computed on the thread that also runs the ticks, so they are computed one at a time, with a pause after each. */
 function oneAtATime(): (response: ServerResponse, compute: () => Promise<Reply>) => void {
   let last = Promise.resolve();
   let waiting = 0;
@@ -111,18 +114,18 @@ function oneAtATime(): (response: ServerResponse, compute: () => Promise<Reply>)
     waiting += 1;
     last = last.then(async () => {
       const startMs = performance.now();
-      send(response, await compute().catch(failed));
+      send(response, await compute().catch(errorReply));
       waiting -= 1;
-      await sleep(Math.min(performance.now() - startMs, MAX_REST_MS), undefined, { ref: false });
+      await sleep(Math.min(performance.now() - startMs, MAX_PAUSE_MS), undefined, { ref: false });
     });
   };
 }
 
-function failed(error: unknown): Reply {
+function errorReply(error: unknown): Reply {
   return { status: 500, text: `${error instanceof Error ? error.message : String(error)}\n` };
 }
 
-async function computed(source: PageSource, path: string, query: URLSearchParams): Promise<Reply> {
+async function computeReply(source: PageSource, path: string, query: URLSearchParams): Promise<Reply> {
   const moment = query.has('moment') ? Number(query.get('moment')) : undefined;
   const json = (document: object | undefined): Reply => {
     if (document !== undefined) return { type: 'application/json', text: JSON.stringify(document) };
@@ -147,7 +150,7 @@ async function computed(source: PageSource, path: string, query: URLSearchParams
           text: 'this eviction is not kept here; nodeqos explain reads it from the audit log\n',
         };
       if (path === '/report.txt') return { text: reportText(report) };
-      // A report is a file that can be sent, so it has a policy of its own, which narrows this one to its style sheet.
+      // A report can be sent on as a file, so it embeds its own Content-Security-Policy, which narrows this one to its style sheet.
       return {
         type: 'text/html',
         text: reportHtml(report),
@@ -186,7 +189,7 @@ function headersFor(type: string, policy = PAGE_POLICY): OutgoingHttpHeaders {
 export class EventStream {
   readonly #update: () => Promise<object | undefined>;
   readonly #pauseMs: number;
-  /** With the number of updates that each has missed. */
+  /** The connected clients, each with the number of updates that it has missed in a row. */
   readonly #clients = new Map<Writable, number>();
   #isRunning = false;
 

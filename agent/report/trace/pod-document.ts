@@ -14,7 +14,7 @@ import { formatQuantity } from '#config/numbers/quantity.ts';
 import { defined } from '#config/text/defined.ts';
 import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
-/** Pods as a v1 PodList in JSON, in their order; with groups that they are in, as a List of pods and PodGroups. */
+/** Prints pods in their order as a v1 PodList in JSON. If any belongs to a group, it prints a List of the pods and their PodGroups. */
 export function podListText(pods: readonly Pod[]): string {
   const groups = groupDocuments(pods);
   const kind = groups.length === 0 ? 'PodList' : 'List';
@@ -22,7 +22,9 @@ export function podListText(pods: readonly Pod[]): string {
   return `${stringify({ apiVersion: 'v1', kind, items }, undefined, 2) ?? ''}\n`;
 }
 
-/** Each group once. A PodGroup's root is included if it is a different group; intermediate groups are not. */
+/**
+ * One document for each of the pods' groups. A PodGroup's root is included if it is a different group; intermediate groups are not.
+ */
 export function groupDocuments(pods: readonly Pod[]): readonly PlainRecord[] {
   const documents = new Map<string, PlainRecord>();
   for (const { group } of pods) {
@@ -51,7 +53,7 @@ function groupDocument(kind: string, name: string, spec: PlainRecord): PlainReco
   };
 }
 
-/** Of `namespace/name`. */
+/** The name part of `namespace/name`. */
 function nameOf(name: string): string {
   return name.slice(name.indexOf('/') + 1);
 }
@@ -64,7 +66,8 @@ export function podDocument(pod: Pod): PlainRecord {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
-    // Not an annotation: the owner of a pod could set one, and so exempt it from eviction. The API drops unknown fields.
+    // These flags go in a field of their own, which the API would drop. A pod's owner could set an annotation, and so exempt the
+    // pod from eviction.
     ...defined({
       nodeqos: unlessEmpty(
         defined({
@@ -133,7 +136,10 @@ export function podDocument(pod: Pod): PlainRecord {
   };
 }
 
-/** Our own, and the three that say where a pod is from; the UID of a mirror pod's cgroup is only in its annotation. */
+/**
+ * nodeqos' own annotations, and the kubelet's three that say where a pod comes from. The UID in a mirror pod's cgroup name is found
+ * only in an annotation.
+ */
 function annotations(pod: Pod): PlainRecord {
   const hash = pod.cgroupUid === undefined || pod.cgroupUid === pod.uid ? undefined : pod.cgroupUid;
   return defined({
@@ -202,7 +208,7 @@ function statusRequests({ allocatedRequests, actualRequests, actualLimits }: Sta
   });
 }
 
-/** A container that has no ID, has no state and was given nothing needs no status. */
+/** The containers' statuses. A container without an ID, a state or allocated resources needs none. */
 function statuses(containers: readonly Container[]): readonly PlainValue[] {
   return containers
     .filter(

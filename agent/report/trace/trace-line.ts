@@ -9,9 +9,9 @@ import { defined } from '#config/text/defined.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { groupDocuments, podDocument } from './pod-document.ts';
 
-/** A line of a trace, and what the next one has to be compared with. */
+/** A line of a trace, with the pods and usage that the next line is compared with. */
 export interface TraceLine {
-  /** With its line break. */
+  /** The line, including its line break. */
   readonly text: string;
   readonly pods: { readonly list: readonly Pod[]; readonly text: string };
   readonly usage: { readonly byUid: UsageByUid; readonly text: string } | undefined;
@@ -51,7 +51,10 @@ function podsOf({ pods }: Observation, before: TraceLine | undefined): TraceLine
   return { list: pods, text: `"pods":[${pods.map(podText).join(',')}]${beside}` };
 }
 
-/** Readers carry the last usage forward: a trace cannot express that it has become unknown. */
+/**
+ * Keeps the previous usage if there is none now. Readers carry the last usage forward, so a trace cannot say that it became
+ * unknown.
+ */
 function usageOf({ usage }: Observation, before: TraceLine | undefined): TraceLine['usage'] {
   if (usage === undefined || usage === before?.usage?.byUid) return before?.usage;
   return { byUid: usage, text: jsonText(mapped(usage, usageDocument), 0) };

@@ -16,14 +16,14 @@ import { codeOf } from '#cgroup/disk/system-error.ts';
 import { type TraceLine, traceLine } from './trace-line.ts';
 
 const TAIL_STEP_BYTES = 1 << 20;
-/** Enough for the time that a line begins with. */
+/** Enough bytes to read the `atMs` field with which every line begins. */
 const HEAD_BYTES = 64;
 const LINE_FEED = 10;
 
 export interface TraceRingOptions {
-  /** The file that is written; what came before it is in FILE.1. */
+  /** The file that is being written. Older observations are in FILE.1. */
   readonly file: string;
-  /** Of both files together. */
+  /** The maximum size of both files together. */
   readonly maxBytes: bigint;
 }
 
@@ -64,7 +64,7 @@ export class TraceRing {
     try {
       closeSync(open.descriptor);
     } catch {
-      // What was written is written; a descriptor that cannot be closed is gone either way.
+      // Ignore the error: the data is already written, and the descriptor is released even if close fails.
     }
   }
 
@@ -72,7 +72,7 @@ export class TraceRing {
     let open = this.#opened();
     let line = traceLine(observation, this.#before);
     const isFull = open.bytes + Buffer.byteLength(line.text) > this.#maxFileBytes;
-    // Monotonic time restarts at boot, and a trace in which it steps back cannot be replayed.
+    // Also rotate if time has stepped back, as monotonic time does at a reboot, since such a trace cannot be replayed.
     if (open.bytes > 0 && (isFull || open.lastMs > observation.atMs)) {
       this.close();
       renameSync(this.#file, `${this.#file}.1`);
@@ -106,7 +106,7 @@ export class TraceRing {
     };
     this.#open = open;
     const { size } = fstatSync(open.descriptor);
-    // One that is over its limit is rotated by the next write, so there is no need to search it for its last line.
+    // An oversized file is rotated by the next write, so there is no need to search it for its last line.
     open.bytes = size;
     if (size > this.#maxFileBytes) return open;
     open.bytes = afterLineBreak(open.descriptor, size);
@@ -123,7 +123,7 @@ interface OpenTrace {
   lastMs: number;
 }
 
-/** Appends all of it or nothing. */
+/** Appends all the bytes, or none. */
 function appendWhole(open: OpenTrace, bytes: Buffer): void {
   try {
     for (let written = 0; written < bytes.length; ) {
@@ -136,16 +136,16 @@ function appendWhole(open: OpenTrace, bytes: Buffer): void {
   open.bytes += bytes.length;
 }
 
-/** A full disk accepts only part of a line. If this rollback fails, the next open repairs the file. */
+/** Removes the partial line that a full disk has accepted. If this fails, the next open repairs the file. */
 function rollBack({ descriptor, bytes }: OpenTrace): void {
   try {
     ftruncateSync(descriptor, bytes);
   } catch {
-    // The error of the write is the more useful one.
+    // Ignore this error, since the caller throws the write's error, which is more useful.
   }
 }
 
-/** Where the last line begins that ends before `end`: behind the line break before it, or at the file's beginning. */
+/** The offset just after the last line break before `end`, or 0 if there is none. */
 function afterLineBreak(descriptor: number, end: number): number {
   const step = Buffer.allocUnsafe(TAIL_STEP_BYTES);
   for (let until = end; until > 0; ) {
@@ -158,12 +158,12 @@ function afterLineBreak(descriptor: number, end: number): number {
   return 0;
 }
 
-/** The time of the last line, which begins with it. */
+/** Reads `atMs` from the start of the file's last line. */
 function lastTime({ descriptor, bytes }: OpenTrace): number {
   if (bytes === 0) return Number.NEGATIVE_INFINITY;
   const head = Buffer.alloc(HEAD_BYTES);
   const length = readSync(descriptor, head, 0, HEAD_BYTES, afterLineBreak(descriptor, bytes - 1));
   const time = /^\{"atMs":(-?[0-9.e+]+)/.exec(head.toString('latin1', 0, length))?.[1];
-  // Anything else is not a trace, and is rotated away.
+  // A file without that field is not a trace. Infinity makes the next write rotate it away.
   return time === undefined ? Number.POSITIVE_INFINITY : Number(time);
 }

@@ -3,7 +3,7 @@ import type { Observation } from '#agent/model/observation.ts';
 /** The most observations to buffer, to bound the agent's memory: ten seconds of ticks at the default minimum interval. */
 const MAX_DEFERRED = 100;
 
-/** Holds observations back while memory is running out: the trace is written synchronously, and its disk may be stalled. */
+/** Buffers observations while memory is running out, because the trace is written synchronously and its disk may be stalled. */
 export class DeferredTrace {
   readonly #write: (observation: Observation) => string | undefined;
   readonly #deferred: Observation[] = [];

@@ -6,9 +6,12 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import type { EvictionOrder, FreezeReport, Kill } from '#agent/model/eviction.ts';
 import type { Victim } from '#agent/model/freezing.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Clock, Freezer, NodeReader, PlacedPod } from '#agent/ports.ts';
+import type { Clock, Freezer, NodeReader, PodWithCgroup } from '#agent/ports.ts';
 
-/** How long a tick waits for a freeze, which is recorded on disk first. After that the request is sent, and the freeze follows. */
+/**
+ * How long a tick waits for a freeze, which has to be recorded on disk first. After this time the eviction request is sent anyway,
+ * and the freeze takes effect later.
+ */
 const RECORD_WITHIN_MS = 100;
 
 export interface FreezeExecutorDependencies {
@@ -18,9 +21,9 @@ export interface FreezeExecutorDependencies {
   readonly signal: AbortSignal;
 }
 
-/** What has been done for one victim. */
+/** The freezes and the kill that have been carried out for one victim. */
 interface ActionsTaken {
-  readonly target: PlacedPod;
+  readonly target: PodWithCgroup;
   /** By `podKey`. */
   readonly frozen: Map<string, Frozen>;
   readonly failures: Set<string>;
@@ -49,13 +52,14 @@ export class FreezeExecutor {
   }
 
   /**
-   * Applies each victim's freezes and kill, synchronously. The promise resolves once new freezes have taken effect, or are late.
+   * Starts each victim's planned freezes and kill, and thaws all other pods, synchronously. The promise resolves once the new
+   * freezes have taken effect, or after RECORD_WITHIN_MS.
    */
   async match(victims: readonly Victim[], reader: NodeReader): Promise<void> {
     const { freezer, clock } = this.#deps;
     const freezing: Promise<void>[] = [];
     const holds = victims.flatMap((victim) => {
-      const actions = this.#deedsOf(victim);
+      const actions = this.#actionsOf(victim);
       if (victim.kill !== undefined) void this.#kill(actions, victim.kill);
       return (victim.freeze?.pods ?? []).flatMap((pod) => {
         const frozen = actions.frozen.get(podKey(pod)) ?? { pod };
@@ -72,7 +76,7 @@ export class FreezeExecutor {
     if (freezing.length > 0) await finishesWithin(Promise.all(freezing), RECORD_WITHIN_MS, clock);
   }
 
-  /** Thaws every pod, synchronously. The next tick freezes again those that still have time. */
+  /** Thaws every pod, synchronously. The next tick refreezes the pods that have freeze time left. */
   thaw(): void {
     for (const hold of this.#holds) hold.abort();
   }
@@ -89,7 +93,7 @@ export class FreezeExecutor {
     return actions !== undefined && !this.#deps.freezer.isRunning(actions.target);
   }
 
-  /** What has been frozen and killed for this eviction so far; undefined if freezing and killing never applied to it. */
+  /** The freezes and the kill for this eviction so far; undefined if freezing and killing never applied to it. */
   report(order: EvictionOrder): FreezeReport | undefined {
     const actions = this.#actions.get(order);
     if (actions === undefined) return undefined;
@@ -102,7 +106,7 @@ export class FreezeExecutor {
     return { frozenMs: own?.frozenMs, killed: actions.killed, alsoFrozen, failures: [...actions.failures] };
   }
 
-  #deedsOf({ order, place }: Victim): ActionsTaken {
+  #actionsOf({ order, place }: Victim): ActionsTaken {
     const actions = this.#actions.get(order) ?? {
       target: { pod: order.pod, place },
       frozen: new Map(),

@@ -1,6 +1,6 @@
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
-import { isRefused } from '#agent/decide/eviction/protect/room.ts';
+import { isRefused } from '#agent/decide/eviction/protect/make-room.ts';
 import { failuresIn, isInBackoff, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
 import { lastingReasons } from '#agent/decide/eviction/verdict/lasting-reasons.ts';
@@ -13,7 +13,7 @@ import type {
   FreezeReport,
   PendingEviction,
   PressureOrder,
-  Withheld,
+  WithheldEviction,
 } from '#agent/model/eviction.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { conditionOf, type NodeCondition } from '#config/signal.ts';
@@ -26,11 +26,11 @@ export class EvictionNotices {
   readonly #reporter: EventReporter;
   #conditions: readonly NodeCondition[] = [];
   #dryRun: string | undefined;
-  #lastReasons: readonly Withheld[] = [];
+  #lastReasons: readonly WithheldEviction[] = [];
   /** The reasons for not evicting that have already been logged in this shortage, kept to avoid repeats. */
-  readonly #withheld = new Map<string, Withheld>();
+  readonly #withheld = new Map<string, WithheldEviction>();
   /** The pod that was last chosen for eviction for each signal, by `podKey`. */
-  readonly #victims = new Map<Withheld['signal'], string>();
+  readonly #victims = new Map<WithheldEviction['signal'], string>();
   /** The `podKey` of the pod that is currently reported as running past its eviction deadline. */
   #overdue: string | undefined;
   #refused: string | undefined;
@@ -86,9 +86,9 @@ export class EvictionNotices {
         `the request to evict ${outage.pod} failed: ${withoutFullStop(outage.why)}; it is repeated while the pod still has to be evicted`,
     );
     // Keep reporting a refusal after its backoff has expired, for as long as the shortage lasts.
-    const stands = (key: string): boolean =>
+    const isStillInEffect = (key: string): boolean =>
       isInBackoff(key, state) || (key === this.#refused && pastGrace.size > 0);
-    const refused = failuresIn(state).filter(([key, { kind }]) => kind === 'refused' && stands(key));
+    const refused = failuresIn(state).filter(([key, { kind }]) => kind === 'refused' && isStillInEffect(key));
     const isStillRefused = refused.some(([key]) => key === this.#refused);
     const retry = this.#refused === undefined ? undefined : pendingOf(this.#refused, state);
     const isRetried = retry !== undefined && retry.goneAtMs === undefined;
@@ -167,14 +167,10 @@ export function outcomeEvent(
   freezeReport: FreezeReport | undefined,
   isStopping: boolean,
 ): AgentEvent {
-  const { order, outcome, evictor, reactionMs, gracePeriodSeconds } = ended;
+  const { order, outcome, evictor, reactionMs, resumedAfterMs } = ended;
   const warnings = [...(ended.warnings ?? []), ...(freezeReport?.failures ?? [])];
   const wasAsked =
     outcome.kind === 'gone' ? outcome.wasAlreadyDeleted !== true : outcome.kind === 'still-there';
-  const grantedMs =
-    evictor.name === 'api'
-      ? apiGraceMs(order.pod, gracePeriodSeconds, freezeReport?.killed)
-      : ended.graceGrantedMs;
   return {
     kind: 'eviction',
     order,
@@ -183,13 +179,25 @@ export function outcomeEvent(
     reactionMs,
     freezeReport,
     tookMs: ended.endedAtMs - ended.startedAtMs,
-    graceGrantedMs: wasAsked ? grantedMs : undefined,
+    graceGrantedMs: wasAsked ? graceGrantedMs(ended, freezeReport) : undefined,
     isOomKilled: ended.isOomKilled || undefined,
     isBudgetOverridden: ended.isBudgetOverridden || undefined,
     warnings: warnings.length === 0 ? undefined : warnings,
     isFallback: ended.isFallback || undefined,
     isHandedOver: (isStopping && outcome.kind === 'still-there') || undefined,
+    resumedAfterMs,
   };
+}
+
+/** The grace period that the pod really had, including the part before a restart of the agent. */
+function graceGrantedMs(ended: EndedEviction, freezeReport: FreezeReport | undefined): number | undefined {
+  const { order, evictor, gracePeriodSeconds, graceGrantedMs: byEvictorMs, resumedAfterMs = 0 } = ended;
+  if (evictor.name !== 'api')
+    return byEvictorMs === undefined
+      ? undefined
+      : Math.min(byEvictorMs + resumedAfterMs, order.gracePeriodSeconds * 1000);
+  const byKubeletMs = apiGraceMs(order.pod, gracePeriodSeconds, freezeReport?.killed);
+  return byKubeletMs === undefined ? undefined : byKubeletMs + resumedAfterMs;
 }
 
 export function dryRunEvent(order: EvictionOrder, because: string | undefined): AgentEvent {
@@ -197,8 +205,8 @@ export function dryRunEvent(order: EvictionOrder, because: string | undefined): 
   return { kind: 'eviction', order, evictor: 'dry', outcome, reactionMs: undefined, tookMs: 0 };
 }
 
-/** What the pods hold of a disk changes with every sample, which is no news. */
-function isSameReason(before: Withheld, now: Withheld): boolean {
+/** Ignores the text of `pods-hold-little`, because the pods' disk usage in it changes with every sample. */
+function isSameReason(before: WithheldEviction, now: WithheldEviction): boolean {
   return now.reason === 'pods-hold-little' ? before.reason === now.reason : before.why === now.why;
 }
 

@@ -25,7 +25,7 @@ export interface EvictionRules {
   readonly evictions: 'on' | 'dry' | 'off';
   /** Why evictions are dry-run only or disabled. */
   readonly because?: string;
-  /** The settings ask for no evictions here. */
+  /** Whether the settings themselves turn evictions off, make them dry-run only, or leave them to the kubelet. */
   readonly isUnwanted?: boolean;
   /** Undefined if evictions for taints are turned off. */
   readonly taints?: TaintRules;
@@ -42,7 +42,7 @@ export interface EvictionRules {
   newKubelet?(): string | undefined;
 }
 
-/** What every tick reads first. Pod usage is read later, and only if needed. */
+/** The readings that every tick takes first. Pod usage is read later, and only if needed. */
 export interface TickInput {
   readonly atMs: number;
   readonly signals: SignalObservation;

@@ -15,7 +15,10 @@ export interface SavingDependencies {
   readonly pending: { save(stored: StoredEvictions): Promise<string | undefined> };
 }
 
-/** Evictions are saved so that a restarted agent does not evict more pods for the same shortage. Waits only for a limited time. */
+/**
+ * Waits a limited time for the pending evictions to be saved, and reports a failed or slow save. They are saved so that a restarted
+ * agent does not evict more pods for the same shortage.
+ */
 export async function awaitSave(
   save: Promise<string | undefined>,
   { reporter, clock }: SavingDependencies,

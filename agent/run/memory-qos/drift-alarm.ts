@@ -3,7 +3,7 @@ import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
-import { isUnprotected } from '#cgroup/write/zeroings.ts';
+import { isUnprotected } from '#cgroup/write/external-resets.ts';
 
 /**
  * After another writer has changed a value, the agent asks for at most this many extra ticks. The first tick may not repair the
@@ -44,7 +44,7 @@ export class DriftAlarm {
   }
 
   check(hasDrift: () => boolean): boolean {
-    // The kubelet can reset a value so soon after nodeqos writes it that LimitCache sees no change. So look for a 0 as well.
+    // Also check for a 0, because the kubelet can reset a value so soon after nodeqos writes it that LimitCache sees no change.
     this.#isRaised ||= hasDrift() || this.#awaited.some((path) => this.#isZero(path));
     if (this.#isRaised && this.#reminders < REMINDERS) {
       this.#reminders += 1;

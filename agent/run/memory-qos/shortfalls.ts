@@ -8,7 +8,7 @@ import type { DriftState } from '#cgroup/write/drift.ts';
 const GRACE_MS = 60_000;
 
 /** A memory.min or memory.low that is below its desired value. */
-export interface Shortfall {
+export interface ProtectionShortfall {
   readonly entry: PlanEntry;
   /** The file's path, as `targetKey` gives it. */
   readonly key: string;
@@ -17,7 +17,7 @@ export interface Shortfall {
 
 /** Tracks how long each memory.min or memory.low has been too low, except those of system services. */
 export class Shortfalls {
-  #open = new Map<string, Shortfall>();
+  #open = new Map<string, ProtectionShortfall>();
 
   /** Updates the shortfalls from the files that differ from their desired values. */
   update(differing: readonly PlanEntry[], atMs: number): void {
@@ -46,7 +46,7 @@ export class Shortfalls {
   }
 
   /** The shortfalls that have lasted for a minute, parents first. */
-  overdue(atMs: number): readonly Shortfall[] {
+  overdue(atMs: number): readonly ProtectionShortfall[] {
     return [...this.#open.values()].filter(({ sinceMs }) => atMs - sinceMs >= GRACE_MS);
   }
 }
@@ -61,23 +61,23 @@ interface Obstacles {
 }
 
 /** The failure message for protection that has stayed too low. It has no amounts, because every change of the text is logged. */
-export function shortfallText({ entry, key }: Shortfall, obstacles: Obstacles): string {
+export function shortfallText({ entry, key }: ProtectionShortfall, obstacles: Obstacles): string {
   return `not in force for over a minute, beginning with ${fileName(entry)}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
 }
 
 /**
- * Which value keeps the protection from being in force, and why. Values rise and pods start all the time, so a write that is merely
- * waiting counts only if it is overdue, or if kubepods has no protection at all.
+ * Says which value keeps the protection from being in force, and why. Values rise and pods start all the time, so a write that is
+ * merely waiting counts only if it is overdue, or if kubepods has no protection at all.
  */
 export function unwrittenText(
   differing: readonly PlanEntry[],
-  overdue: readonly Shortfall[],
+  overdue: readonly ProtectionShortfall[],
   obstacles: Obstacles,
 ): string | undefined {
   const isMissing = (entry: PlanEntry): boolean => {
     const { file, isService, action, current, desired, level } = entry;
     if (!isProtectionFile(file) || isService === true || action !== 'write') return false;
-    // A file that can be neither read nor written gives no reason to assume a protection.
+    // If the write is blocked and the file cannot be read either, assume that it has no protection.
     if (blockerOf(entryKey(entry), obstacles) !== undefined) return isBelow(current ?? '0', desired);
     const isContested = obstacles.drift.histories.has(entryKey(entry));
     return current === '0' && desired !== '0' && (level === 'node' || isContested);

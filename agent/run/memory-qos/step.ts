@@ -10,7 +10,10 @@ const MAX_PAUSE_MS = 1000;
 
 interface MemoryQosInput {
   readonly atMs: number;
-  /** The node's pods; undefined if there is no list. Nothing is reconciled then, whereas an empty list means that the node has no pods. */
+  /**
+   * The node's pods. Undefined means that there is no list, and nothing is reconciled; an empty list means that the node has no
+   * pods.
+   */
   readonly pods: readonly Pod[] | undefined;
   readonly left?: MemoryLeft;
 }
@@ -97,7 +100,7 @@ export class MemoryQosStep {
     { intervalMs }: TickIntervals,
   ): boolean {
     const last = this.#lastPass;
-    if (last === undefined || reconciler.mustRecall(left?.spareBytes)) return true;
+    if (last === undefined || reconciler.needsUrgentLowering(left?.spareBytes)) return true;
     if (atMs < this.#pausedUntilMs) return false;
     // Accept 90% of the interval, because a timer can fire a little early.
     return atMs - last.atMs >= intervalMs * 0.9 || pods !== last.pods || reconciler.hasDrift;

@@ -7,7 +7,7 @@ import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { kubectlFlags } from '#agent/inputs/params.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
-import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import type { ContainerHistory, SizingAdvice } from '#agent/model/sizing.ts';
 import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import { counted } from '#agent/text/human.ts';
@@ -121,7 +121,7 @@ function closingText(
 interface Source {
   readonly histories: readonly ContainerHistory[];
   /** Advice about the node itself or about whole workloads, rather than about one container. */
-  readonly others: readonly Advice[];
+  readonly others: readonly SizingAdvice[];
   readonly pods?: readonly PodMemory[];
   readonly nodes?: number;
   /** `namespace/name` of the agent pod that holds the history. Set only if advise runs away from the node. */

@@ -1,5 +1,5 @@
 import type { Io } from '#agent/io.ts';
-import type { Advice, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { SizingAdvice, WorkloadContainer } from '#agent/model/sizing.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { type PrometheusArguments, scrapedAgents } from '../shared/prometheus/agents.ts';
@@ -16,7 +16,7 @@ export async function loadClusterHistory(
   env: Io['env'],
 ): Promise<
   Omit<ClusterHistory, 'incomplete'> & {
-    readonly others: readonly Advice[];
+    readonly others: readonly SizingAdvice[];
     readonly warnings: readonly Warning[];
   }
 > {

@@ -1,5 +1,5 @@
 import type { Screen } from '#agent/io.ts';
-import type { Advice } from '#agent/model/sizing.ts';
+import type { SizingAdvice } from '#agent/model/sizing.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { visible } from '#agent/text/visible.ts';
 import { wrapText } from '../shared/wrap-text.ts';
@@ -30,12 +30,12 @@ export function adviceText(
 const HELM_NOTE =
   'If Helm manages a workload, change its values instead: kubectl can make the next upgrade fail.';
 
-function subjectOf({ namespace = '', workload, container }: Advice): string {
+function subjectOf({ namespace = '', workload, container }: SizingAdvice): string {
   if (workload === undefined) return 'the node';
   return `${workload.kind} ${namespace}/${workload.name}${container === undefined ? '' : `, container ${container}`}`;
 }
 
-/** Says how many containers need no change, and how much history there is. `withHistory` says how to get more. */
+/** Says how many containers should be resized, and how much history there is. `withHistory` says how to get more. */
 export function basisText(
   { advice, totals, basis }: AdviceReport,
   withHistory: string,
@@ -89,7 +89,7 @@ const PATCH_HEAD = `# Memory sizes from nodeqos advise. List this file under pat
 
 /** Each patch is preceded by the advice that it applies, as YAML comments. */
 export function patchText({ patches, others }: Patches): string {
-  const comment = (one: Advice): string => `# ${visible(`${subjectOf(one)}: ${one.sentence}`)}\n`;
+  const comment = (one: SizingAdvice): string => `# ${visible(`${subjectOf(one)}: ${one.sentence}`)}\n`;
   const documents = patches.map(
     ({ document, entries }) => `${entries.map(comment).join('')}${yamlText(document)}`,
   );

@@ -17,7 +17,7 @@ import {
 import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
 import { filesystemsOf } from '#agent/observe/node/disk.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
-import { LRU_FILE, MM_DIRECTORY } from '#agent/observe/node/lru.ts';
+import { LRU_FILE, LRU_MIN_TTL_FILE, MM_DIRECTORY } from '#agent/observe/node/lru.ts';
 import { cgroupMountPoint } from '#agent/observe/node/machine.ts';
 import { FAKE_MARKER, MANIFEST_FILE } from '#agent/observe/node/root.ts';
 import { historyFiles, isOversized } from '#agent/observe/sizing/history-files.ts';
@@ -48,7 +48,10 @@ import {
   withoutUrlSecrets,
 } from './secret-fields.ts';
 
-/** In the agent's pod, a capture shares the agent's memory limit, which thousands of pods would exceed. */
+/**
+ * Limits the finished pods in a capture. In the agent's pod, `capture` shares the agent's memory limit, which thousands of pods
+ * would exceed.
+ */
 const MAX_FINISHED_PODS = 500;
 
 /**
@@ -72,7 +75,7 @@ export async function captureNode(
   }
   captured.copyFile(root.files, 'proc/mounts', 'proc/mounts', neededMounts);
   captured.copyDirectory(root.files, MM_DIRECTORY, MM_DIRECTORY);
-  captured.copyFile(root.files, LRU_FILE, LRU_FILE);
+  for (const file of [LRU_FILE, LRU_MIN_TTL_FILE]) captured.copyFile(root.files, file, file);
   const layouts = [cgroupLayout('systemd', kubelet.cgroupRoot), cgroupLayout('cgroupfs', kubelet.cgroupRoot)];
   const reserved = layouts.flatMap((layout) => reservedCgroups(kubelet, layout)).map(({ cgroup }) => cgroup);
   const services = (cgroup: string): readonly string[] => [
@@ -81,7 +84,7 @@ export async function captureNode(
   ];
   captureCgroups(captured, root.cgroups, layouts, [
     ...reserved,
-    // Whatever the node's settings are, since a capture is also planned with others.
+    // Capture the services even if the node's settings do not protect them, since a capture can be planned with other settings.
     ...serviceCgroups(root.cgroups, node.layout, kubelet).flatMap(services),
   ]);
   const history = historyDirectoryOf(node);
@@ -246,15 +249,19 @@ function quantityTexts(resources: Resources): Readonly<Record<string, string>> {
   return Object.fromEntries([...resources].map(([name, quantity]) => [name, formatQuantity(quantity)]));
 }
 
-/** Drops a wrapper, which may contain the cluster's keys, and keeps the configuration inside it. */
+/**
+ * If the KubeletConfiguration is wrapped in another object, keeps only the configuration, since the wrapper may contain the
+ * cluster's keys.
+ */
 function withoutWrapper(main: TextFile): TextFile {
   const inner = unwrappedConfiguration(main);
   return inner === undefined ? main : { file: main.file, text: jsonText(inner) };
 }
 
 /**
- * undefined if there is nothing to record. That it is there also shows a kubelet, even one that was seen only by its socket. A
- * version that came from the Node is left out if that Node is captured too.
+ * The kubelet's version and flags for the capture's manifest, or undefined if there is nothing to record. The entry's presence also
+ * records that the node has a kubelet, even one that was detected only by its socket. A version that came from the Node is left out
+ * if that Node is captured too.
  */
 function capturedStartup({ texts, nodeObject, root }: WithRoot<LoadedNode>): KubeletStartup | undefined {
   const { version, flags, hasDropInDirectory = false } = texts.kubelet;

@@ -69,15 +69,22 @@ export const CAPTURED_CGROUP_FILES = [
   'pids.current',
 ] as const;
 
-/** Of these only the presence is captured, on kubepods, since `doctor` cannot tell it from the release of a kernel with backports. */
+/**
+ * These files are captured empty, and only for kubepods. `doctor` checks that they exist, since the release number of a kernel with
+ * backports does not tell.
+ */
 const CONTROL_FILES = ['cgroup.freeze', 'cgroup.kill', 'memory.reclaim'];
 
-/** Enough for a container with a nested cgroup. A bound is needed, since a workload can nest without limit. */
+/**
+ * How many levels below kubepods are captured. That is enough for a container with a nested cgroup, and a workload could nest
+ * without limit.
+ */
 const MAX_DEPTH = 12;
 
 /**
- * Copies the cgroups that nodeqos reads: the root, the ancestors of kubepods with their children (which share their
- * parent's protection), the kubepods subtree under either driver, the reserved cgroups, and one that shows stray processes.
+ * Copies the cgroups that nodeqos reads: the root, the ancestors of kubepods with their children (which share their parent's
+ * protection), the kubepods subtree under either driver, the reserved cgroups, and one cgroup with stray processes, if there is
+ * any.
  */
 export function captureCgroups(
   captured: CapturedFiles,

@@ -7,7 +7,7 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import { ARCHIVE_LIMITS } from '#agent/observe/captured/archive-tree.ts';
-import { knownFieldsOf } from '#agent/observe/summary/summary-shape.ts';
+import { knownFieldsOf } from '#agent/observe/summary/summary-fields.ts';
 import { codeOf } from '#cgroup/disk/system-error.ts';
 import { formatDiagnostic, type TextFile } from '#config/diagnostic.ts';
 import { readDocuments } from '#config/text/document.ts';

@@ -37,9 +37,9 @@ export function redactedConfiguration(text: string, rules: FieldRules): string |
   });
   const own = text.slice(0, document.range[2]);
   const redacted = edited(own, [...scalarEdits(document, own, rules), ...decorationEdits(own)]);
-  if (reading.followedAt === undefined) return redacted;
+  if (reading.nextDocumentAt === undefined) return redacted;
   // Keep the next document on its original line, since the warning about it names that line.
-  return `${redacted}${'\n'.repeat(Math.max(0, reading.followedAt.line - redacted.split('\n').length))}--- redacted\n`;
+  return `${redacted}${'\n'.repeat(Math.max(0, reading.nextDocumentAt.line - redacted.split('\n').length))}--- redacted\n`;
 }
 
 function scalarEdits(document: Document, source: string, rules: FieldRules): readonly Edit[] {
@@ -54,8 +54,12 @@ function scalarEdits(document: Document, source: string, rules: FieldRules): rea
         const clean = withoutUrlSecrets(value);
         if (clean !== value) edits.push({ start, end, text: JSON.stringify(clean) });
       } else if (!/^(?:|~|null|true|false|<<|""|'')$/i.test(source.slice(start, end))) {
-        const room = endsLine(source, end) ? Infinity : end - start;
-        edits.push({ start, end, text: role === 'key' ? `"${keyName(value)}"` : placeholder(scalar, room) });
+        const maxLength = endsLine(source, end) ? Infinity : end - start;
+        edits.push({
+          start,
+          end,
+          text: role === 'key' ? `"${keyName(value)}"` : placeholder(scalar, maxLength),
+        });
       }
     },
   });
@@ -82,11 +86,14 @@ function keptScalars(document: Document, rules: FieldRules): ReadonlySet<unknown
   return kept;
 }
 
-/** A replacement that is valid under the scalar's tag and no longer than `room`, so that the rest of the line keeps its columns. */
-function placeholder({ tag = '' }: Scalar, room: number): string {
+/**
+ * A replacement that is valid under the scalar's tag and no longer than `maxLength`, so that the rest of the line keeps its
+ * columns.
+ */
+function placeholder({ tag = '' }: Scalar, maxLength: number): string {
   if (/:(?:int|float)$/.test(tag)) return '0';
   if (tag.endsWith(':bool')) return 'no';
-  return ['"redacted"', '""'].find(({ length }) => length <= room) ?? 'x';
+  return ['"redacted"', '""'].find(({ length }) => length <= maxLength) ?? 'x';
 }
 
 /** Redacts comments, anchors and tags: an unquoted password that starts with & or ! parses as an anchor or a tag. */
@@ -98,7 +105,7 @@ function decorationEdits(source: string): readonly Edit[] {
   for (const lexeme of new Lexer().lex(source)) {
     const type: string | null = isScalarNext ? null : CST.tokenType(lexeme);
     isScalarNext = type === 'scalar';
-    // The lexer's own markers, which are not in the text.
+    // Skip the lexer's own markers, which are not in the text.
     if ([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)) continue;
     const end = start + lexeme.length;
     if (type === 'comment') edits.push({ start, end, text: '#' });
@@ -111,7 +118,7 @@ function decorationEdits(source: string): readonly Edit[] {
   return edits;
 }
 
-/** Replaces names by numbers, the same name by the same number. */
+/** Returns a function that replaces names with numbers. Equal names get the same number. */
 function numbering(): (name: string) => string {
   const numbers = new Map<string, number>();
   return (name) => {
@@ -121,7 +128,7 @@ function numbering(): (name: string) => string {
   };
 }
 
-/** Preserves line breaks, and the width of any range that is followed by more on its line. */
+/** Applies the edits. It preserves line breaks, and the width of any range that more text follows on the same line. */
 function edited(source: string, edits: readonly Edit[]): string {
   let result = '';
   let done = 0;
@@ -139,7 +146,7 @@ function edited(source: string, edits: readonly Edit[]): string {
   return result + source.slice(done);
 }
 
-/** Whether no key can follow on the line, so that no message has a column after `offset`. */
+/** Whether no key can follow `offset` on its line. If so, no message can refer to a later column, and the width may change. */
 function endsLine(source: string, offset: number): boolean {
   const rest = /[^:\n#]*(?:\n|(?<=\s)#|$)/y;
   rest.lastIndex = offset;

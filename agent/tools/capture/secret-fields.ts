@@ -53,7 +53,8 @@ export const KUBELET_RULES: FieldRules = {
 };
 
 /**
- * Every setting is read, and unknown ones are rejected. A credential path that is not a path may be the credential itself.
+ * Keeps all settings, since nodeqos reads each one and rejects unknown ones. The exception is the path of a credential that does
+ * not look like a path, since it may be the credential itself.
  */
 export const NODEQOS_RULES: FieldRules = {
   keepsKeysOf: () => true,

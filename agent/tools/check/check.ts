@@ -13,7 +13,7 @@ import {
 } from '#agent/inputs/effective-kubelet.ts';
 import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
 import { missingFiles } from '#agent/inputs/named-files.ts';
-import { uncheckedText } from '#agent/inputs/own-node.ts';
+import { nodeUncheckedMessage } from '#agent/inputs/own-node.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { readNodeFacts } from '#agent/inputs/thresholds.ts';
@@ -32,7 +32,7 @@ import { isGateOn } from '#config/kubelet/gates.ts';
 import type { KubeletReading } from '#config/kubelet/read.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { type KubeletVersion, rulesMinor } from '#config/kubelet/version.ts';
-import { type NodeQosReading, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { type NodeQosReading, nodeqosDiagnostic, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings, TaintSettings } from '#config/nodeqos/settings.ts';
 import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
 import {
@@ -42,6 +42,7 @@ import {
   pressureTransitionPeriodMs,
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
 import { defined } from '#config/text/defined.ts';
 import { withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
@@ -50,35 +51,48 @@ import { daemonSetSettings, type Manifests } from './manifests.ts';
 import { nodeDiagnostics } from './node-diagnostics.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { statePathWarnings } from './state-paths.ts';
+import { expectedSummary, nothingToEnforce } from './summary.rules.ts';
 
 export interface ConfigReport {
   readonly apiVersion: typeof API_VERSION;
   readonly kind: 'ConfigReport';
+  /** Absent if the configuration is invalid. */
+  readonly summary?: ConfigurationSummary;
   readonly valid: boolean;
   readonly errors: readonly Diagnostic[];
   readonly warnings: readonly Diagnostic[];
-  /** Says which settings came from a wrapper or from the running kubelet; absent if none did. */
+  /** Says which settings were taken from a wrapping object or from the running kubelet. Absent if none were. */
   readonly notes?: readonly string[];
+  /** The facts about the node that the summary depends on, and that `check` could not look up; absent if there are none. */
+  readonly assumes?: readonly NodeAssumption[];
   /** Absent if the version is unknown, in which case the default rules apply. */
   readonly kubeletVersion?: VersionReport;
   readonly effective?: EffectiveConfiguration;
-  /** Present with `effective`. */
+  /** Present whenever `effective` is. */
   readonly profile?: ProfileReport;
-  /** null: there is no hard memory threshold. Absent: not checked on a node. */
+  /**
+   * The headroom that the hard memory threshold leaves. null if there is no such threshold, and absent if `check` had no node to
+   * read.
+   */
   readonly memoryRoom?: MemoryHeadroom | null;
   /** Present if a flag sets the kubelet's hard thresholds. */
   readonly hasEvictionHardFlag?: true;
-  /** Present for manifests. The errors and warnings above are then those of all DaemonSets, and each has its own effective settings. */
+  /**
+   * Present if manifests were checked. `errors` and `warnings` then cover all DaemonSets, and each entry has its own effective
+   * settings.
+   */
   readonly daemonSets?: readonly DaemonSetReport[];
 }
 
-/** What is reported of one configuration. */
+type NodeAssumption = 'kubelet-runs' | 'kubelet-defaults';
+
+/** The part of the report that describes one configuration. */
 export type SettingsReport = Omit<ConfigReport, 'apiVersion' | 'kind' | 'daemonSets'>;
 
 interface DaemonSetReport extends SettingsReport {
   readonly namespace?: string;
   readonly name: string;
-  /** Present with `effective`. */
+  /** Present whenever `effective` is. */
   readonly mode?: NodeQosSettings['mode'];
 }
 
@@ -89,7 +103,10 @@ export type EffectiveConfiguration = Readonly<ReturnType<typeof effective>>;
 interface VersionReport {
   readonly rules: string;
   readonly source: KubeletVersion['source'];
-  /** The MemoryQoS gate with this release's default applied. The one in `effective` is true unless it is set to false. */
+  /**
+   * The MemoryQoS gate with this release's default applied. In contrast, `effective.memoryQosGate` is true unless the gate is set
+   * to false.
+   */
   readonly memoryQosGate?: boolean;
 }
 
@@ -104,6 +121,11 @@ interface CheckResult {
   readonly paths: readonly string[];
 }
 
+interface FilesResult extends CheckResult {
+  /** No KubeletConfiguration was found, and none was named. */
+  readonly lacksKubeletConfiguration: boolean;
+}
+
 /** `nodeqos check`. Throws Failure 66 and 77 for unreadable files, and 69 for a cluster that does not answer. */
 export async function checkConfiguration(params: CheckParams, context: LoadContext): Promise<CheckResult> {
   const { location, path } = params;
@@ -111,7 +133,11 @@ export async function checkConfiguration(params: CheckParams, context: LoadConte
   try {
     const { files, nodeqos, manifests } = checkInputs(path, params.files, root);
     const named = await withClusterNode({ ...params, files }, context);
-    if (manifests === undefined) return await checkFiles(named, nodeqos, root, context);
+    if (manifests === undefined) {
+      const { lacksKubeletConfiguration, ...result } = await checkFiles(named, nodeqos, root, context);
+      if (lacksKubeletConfiguration) context.warn(NO_KUBELET_CONFIGURATION);
+      return result;
+    }
     const paths = [path, files.kubelet, files.kubeletDropIns].filter((one) => one !== undefined);
     return { report: await checkManifests(manifests, named, context), paths };
   } catch (error) {
@@ -129,7 +155,10 @@ async function withClusterNode(params: NodeParams, context: LoadContext): Promis
   return await withNodeAndConfigz(params, params.cluster, context);
 }
 
-/** The agents run on other machines, so this one is not looked at. Only the options can describe their nodes. */
+/**
+ * Checks each agent DaemonSet. The agents will run on other machines, so this machine is not read, and only the options can
+ * describe their nodes.
+ */
 async function checkManifests(
   manifests: Manifests,
   params: NodeParams,
@@ -137,34 +166,26 @@ async function checkManifests(
 ): Promise<ConfigReport> {
   if ('diagnostic' in manifests) return refusalReport(manifests.diagnostic);
   const daemonSets: DaemonSetReport[] = [];
-  // Manifests never include the kubelet's configuration, so assuming its defaults is worth no warning.
-  const warn = (message: string): void => {
-    if (message !== NO_KUBELET_CONFIGURATION) context.warn(message);
-  };
   for (const agent of manifests.agents) {
     const { namespace, name, texts, ...own } = await daemonSetSettings(agent);
-    const { report } = await checkFiles(params, texts, undefined, {
-      env: context.env,
-      signal: context.signal,
-      warn,
-    });
+    // Manifests never include the kubelet's configuration, so its absence gets no warning here.
+    const { report } = await checkFiles(params, texts, undefined, context);
     const [errors, warnings] = [
       [...own.errors.map(ordered), ...report.errors],
       [...own.warnings.map(ordered), ...report.warnings],
     ];
-    const inForce =
-      errors.length > 0 ? undefined : readNodeQosConfiguration(texts.main, texts.dropIns).settings;
-    const { notes, kubeletVersion, effective: values, profile } = report;
-    const shown = inForce && { mode: inForce.mode, effective: values, profile };
+    const { summary, assumes, notes, kubeletVersion, effective: values, profile } = report;
+    const isValid = errors.length === 0;
     daemonSets.push({
       namespace,
       name,
-      valid: errors.length === 0,
+      ...(isValid && { summary, assumes }),
+      valid: isValid,
       errors,
       warnings,
       notes,
       kubeletVersion,
-      ...shown,
+      ...(isValid && { mode: summary?.mode, effective: values, profile }),
     });
   }
   return {
@@ -191,7 +212,7 @@ async function checkFiles(
   own: ConfigurationTexts,
   root: InputRoot | undefined,
   context: LoadContext,
-): Promise<CheckResult> {
+): Promise<FilesResult> {
   const nodeqosReading = readNodeQosConfiguration(own.main, own.dropIns);
   const nodeqos = withPodsFromApi(nodeqosReading.settings ?? defaultSettings(), root, context.env);
   const params = await withOwnNode(asked, { root, nodeqos: withBriefDeadline(nodeqos) }, context);
@@ -202,7 +223,7 @@ async function checkFiles(
   const missingFileDiagnostics = missingFiles({ nodeqos, texts, root }, params).map(
     ({ diagnostic }) => diagnostic,
   );
-  if (missingFileDiagnostics.length === 0 && assumesDefaults(kubelet)) context.warn(NO_KUBELET_CONFIGURATION);
+  const lacksKubeletConfiguration = missingFileDiagnostics.length === 0 && assumesDefaults(kubelet);
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
   const node = unlessWorkstation(withAgentsKubelet(root, nodeqos), driver !== undefined);
@@ -232,6 +253,7 @@ async function checkFiles(
           : taintWarnings(nodeqos.taints, root, own)),
         ...(own.skipped ?? []),
         ...statePathWarnings(nodeqos, root, own),
+        ...idleAgentWarnings({ kubelet, nodeqos: nodeqosReading }, own, params, facts),
       ],
     ),
     node && readHiddenMemory(node),
@@ -240,22 +262,52 @@ async function checkFiles(
   return {
     report: {
       ...report,
+      assumes: report.valid ? assumptions(node ?? nodeObject, lacksKubeletConfiguration) : undefined,
       kubeletVersion: inputs.version && versionReport(inputs.version, kubelet.settings),
       ...(hasEvictionHardFlag(inputs.flags) && { hasEvictionHardFlag: true }),
     },
     paths: configurationPaths(params, inputs.paths),
+    lacksKubeletConfiguration,
   };
 }
 
-/** Says if the Node could not be fetched, stands in for the kubelet's files, or contradicts them. */
+function assumptions(
+  node: object | undefined,
+  lacksKubeletConfiguration: boolean,
+): readonly NodeAssumption[] | undefined {
+  if (node !== undefined) return undefined;
+  return lacksKubeletConfiguration ? ['kubelet-runs', 'kubelet-defaults'] : ['kubelet-runs'];
+}
+
+/**
+ * Warns if the settings leave the agent nothing to enforce. Drop-ins that are checked without their nodeqos.yaml get no such
+ * warning, since that file may have the missing settings.
+ */
+function idleAgentWarnings(
+  { kubelet, nodeqos }: { readonly kubelet: KubeletReading; readonly nodeqos: NodeQosReading },
+  { main, dropIns }: ConfigurationTexts,
+  { files }: NodeParams,
+  { hasKubelet }: NodeFacts,
+): readonly Diagnostic[] {
+  const isOnlyDropIns = main === undefined && files.nodeqos !== undefined;
+  if (isOnlyDropIns || kubelet.settings === undefined || nodeqos.settings === undefined) return [];
+  return nothingToEnforce(kubelet.settings, nodeqos.settings, hasKubelet).map((problem) =>
+    nodeqosDiagnostic(problem, main, dropIns),
+  );
+}
+
+/** Warns if the Node could not be fetched, was used in place of the kubelet's files, or contradicts them. */
 function nodeCheckWarnings({ nodeCheck }: EffectiveKubelet, { files }: NodeParams): readonly Diagnostic[] {
-  const unchecked = files.published instanceof Failure ? uncheckedText(files.published) : undefined;
+  const unchecked = files.published instanceof Failure ? nodeUncheckedMessage(files.published) : undefined;
   return [unchecked, nodeCheck.warning?.message].flatMap((message) =>
     message === undefined ? [] : [{ file: 'KubeletConfiguration', path: '', message }],
   );
 }
 
-/** Missing files are errors on the node, but only warnings elsewhere (`isAway`), where they need not exist. */
+/**
+ * Adds diagnostics to a reading. Missing files are errors on the node, but only warnings on another machine (`isAway`), where they
+ * need not exist.
+ */
 function withDiagnostics(
   reading: NodeQosReading,
   missingFileDiagnostics: readonly Diagnostic[],
@@ -275,11 +327,11 @@ function versionReport(version: KubeletVersion, settings: KubeletSettings | unde
   const minor = rulesMinor(version);
   const gate =
     settings &&
-    (settings.memoryQosGateStatedTrue ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
+    (settings.isMemoryQosExplicitlyOn ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
   return { rules: `1.${minor}`, source: version.source, memoryQosGate: gate };
 }
 
-/** The kubelet creates no reserved cgroup, and does not start if one that it must enforce is missing. */
+/** Warns about enforced reserved cgroups that do not exist. The kubelet does not create them, and does not start without them. */
 function missingCgroups(
   kubelet: KubeletSettings | undefined,
   driver: CgroupDriver | undefined,
@@ -304,7 +356,10 @@ function missingCgroups(
   });
 }
 
-/** A bad Node file is only a warning: it stops `run` from starting, but is not part of the configuration. */
+/**
+ * Checks the Node file of `taints.node`. An invalid file is only a warning: it stops `run` from starting, but is not part of the
+ * configuration.
+ */
 function taintWarnings(
   settings: TaintSettings,
   root: NodeRoot | undefined,
@@ -323,7 +378,7 @@ function taintWarnings(
   return taints.warnings().map(({ message }) => ({ file, path: 'taints.extra', message }));
 }
 
-/** If nodeqos.yaml is invalid, the kubelet's files are read from their default paths. */
+/** The settings to use if nodeqos.yaml is invalid, so that the kubelet's files are read from their default paths. */
 function defaultSettings(): NodeQosSettings {
   const { settings } = readNodeQosConfiguration(undefined, []);
   if (settings === undefined) throw new Error('the configuration without any file has errors');
@@ -339,26 +394,29 @@ export function configReport(
 ): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
-  const notes = defined({ notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes });
+  const notes = defined({
+    notes: kubelet.notes?.length === 0 ? undefined : kubelet.notes?.map(({ message }) => message),
+  });
   if (errors.length > 0 || kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...HEAD, valid: false, errors, warnings, ...notes };
   }
   const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
-  const room =
+  const headroomField =
     hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
   return {
     ...HEAD,
+    summary: expectedSummary(kubelet.settings, nodeqos.settings, node.hasKubelet),
     valid: true,
     errors,
     warnings,
     ...notes,
     effective: effective(kubelet.settings, nodeqos.settings, thresholds),
-    profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.statedAt),
-    ...room,
+    profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.configuredAt),
+    ...headroomField,
   };
 }
 
-/** Fixes the order of the fields in the output. */
+/** Puts a diagnostic's fields in a fixed order for the output. */
 function ordered({ file, line, column, path, message }: Diagnostic): Diagnostic {
   return { file, line, column, path, message };
 }

@@ -4,6 +4,7 @@ import type { NodeArguments } from '#agent/cli/parse-params.ts';
 import { headroomRemedy, headroomText } from '#agent/decide/node/memory-headroom.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { type Io, interruptibly } from '#agent/io.ts';
+import { summaryLines } from '#agent/text/configuration-summary.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { thresholdAmountText } from '#agent/text/threshold-amount.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -12,7 +13,7 @@ import { rulesMinor } from '#config/kubelet/version.ts';
 import { formatDuration } from '#config/numbers/duration.ts';
 import { isProtectThreshold } from '#config/signal.ts';
 import { watchFiles } from '#config/watch.ts';
-import { basisLines } from '../shared/basis-text.rules.ts';
+import { thresholdBasisLines } from '../shared/basis-text.rules.ts';
 import { CLUSTER_OPTIONS, nodeParams, OUTPUT_OPTIONS } from '../shared/options.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 import {
@@ -21,7 +22,7 @@ import {
   type EffectiveConfiguration,
   type SettingsReport,
 } from './check.ts';
-import { qualified } from './manifests.rules.ts';
+import { manifestObjectName } from './manifests.rules.ts';
 import type { ProfileSetting } from './profile-report.rules.ts';
 
 interface CheckArguments extends NodeArguments {
@@ -32,7 +33,7 @@ interface CheckArguments extends NodeArguments {
 
 export const checkCommand = defineCommand({
   signature: 'check [file]',
-  summary: 'Validate the configurations and show the effective settings',
+  summary: 'Validate the configurations, and show what they do',
   positionals: {
     file: {
       type: 'string',
@@ -95,7 +96,7 @@ async function checkOnce(
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }
 
-/** A deleted file does not end the watch: it may come back. */
+/** Repeats the check for --watch. A deleted file is reported but does not end the watch, since it may come back. */
 async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   try {
     return (await interruptibly(io, () => checkOnce(args, io))).status;
@@ -108,17 +109,26 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
 }
 
-/** For manifests, one part for each DaemonSet. */
+/** Formats the report as text. For manifests, each DaemonSet gets its own section. */
 export function configReportText({ daemonSets, ...report }: ConfigReport): string {
   if (daemonSets === undefined) return settingsText(report);
   const parts = daemonSets.map((one) => {
     const mode = one.mode === undefined ? '' : ` (${one.mode})`;
-    return `DaemonSet ${visible(qualified(one))}${mode}:\n${settingsText(one)}\n`;
+    return `DaemonSet ${visible(manifestObjectName(one))}${mode}:\n${settingsText(one)}\n`;
   });
   return `${parts.join('')}The manifests are ${report.valid ? 'valid' : 'not valid'}.\n`;
 }
 
-/** The diagnostics, then the effective settings. */
+function summaryText({ summary, assumes = [] }: SettingsReport): string {
+  if (summary === undefined) return '';
+  const kubelet = assumes.includes('kubelet-defaults')
+    ? 'a kubelet with its default configuration'
+    : 'a kubelet';
+  const assumed = assumes.length === 0 ? [] : [`This assumes that the node has ${kubelet}.`];
+  return `${[...summaryLines(summary), ...assumed].map(visible).join('\n')}\n\n`;
+}
+
+/** Formats the summary, the diagnostics and the effective settings, in that order. */
 function settingsText(report: SettingsReport): string {
   const diagnostics = [
     ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${visible(note)}\n`),
@@ -135,7 +145,7 @@ function settingsText(report: SettingsReport): string {
     shown === undefined
       ? ''
       : `\n${effectiveText(shown)}${kubeletVersion === undefined ? ASSUMED_VERSION : ''}`;
-  return `${diagnostics.join('')}${diagnostics.length === 0 ? '' : '\n'}${verdict}${meaning}${profileLines(report)}${headroomLines(report)}`;
+  return `${summaryText(report)}${diagnostics.join('')}${diagnostics.length === 0 ? '' : '\n'}${verdict}${meaning}${profileLines(report)}${headroomLines(report)}`;
 }
 
 const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;
@@ -157,7 +167,8 @@ function profileLines({ profile }: SettingsReport): string {
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {
   if (source === 'profile' && key === 'loop.pollMemory') return 'either profile';
-  // The profile's mode covers only the values that nodeqos wrote; an explicit mode also covers those of other writers.
+  // With the profile's default mode, the agent relieves only a memory.high that nodeqos wrote. An explicit mode also covers values
+  // from other writers.
   if (source === 'profile')
     return key === 'stuckContainers.mode' ? "the profile, for nodeqos' own values" : 'the profile';
   if (source === 'withheld') return `${String(profileValue)} needs ${needs ?? ''}`;
@@ -184,7 +195,7 @@ function effectiveText(configuration: EffectiveConfiguration): string {
     rows.length === 0
       ? 'No eviction thresholds: nothing is evicted under pressure.\n'
       : drawTable(['SIGNAL', 'TYPE', 'BELOW', 'GRACE', 'MIN RECLAIM', ''], rows, { right: [2] });
-  const reasons = basisLines(configuration.evictionThresholds).map(
+  const reasons = thresholdBasisLines(configuration.evictionThresholds).map(
     (text) => `\n${text.replaceAll('. ', '.\n')}\n`,
   );
   return `${thresholds}${reasons.join('')}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
@@ -210,7 +221,10 @@ function settingRows(configuration: EffectiveConfiguration): readonly (readonly 
   ];
 }
 
-/** The canonical form of an amount such as 0.3Gi is in thousandths of a byte. */
+/**
+ * Formats a reserved amount. An amount such as 0.3Gi is converted to a readable size, since its canonical form is in thousandths of
+ * a byte.
+ */
 function reservedText(resource: string, amount: string): string {
   const isInBytes = resource === 'memory' || resource === 'ephemeral-storage';
   return isInBytes && /^\d{4,}m$/.test(amount) ? humanBytes(BigInt(amount.slice(0, -1)) / 1000n) : amount;

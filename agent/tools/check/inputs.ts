@@ -8,7 +8,7 @@ import {
   nodeqosDropIns,
   withNodeQosDropIns,
 } from '#agent/observe/files/configuration-files.ts';
-import { HOST_PATHS, readInputFile } from '#agent/observe/files/input-file.ts';
+import { HOST_PATHS, readInputFile, STANDARD_INPUT } from '#agent/observe/files/input-file.ts';
 import { likelyWord } from '#agent/text/near-names.ts';
 import type { TextFile } from '#config/diagnostic.ts';
 import { textAt } from '#config/kubelet/values.ts';
@@ -27,8 +27,9 @@ interface CheckInputs {
 }
 
 /**
- * What `check FILE` stands for: a directory of kubelet drop-ins, a nodeqos.yaml or its drop-ins, manifests, or else a kubelet configuration.
- * The node's nodeqos.yaml is ignored if FILE is given, since it would override what the file says. Throws Failure 64, 66 and 77.
+ * Works out what the argument of `check FILE` is: a directory of kubelet drop-ins, a nodeqos.yaml or its drop-ins, manifests, or
+ * else a kubelet configuration. The node's nodeqos.yaml is ignored if FILE is given, since it would override what the file says.
+ * Throws Failure 64, 66 and 77.
  */
 export function checkInputs(
   path: string | undefined,
@@ -50,9 +51,9 @@ export function checkInputs(
     rejectOption('--kubelet-config-dir', files.kubeletDropIns);
     return { files: { ...files, kubeletDropIns: path }, nodeqos };
   }
-  // Read once, since it may be a pipe.
+  // Read the file only once, since it may be a pipe.
   const text = readInputFile(path);
-  const manifests = readManifests(text);
+  const manifests = emptyPipe(path, text) ?? readManifests(text);
   if (manifests !== undefined) {
     rejectOption('--config', files.nodeqos);
     rejectOption('--profile', files.profile);
@@ -68,6 +69,17 @@ export function checkInputs(
   }
   rejectOption('--kubelet-config', files.kubelet);
   return { files: { ...files, kubeletText: text }, nodeqos };
+}
+
+/**
+ * Reports an empty pipe as an error, since that is what a failed command such as `helm template` leaves. An empty regular file is
+ * treated as a configuration instead.
+ */
+function emptyPipe(path: string, { file, text }: TextFile): Manifests | undefined {
+  const isPipe = path === STANDARD_INPUT || /^\/(?:dev\/stdin$|dev\/fd\/|proc\/self\/fd\/)/.test(path);
+  if (!isPipe || text.trim() !== '') return undefined;
+  const message = 'is empty; the command that writes it has probably failed, so look for its error above';
+  return { diagnostic: { file, path: '', message } };
 }
 
 /** Whether the file is a nodeqos.yaml, one of its drop-ins, or neither. Only a drop-in may leave out apiVersion and kind. */

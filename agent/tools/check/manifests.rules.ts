@@ -3,52 +3,58 @@
 import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { entriesAt, fieldAt, listAt, textAt } from '#config/kubelet/values.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
-import { asString, type PlainValue } from '#config/text/plain-value.ts';
+import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
 
 /** The container of a DaemonSet that runs nodeqos. */
 export interface ManifestAgent {
-  /** Absent if the manifest leaves it to kubectl. */
+  /** Absent if the manifest sets no namespace. */
   readonly namespace?: string;
   readonly name: string;
   /** The arguments of nodeqos with their variables expanded; undefined if a wrapper such as a shell hides them. */
   readonly words?: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** The names that the arguments refer to and that no variable has. Kubernetes passes such a reference on as it is. */
+  /** Variables that the arguments refer to but that are not defined. Kubernetes passes such a reference on unexpanded. */
   readonly undefinedVariables: readonly string[];
-  /** In the order of mounting, so that a later one hides the files of an earlier one. */
-  readonly mounts: readonly Mount[];
-  /** A diagnostic at this field of the container. */
+  /** In mount order, so a later mount hides the files of an earlier one. */
+  readonly mounts: readonly VolumeMount[];
+  /** The names of the ConfigMaps that the pod refers to. */
+  readonly configMapNames: readonly string[];
+  /** The Helm chart's warnings about values that contradict each other. The rendered objects would not show these otherwise. */
+  readonly chartWarnings: readonly Diagnostic[];
+  /** Creates a diagnostic that points to `field` of the container. */
   at(field: KeyPath, message: string): Diagnostic;
 }
 
-export interface Mount {
+export interface VolumeMount {
   readonly path: string;
   /** The index in `volumeMounts`. */
   readonly index: number;
-  /** By their paths in the container. */
+  /** The mount's files, keyed by their paths in the container. */
   readonly files: ReadonlyMap<string, TextFile>;
-  /** What keeps the pod from starting, unless it is created in some other way. */
+  /** The volumes, ConfigMaps and keys that the manifests lack. The pod cannot start unless they are created in some other way. */
   readonly missing: readonly string[];
-  /** It has content that the manifests do not show, such as that of a host path. */
+  /** Whether the mount has content that the manifests do not show, as a hostPath does. */
   readonly isOpaque: boolean;
 }
 
 interface ManifestObject {
   readonly value: PlainValue;
   readonly document: StructuredDocument;
-  /** Where it is in its document, which may be a List. */
+  /** The object's path within its document, which may be a List. */
   readonly path: KeyPath;
 }
 
-/** The data of a ConfigMap in the DaemonSet's namespace; undefined if the manifests do not have it. */
+/** Looks up the data of a ConfigMap in the DaemonSet's namespace. Returns undefined if the manifests do not contain it. */
 type ConfigMaps = (name: string) => ReadonlyMap<string, TextFile> | undefined;
 
 const PROGRAM = /(?:^|\/)nodeqos(?:\.mjs)?$/;
 const REFERENCE = /\$\$|\$\(([^()]+)\)/g;
-/** Stands for a value that only the cluster knows. It is valid as a node's name and as the host of a URL. */
+/** A placeholder for a value that only the cluster knows. It is valid as a node's name and as the host of a URL. */
 const SET_BY_CLUSTER = 'node.invalid';
+/** The chart writes one warning per line into this annotation of its DaemonSet. */
+const CHART_WARNINGS = 'nodeqos.dev/values-warnings';
 
-/** Undefined if there is no DaemonSet at all. */
+/** Finds the nodeqos agents in the documents. Returns undefined if there is no DaemonSet at all. */
 export function agentsIn(
   file: string,
   documents: readonly StructuredDocument[],
@@ -64,7 +70,7 @@ export function agentsIn(
 }
 
 /** `namespace/name`, or the name alone if the manifest has no namespace. */
-export function qualified({ namespace, name }: Pick<ManifestAgent, 'namespace' | 'name'>): string {
+export function manifestObjectName({ namespace, name }: Pick<ManifestAgent, 'namespace' | 'name'>): string {
   return namespace === undefined ? name : `${namespace}/${name}`;
 }
 
@@ -95,7 +101,7 @@ function configMapsBeside(daemonSet: ManifestObject, configMaps: readonly Manife
       return name === wanted && namespace === (own ?? namespace);
     });
     if (found === undefined) return undefined;
-    const place = `ConfigMap ${qualified(identityOf(found))}`;
+    const place = `ConfigMap ${manifestObjectName(identityOf(found))}`;
     const texts = entriesAt(found.value, 'data').map(([key, text]) => [key, asString(text) ?? ''] as const);
     return new Map(texts.map(([key, text]) => [key, { file: `${place}, key ${key}`, text }]));
   };
@@ -107,7 +113,8 @@ function agentOf(file: string, daemonSet: ManifestObject, configMaps: ConfigMaps
   const candidates = containers.filter(runsNodeqos);
   const container = candidates.find((one) => wordsOf(one)?.includes('run')) ?? candidates[0];
   if (container === undefined) return undefined;
-  const { env, isComplete } = variablesOf(container, configMaps);
+  const hasServiceLinks = fieldAt(pod, 'enableServiceLinks') !== false;
+  const { env, lookUp, isComplete } = variablesOf(container, configMaps, hasServiceLinks);
   const words = wordsOf(container);
   const references = (words ?? []).flatMap((word) =>
     [...word.matchAll(REFERENCE)].flatMap(([, name]) => name ?? []),
@@ -116,19 +123,42 @@ function agentOf(file: string, daemonSet: ManifestObject, configMaps: ConfigMaps
   const path = [...daemonSet.path, 'spec', 'template', 'spec', 'containers', containers.indexOf(container)];
   return {
     ...identity,
-    words: words?.map((word) => expanded(word, env)),
+    words: words?.map((word) => expanded(word, lookUp)),
     env: Object.fromEntries(env),
-    undefinedVariables: isComplete ? [...new Set(references.filter((name) => !env.has(name)))] : [],
+    undefinedVariables: isComplete
+      ? [...new Set(references.filter((name) => lookUp(name) === undefined))]
+      : [],
     mounts: listAt(container, 'volumeMounts')
       .map((mount, index) => mountOf(mount, index, listAt(pod, 'volumes'), configMaps))
       .toSorted((a, b) => a.path.length - b.path.length),
+    configMapNames: configMapNamesIn(pod),
+    chartWarnings: chartWarningsOf(file, daemonSet),
     at: (field, message) => ({
       file,
       ...(daemonSet.document.positionOf([...path, ...field]) ?? daemonSet.document.positionOf(path)),
-      path: `DaemonSet ${qualified(identity)}, ${field[0] ?? ''}`,
+      path: `DaemonSet ${manifestObjectName(identity)}, ${field[0] ?? ''}`,
       message,
     }),
   };
+}
+
+function configMapNamesIn(value: PlainValue | undefined): readonly string[] {
+  const entries = Object.entries(asRecord(value) ?? {});
+  return [
+    ...(asList(value) ?? []).flatMap(configMapNamesIn),
+    ...entries.flatMap(([key, child]) =>
+      /^configMap(?:Ref|KeyRef)?$/.test(key) ? [textAt(child, 'name')] : configMapNamesIn(child),
+    ),
+  ];
+}
+
+function chartWarningsOf(file: string, { value, document, path }: ManifestObject): readonly Diagnostic[] {
+  const text = asString(asRecord(fieldAt(value, 'metadata.annotations'))?.[CHART_WARNINGS]) ?? '';
+  const position = document.positionOf([...path, 'metadata', 'annotations', CHART_WARNINGS]);
+  return text
+    .split('\n')
+    .filter((message) => message !== '')
+    .map((message) => ({ file, ...position, path: 'Helm values', message }));
 }
 
 function stringsAt(value: PlainValue, field: string): readonly string[] {
@@ -144,7 +174,10 @@ function runsNodeqos(container: PlainValue): boolean {
   );
 }
 
-/** The image's entrypoint is nodeqos, and its default argument is `run`. */
+/**
+ * The arguments that nodeqos would get, or undefined if a wrapper hides them. The image's entrypoint is nodeqos, and its default
+ * argument is `run`.
+ */
 function wordsOf(container: PlainValue): readonly string[] | undefined {
   const [command, args] = [stringsAt(container, 'command'), stringsAt(container, 'args')];
   if (command.length === 0) return args.length === 0 ? ['run'] : args;
@@ -152,12 +185,33 @@ function wordsOf(container: PlainValue): readonly string[] | undefined {
   return program === -1 ? undefined : [...command.slice(program + 1), ...args];
 }
 
-/** `isComplete` is false if `envFrom` names a source that the manifests do not show. */
-function variablesOf(
-  container: PlainValue,
-  configMaps: ConfigMaps,
-): { readonly env: ReadonlyMap<string, string>; readonly isComplete: boolean } {
+type VariableLookup = (name: string) => string | undefined;
+
+interface Variables {
+  /** The variables that the manifests define. */
+  readonly env: ReadonlyMap<string, string>;
+  /** Looks up a variable in `env`, or else among those that the kubelet adds for Services. */
+  readonly lookUp: VariableLookup;
+  /** False if `envFrom` names a source that the manifests do not show. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * Returns a placeholder value if the kubelet may define this variable for a Service. The kubelet always defines the API server's
+ * variables. With `enableServiceLinks`, it also defines those of every Service in the pod's namespace, which need not be in the
+ * manifests.
+ */
+function serviceVariable(name: string, hasServiceLinks: boolean): string | undefined {
+  if (!hasServiceLinks && !/^KUBERNETES_(?:SERVICE|PORT)/.test(name)) return undefined;
+  if (/_SERVICE_HOST$|_PORT_\d+_[A-Z]+_ADDR$/.test(name)) return SET_BY_CLUSTER;
+  if (/_SERVICE_PORT(?:_|$)|_PORT_\d+_[A-Z]+_PORT$/.test(name)) return '443';
+  if (/_PORT_\d+_[A-Z]+_PROTO$/.test(name)) return 'tcp';
+  return /^KUBERNETES_PORT$|_PORT_\d+_[A-Z]+$/.test(name) ? `tcp://${SET_BY_CLUSTER}:443` : undefined;
+}
+
+function variablesOf(container: PlainValue, configMaps: ConfigMaps, hasServiceLinks: boolean): Variables {
   const env = new Map<string, string>();
+  const lookUp: VariableLookup = (name) => env.get(name) ?? serviceVariable(name, hasServiceLinks);
   let isComplete = true;
   for (const source of listAt(container, 'envFrom')) {
     const data = configMaps(textAt(source, 'configMapRef.name'));
@@ -168,16 +222,16 @@ function variablesOf(
     const from = fieldAt(variable, 'valueFrom');
     const entry = configMaps(textAt(from, 'configMapKeyRef.name'))?.get(textAt(from, 'configMapKeyRef.key'));
     const value =
-      from === undefined ? expanded(textAt(variable, 'value'), env) : (entry?.text ?? SET_BY_CLUSTER);
+      from === undefined ? expanded(textAt(variable, 'value'), lookUp) : (entry?.text ?? SET_BY_CLUSTER);
     env.set(textAt(variable, 'name'), value);
   }
-  return { env, isComplete };
+  return { env, lookUp, isComplete };
 }
 
 /** Expands `$(NAME)` as the kubelet does: `$$` is a dollar sign, and an unknown name stays as it is. */
-function expanded(text: string, env: ReadonlyMap<string, string>): string {
+function expanded(text: string, lookUp: VariableLookup): string {
   return text.replaceAll(REFERENCE, (whole, name: string | undefined) =>
-    name === undefined ? '$' : (env.get(name) ?? whole),
+    name === undefined ? '$' : (lookUp(name) ?? whole),
   );
 }
 
@@ -186,7 +240,7 @@ function mountOf(
   index: number,
   volumes: readonly PlainValue[],
   configMaps: ConfigMaps,
-): Mount {
+): VolumeMount {
   const path = absolutePath(textAt(mount, 'mountPath'));
   const name = textAt(mount, 'name');
   const volume = volumes.find((one) => textAt(one, 'name') === name);

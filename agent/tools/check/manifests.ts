@@ -1,4 +1,4 @@
-// Loads the settings of the agents in rendered manifests, with the agent's own parser of arguments and reader of files.
+// Loads the settings of the agents in rendered manifests, using the same argument parser and file reader as the agent.
 
 import { posix } from 'node:path';
 import { parseArguments } from '#agent/cli/parser.ts';
@@ -14,10 +14,16 @@ import {
 import type { InputTree } from '#agent/observe/files/input-file.ts';
 import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
-import { readObjectDocuments } from '#config/text/document.ts';
-import { agentsIn, isAtOrBelow, type ManifestAgent, type Mount, qualified } from './manifests.rules.ts';
+import {
+  agentsIn,
+  isAtOrBelow,
+  type ManifestAgent,
+  manifestObjectName,
+  type VolumeMount,
+} from './manifests.rules.ts';
+import { hasKind, readManifestStream } from './stream.ts';
 
-/** What the agents of one DaemonSet would load, and the mistakes in the DaemonSet itself. */
+/** The configuration that the agents of one DaemonSet would load, and the mistakes in the DaemonSet itself. */
 export interface DaemonSetSettings extends Pick<ManifestAgent, 'namespace' | 'name'> {
   readonly texts: ConfigurationTexts;
   readonly errors: readonly Diagnostic[];
@@ -26,14 +32,14 @@ export interface DaemonSetSettings extends Pick<ManifestAgent, 'namespace' | 'na
 
 export type Manifests = { readonly agents: readonly ManifestAgent[] } | { readonly diagnostic: Diagnostic };
 
-/** Undefined unless the text is manifests with a DaemonSet. */
+/** Returns undefined unless the text consists of manifests that include a DaemonSet. */
 export function readManifests(input: TextFile): Manifests | undefined {
-  if (!/\bkind"?: *["']?DaemonSet\b/.test(input.text)) return undefined;
-  const reading = readObjectDocuments(input);
+  if (!hasKind(input.text, 'DaemonSet')) return undefined;
+  const reading = readManifestStream(input);
   if ('diagnostic' in reading) return reading;
   const agents = agentsIn(input.file, reading.documents);
   if (agents === undefined || agents.length > 0) return agents && { agents };
-  // A kubelet's configuration may come with other objects.
+  // The DaemonSets may only accompany a KubeletConfiguration, which is then checked instead.
   if (unwrappedConfiguration(input) !== undefined) return undefined;
   const message =
     'none of its DaemonSets has a container or an image named nodeqos; give the manifests that deploy nodeqos';
@@ -49,7 +55,7 @@ export async function daemonSetSettings(agent: ManifestAgent): Promise<DaemonSet
   const files = mountedFiles(mounts);
   const found = { main: files.get(path), ...nodeqosDropIns(treeOf(files), `${path}.d`) };
   const { dropIns, ...rest } = withProfileOption(found, params?.files ?? {});
-  const atMount = ({ index }: Mount, message: string): Diagnostic =>
+  const atMount = ({ index }: VolumeMount, message: string): Diagnostic =>
     agent.at(['volumeMounts', index], message);
   const isAllKnown = mounts.every(({ isOpaque, missing }) => !isOpaque && missing.length === 0);
   return {
@@ -79,6 +85,7 @@ export async function daemonSetSettings(agent: ManifestAgent): Promise<DaemonSet
       ),
     ],
     warnings: [
+      ...agent.chartWarnings,
       ...warnings,
       ...mounts
         .filter(({ isOpaque }) => isOpaque)
@@ -127,19 +134,19 @@ async function optionsOf(
   }
 }
 
-/** The options that override settings, so that the report shows what is in force. */
+/** Turns the options that override settings into a drop-in, so that the report shows the effective values. */
 function optionsAsDropIn(agent: ManifestAgent, { mode, policy }: RunParams): TextFile {
   const { throttlingFactor, reservationPolicy, protection } = policy;
   const text = JSON.stringify({ mode, memoryQos: { throttlingFactor, reservationPolicy, protection } });
-  return { file: `the options of DaemonSet ${qualified(agent)}`, text };
+  return { file: `the options of DaemonSet ${manifestObjectName(agent)}`, text };
 }
 
 /** Whether a mount provides this nodeqos.yaml or any of its drop-ins. */
-function holdsSettings(mount: Mount, path: string): boolean {
+function holdsSettings(mount: VolumeMount, path: string): boolean {
   return isAtOrBelow(path, mount.path) || isAtOrBelow(mount.path, `${path}.d`);
 }
 
-function mountedFiles(mounts: readonly Mount[]): ReadonlyMap<string, TextFile> {
+function mountedFiles(mounts: readonly VolumeMount[]): ReadonlyMap<string, TextFile> {
   return mounts.reduce<ReadonlyMap<string, TextFile>>(
     (earlier, { path, files }) =>
       new Map([...[...earlier].filter(([file]) => !isAtOrBelow(file, path)), ...files]),

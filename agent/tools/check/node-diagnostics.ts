@@ -25,21 +25,23 @@ export function nodeDiagnostics(
   const capacities = readCapacities(mayBeOtherNode && hasNode ? { ...node, root: undefined } : node);
   const possible = withinCapacity({ kubelet, nodeqos: node.nodeqos }, capacities);
   const impossible = possible.impossible.map((problem) => locatedProblem(problem, node.texts));
-  // Only a live node can show that it has no kubelet.
+  // Assume that a kubelet may be running, unless this is the live node, which alone can show that it has none.
   const context = { capacities, facts, mayHaveKubelet: node.root?.kind !== 'host' };
-  const isInDoubt = mayBeOtherNode && !hasNode;
+  const isCapacityUncertain = mayBeOtherNode && !hasNode;
   const warnings = settingWarnings(possible, context).map((one) => {
     const diagnostic = locatedProblem(one, node.texts);
-    return isInDoubt && DEPEND_ON_CAPACITY.includes(one.code) ? withDoubt(diagnostic) : diagnostic;
+    return isCapacityUncertain && DEPEND_ON_CAPACITY.includes(one.code)
+      ? withOtherMachineHint(diagnostic)
+      : diagnostic;
   });
-  return isInDoubt
-    ? { errors: [], warnings: [...impossible.map(withDoubt), ...warnings] }
+  return isCapacityUncertain
+    ? { errors: [], warnings: [...impossible.map(withOtherMachineHint), ...warnings] }
     : { errors: impossible, warnings };
 }
 
 const DEPEND_ON_CAPACITY = ['threshold-never-met', 'threshold-always-met', 'keep-free-too-large'];
 
-function withDoubt(diagnostic: Diagnostic): Diagnostic {
+function withOtherMachineHint(diagnostic: Diagnostic): Diagnostic {
   return {
     ...diagnostic,
     message: `${diagnostic.message}. If the file is not for this machine, give --node FILE`,

@@ -2,19 +2,19 @@
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { PROTECT } from '#config/nodeqos/profile.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
-import type { StatedAt } from '#config/nodeqos/read.ts';
+import type { ConfiguredAt } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { memoryQosPolicy } from '#config/policy.ts';
 
 type Value = string | number | boolean;
 
-/** One key that a profile has a default for. */
+/** One setting for which the profile has a default. */
 export interface ProfileSetting {
   readonly key: string;
   /** The effective value. */
   readonly value: Value;
   readonly profileValue: Value;
-  /** `withheld`: the profile's value needs another setting, which `needs` names. */
+  /** `withheld` means that the profile's value is not applied, because it depends on another setting, which `needs` names. */
   readonly source: 'profile' | 'stated' | 'kubelet' | 'withheld';
   /** The file that sets the value explicitly. */
   readonly file?: string;
@@ -40,7 +40,7 @@ const NEEDS: Readonly<Partial<Record<Key, string>>> = {
 export function profileReport(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
-  statedAt: StatedAt = new Map(),
+  configuredAt: ConfiguredAt = new Map(),
 ): ProfileReport {
   if (nodeqos.profile === 'kubelet') return { name: nodeqos.profile, settings: [] };
   const values = valuesInForce(kubelet, nodeqos);
@@ -48,7 +48,7 @@ export function profileReport(
     Object.entries<Value>(defaults).map(([name, profileValue]): ProfileSetting => {
       const key = `${section}.${name}` as Key;
       const setting = { key, value: values[key], profileValue };
-      const place = statedAt.get(key);
+      const place = configuredAt.get(key);
       if (place !== undefined) return { ...setting, source: 'stated', ...place };
       if (isSetByKubelet(key, setting.value, kubelet, nodeqos)) return { ...setting, source: 'kubelet' };
       const needs = NEEDS[key];
@@ -74,7 +74,7 @@ function valuesInForce(kubelet: KubeletSettings, nodeqos: NodeQosSettings): Reco
   };
 }
 
-/** Whether the value would be in force without the profile, by the kubelet's configuration or release. */
+/** Whether the kubelet's configuration or release would give the setting this value even without the profile. */
 function isSetByKubelet(key: Key, value: Value, kubelet: KubeletSettings, nodeqos: NodeQosSettings): boolean {
   if (key === 'memoryQos.protection') return value === 'kubelet';
   if (key !== 'memoryQos.reservationPolicy') return false;

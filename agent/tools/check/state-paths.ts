@@ -1,4 +1,5 @@
-// The agent creates its state directory and audit log at any configured path, so a typo in one would go unnoticed.
+// Catches typos in the paths of the state directory and the audit log. The agent creates both at any configured path, so a typo
+// would otherwise go unnoticed.
 
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -11,7 +12,10 @@ import { type ConfigProblem, type Diagnostic, problemIf } from '#config/diagnost
 import { nodeqosDiagnostic } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
-/** Warns of a `stateDir` or an `audit.file` that looks mistyped. A capture does not show which directories exist. */
+/**
+ * Warns about a `stateDir` or an `audit.file` that looks mistyped. Captures are skipped, since they do not show which directories
+ * exist.
+ */
 export function statePathWarnings(
   { stateDir, audit }: NodeQosSettings,
   root: NodeRoot | undefined,

@@ -1,6 +1,6 @@
 import { COMMON_OPTIONS, type CommandDescription, type OptionDescription } from './command-tree.ts';
 
-/** The bash completion script. bash-completion loads it, but it uses none of its helpers. */
+/** The bash completion script. The bash-completion package loads it, but the script uses none of that package's helpers. */
 export function bashCompletion(tree: readonly CommandDescription[]): string {
   const names = tree.map(({ name }) => name);
   return `# bash completion for nodeqos(8), made from its own commands and options

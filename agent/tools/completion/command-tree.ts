@@ -55,10 +55,10 @@ const FILES: readonly string[] = [
   'prometheus-token-file',
 ];
 const DIRECTORIES: readonly string[] = ['kubelet-config-dir', 'cgroup-root', 'dir'];
-/** A directory or archive, and a file or pod name depending on the command: both complete as files. */
+/** `root` is a directory or an archive, and `pod` is a file or a pod name, depending on the command. Both complete as files. */
 const EITHER: readonly string[] = ['root', 'pod'];
 
-/** What every command takes. */
+/** The options that every command takes. */
 export const COMMON_OPTIONS: readonly OptionDescription[] = [
   { name: 'help', letter: 'h', describe: 'Show help', isRequired: false },
   { name: 'version', describe: 'Show version number', isRequired: false },

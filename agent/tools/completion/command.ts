@@ -7,7 +7,7 @@ import { zshCompletion } from './zsh.ts';
 
 const SCRIPTS = { bash: bashCompletion, zsh: zshCompletion, fish: fishCompletion };
 
-/** `nodeqos completion`: the scripts that the Debian package installs, for every other kind of installation. */
+/** `nodeqos completion` prints the scripts that the Debian package installs, for users who installed nodeqos in another way. */
 export function completionCommand(allCommands: () => Promise<readonly AnyCommand[]>): AnyCommand {
   return defineCommand({
     signature: 'completion <shell>',

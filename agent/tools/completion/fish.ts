@@ -1,6 +1,5 @@
 import { COMMON_OPTIONS, type CommandDescription, type OptionDescription } from './command-tree.ts';
 
-/** The completion for fish. */
 export function fishCompletion(tree: readonly CommandDescription[]): string {
   return [
     '# fish completion for nodeqos(8), made from its own commands and options',

@@ -7,7 +7,7 @@ import {
 
 const ACTIONS: Readonly<Record<ValueKind, string>> = { file: '_files', directory: '_files -/', text: '' };
 
-/** The completion for zsh, by _arguments (zshcompsys(1)). */
+/** The zsh completion script, which uses _arguments; see zshcompsys(1). */
 export function zshCompletion(tree: readonly CommandDescription[]): string {
   return `#compdef nodeqos
 # Made from the program's own commands and options.
@@ -46,7 +46,7 @@ ${specs.map((spec) => `          ${spec}`).join(' \\\n')}
         ;;`;
 }
 
-/** An option that excludes all others. */
+/** The _arguments specs for an option that excludes all others, such as --help. */
 function exclusiveSpecs({ name, letter, describe }: OptionDescription): readonly string[] {
   return [`--${name}`, ...(letter === undefined ? [] : [`-${letter}`])].map((spelling) =>
     quoted(`(- *)${spelling}[${inBrackets(describe)}]`),

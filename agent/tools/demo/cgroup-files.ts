@@ -1,8 +1,8 @@
-import { type MemoryUsage, PAGE_BYTES, type Reclaims, wholePages } from './memory-usage.ts';
+import { type MemoryUsage, PAGE_BYTES, type ReclaimCounters, wholePages } from './memory-usage.ts';
 
 /** One cgroup of a fake node. Its counters include those of the cgroups below it, as the kernel's do. */
 export interface FakeCgroup {
-  /** Relative to the mount. */
+  /** The cgroup's path, relative to the cgroup2 mount. */
   readonly cgroup: string;
   readonly usage: MemoryUsage;
   readonly maxBytes: bigint | null;
@@ -10,7 +10,7 @@ export interface FakeCgroup {
   readonly isContainer: boolean;
   /** Processes in the cgroup itself; only leaves have any. */
   readonly processIds: readonly number[];
-  /** Tasks in it and below. */
+  /** The number of tasks in this cgroup and its descendants. */
   readonly tasks: number;
 }
 
@@ -21,7 +21,7 @@ const CONTROLLERS = 'cpuset cpu io memory hugetlb pids rdma misc\n';
 const NO_PRESSURE =
   'some avg10=0.00 avg60=0.00 avg300=0.00 total=0\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n';
 
-/** The files of a cgroup below the root with their contents, as Linux 6.1 has them right after it was made. */
+/** The files of a non-root cgroup with their contents, as Linux 6.1 shows them just after the cgroup is created. */
 export function cgroupFiles(cgroup: FakeCgroup): ReadonlyMap<string, string> {
   const { usage, maxBytes, isContainer, processIds, tasks } = cgroup;
   return new Map([
@@ -54,12 +54,12 @@ export function cgroupFiles(cgroup: FakeCgroup): ReadonlyMap<string, string> {
   ]);
 }
 
-function eventsText(reclaims: Reclaims | undefined): string {
-  const { highEvents = 0n, maxEvents = 0n } = reclaims ?? {};
-  return `low 0\nhigh ${highEvents}\nmax ${maxEvents}\noom 0\noom_kill 0\noom_group_kill 0\n`;
+function eventsText(reclaims: ReclaimCounters | undefined): string {
+  const { lowEvents = 0n, highEvents = 0n, maxEvents = 0n } = reclaims ?? {};
+  return `low ${lowEvents}\nhigh ${highEvents}\nmax ${maxEvents}\noom 0\noom_kill 0\noom_group_kill 0\n`;
 }
 
-/** The root's files: it has neither limits nor memory.current. */
+/** The files of the root cgroup, which has neither limits nor memory.current. */
 export function rootCgroupFiles(usage: MemoryUsage): ReadonlyMap<string, string> {
   return new Map([
     ['cgroup.controllers', CONTROLLERS],
@@ -105,7 +105,7 @@ export function memoryStatText(usage: MemoryUsage): string {
     ['slab_reclaimable', reclaimable],
     ['slab_unreclaimable', unreclaimable],
     ['slab', reclaimable + unreclaimable],
-    ['workingset_refault_file', reclaimedPages],
+    ['workingset_refault_file', usage.reclaims?.refaultedPages ?? 0n],
     ['pgscan', reclaimedPages],
     ['pgsteal', reclaimedPages],
     ['pgfault', (anonBytes / PAGE_BYTES) * 3n],

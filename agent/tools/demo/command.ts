@@ -9,11 +9,15 @@ import type { RunParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
 import { shellWord } from '#agent/text/shell-word.ts';
 import { visible } from '#agent/text/visible.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
+import { humanBytes } from '#config/numbers/bytes.ts';
 import { wrapText } from '../shared/wrap-text.ts';
-import { DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD, MEMORY_QOS_KUBELET } from './demo-node.ts';
+import { BackupJobSimulation, SETTINGS_FILE } from './backup.ts';
+import { BACKUP, DEMO_MEMORY, demoFiles, LEAK, LEAKING_POD, MEMORY_QOS_KUBELET } from './demo-node.ts';
+import { type Excerpt, excerptOf } from './excerpt.ts';
 import { type FakeNodeInputs, KUBELET_FILE } from './fake-node.ts';
 import { buildFakeTree } from './fake-tree-command.ts';
-import { foldedIo } from './folded-io.ts';
+import { lineWrappingIo } from './folded-io.ts';
 import { LeakSimulation } from './leak.ts';
 
 /** Runs one nodeqos command line; `argv` is what follows `nodeqos`. */
@@ -40,18 +44,19 @@ export function demoCommand(runCommand: RunCommand): Command<typeof OPTIONS, typ
 }
 
 const TMPFS_MAGIC = 0x01021994;
-/** The web page draws its chart of the leak from a trace. */
-const TRACED = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\ntrace: {enabled: true}\n';
+const SETTINGS_HEADER = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
+/** The nodeqos.yaml for the leak. It turns tracing on, since the web page draws its chart of the leak from a trace. */
+const TRACED = `${SETTINGS_HEADER}trace: {enabled: true}\n`;
 
-/** Cleans up whatever happens, an interrupt included. */
+/** Runs the demo, and always removes its temporary directory, even after an interrupt. */
 async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io): Promise<ExitStatus> {
   io.signals?.catch();
-  const folded = foldedIo(io);
+  const folded = lineWrappingIo(io);
   const directory = temporaryDirectory(io);
   const cleanUp = (): void => {
     rmSync(directory, { recursive: true, force: true });
   };
-  // The finally block does not run if the process exits abruptly, as with `| head`.
+  // Clean up on exit too, since the finally block does not run if the process exits abruptly, as with `| head`.
   process.once('exit', cleanUp);
   try {
     const root = kept ?? join(directory, 'node');
@@ -61,12 +66,13 @@ async function runDemo(runCommand: RunCommand, kept: string | undefined, io: Io)
     const status = await playScenes({
       runCommand,
       io: folded,
+      directory,
       root,
       node,
       config,
       isKept: kept !== undefined,
     });
-    // Not wrapped, so that each command can be pasted.
+    // Print through `io` rather than the wrapping Io, so that the commands are not wrapped and can be pasted.
     if (status === EXIT.ok) io.out(`\n${nextSteps(programCommand(io), kept)}`);
     return status;
   } finally {
@@ -93,7 +99,9 @@ function buildNode(directory: string, root: string, io: Io): FakeNodeInputs {
 interface Stage {
   readonly runCommand: RunCommand;
   readonly io: Io;
-  /** The directory of the fake node. */
+  /** The demo's temporary directory. */
+  readonly directory: string;
+  /** The directory of the fake node that all scenes but the first use. */
   readonly root: string;
   readonly node: FakeNodeInputs;
   /** The agent's nodeqos.yaml. */
@@ -101,21 +109,29 @@ interface Stage {
   readonly isKept: boolean;
 }
 
-interface Scene {
+interface Scene extends Excerpt {
   readonly title: string;
   readonly intro: string;
-  /** The command line, without `--root`. */
-  readonly argv: readonly string[];
-  /** The parts of its output that are shown. */
-  readonly shown: RegExp;
   readonly play: (stage: Stage, scene: Scene) => Promise<void>;
 }
 
+const BACKUP_STATUS: Excerpt = {
+  argv: ['status'],
+  shown: /^(?:Protected|Protection|Kept free|Giving up page cache): .*(?:\n {2}.*)*/gm,
+};
+
 const SCENES: readonly Scene[] = [
   {
-    title: 'Compute the Memory QoS values',
+    title: 'Protect a database from a backup',
+    intro: `The agent runs with the recommended setup on a node with ${BACKUP.memory}, while a backup reads ${BACKUP.mibPerSecond}Mi a second. The simulated kernel would drop the database's page cache once memory is full, as the multi-generational LRU does. The agent has to find the backup and reclaim from it first.`,
+    argv: ['run', '--enforce', '--listen', 'unix:$NODE/agent.sock'],
+    shown: /wrote memory\.low of shop\/postgres-0:.*/gm,
+    play: playBackup,
+  },
+  {
+    title: "Compute the kubelet's Memory QoS values",
     intro:
-      "nodeqos reads the kubelet's configuration. memory.min and memory.low protect a container's request from reclaim. memory.high, which throttles it, is request + factor × (limit − request).",
+      "The other scenes use a larger node, whose KubeletConfiguration sets the policy. memory.min and memory.low protect a container's request from reclaim. memory.high, which throttles it, is request + factor × (limit − request).",
     argv: ['apply', '--dry-run'],
     shown: /^(?: +FILE |ci\/runner|shop\/(?:catalog|postgres)| {2}(?:build|catalog|postgres) ).*/gm,
     play: playPlan,
@@ -158,7 +174,7 @@ const SCENES: readonly Scene[] = [
   },
 ];
 
-/** What to try next. `kept` is the directory of a fake node that stays. */
+/** The closing text, with commands to try next. `kept` is the directory given with --dir, in which the fake node remains. */
 function nextSteps(program: string, kept: string | undefined): string {
   const node = visible(shellWord(kept ?? 'demo-node'));
   return [
@@ -177,7 +193,7 @@ function nextSteps(program: string, kept: string | undefined): string {
   ].join('\n');
 }
 
-/** How to start this program from a shell. After `npm start` or `npx` it is not on the PATH. */
+/** The shell command that starts this program. After `npm start` or `npx`, `nodeqos` is not on the PATH. */
 function programCommand({ env }: Io): string {
   const script = process.argv[1] ?? '';
   const isInstalled = (env['PATH'] ?? '')
@@ -187,19 +203,19 @@ function programCommand({ env }: Io): string {
   const nearby = relative('.', script);
   if (nearby === 'node_modules/.bin/nodeqos') return 'npx nodeqos';
   const path = visible(shellWord(nearby.startsWith('..') ? script : `./${nearby}`));
-  // A package manager's link has no extension, and is executable.
+  // A package manager's link has no extension and is executable, so it does not need `node` in front.
   return basename(script) === 'nodeqos' ? path : `node ${path}`;
 }
 
 /** Each scene is a short introduction and an excerpt from the output of one command. */
 async function playScenes(stage: Stage): Promise<ExitStatus> {
-  const { io, root, node, isKept } = stage;
+  const { io, isKept } = stage;
   const opening =
-    `This demo runs nodeqos on a fake node with ${DEMO_MEMORY} of memory and ${node.running.length} pods. Nothing on your machine is changed. ` +
+    'This demo runs nodeqos on two fake nodes. Nothing on your machine is changed. ' +
     'The kernel and the clock are simulated. The output is real, cut to the lines that matter.';
-  io.out(`${wrapText(opening, io.columns)}\n\n$ NODE=${visible(shellWord(root))}\n`);
+  io.out(`${wrapText(opening, io.columns)}\n`);
   for (const [index, scene] of SCENES.entries()) {
-    // Lets a pending signal be delivered.
+    // Yield to the event loop, so that a pending signal is delivered.
     await setImmediate();
     if (io.signal.aborted) {
       io.err(`\nStopped.${isKept ? '' : ' The fake node is gone.'}\n`);
@@ -212,11 +228,31 @@ async function playScenes(stage: Stage): Promise<ExitStatus> {
 }
 
 async function playCommand({ runCommand, io, root }: Stage, scene: Scene): Promise<void> {
-  await showExcerpt(io, scene, (inner) => runCommand([...scene.argv, '--root', root], inner));
+  io.out(await excerptOf(io, scene, (inner) => runCommand([...scene.argv, '--root', root], inner)));
+}
+
+async function playBackup({ runCommand, io, directory }: Stage, scene: Scene): Promise<void> {
+  const settings = `${SETTINGS_HEADER}${recommendedSettings()}\n`;
+  const backup = new BackupJobSimulation(directory, settings, io);
+  const { root } = backup;
+  const cachedBytes = backup.databaseCacheBytes;
+  io.out(`${nodeVariable(root)}$ cat $NODE/${SETTINGS_FILE}\n${settings}\n`);
+  let status = '';
+  // `status` asks the agent, so it has to run before the agent stops.
+  const askStatus = async (): Promise<void> => {
+    status = await excerptOf(io, BACKUP_STATUS, (inner) => runCommand(['status', '--root', root], inner));
+  };
+  const log = await excerptOf(io, scene, (inner) => backup.run('enforce', inner, askStatus));
+  const kept = `${humanBytes(backup.databaseCacheBytes)} of its ${humanBytes(cachedBytes)}`;
+  io.out(`${log}\n${status}\nThe database has kept ${kept} of page cache.\n`);
+}
+
+function nodeVariable(root: string): string {
+  return `$ NODE=${visible(shellWord(root))}\n`;
 }
 
 async function playPlan(stage: Stage, scene: Scene): Promise<void> {
-  stage.io.out(`$ cat $NODE/${KUBELET_FILE}\n${stage.node.kubeletText ?? ''}\n`);
+  stage.io.out(`${nodeVariable(stage.root)}$ cat $NODE/${KUBELET_FILE}\n${stage.node.kubeletText ?? ''}\n`);
   await playCommand(stage, scene);
 }
 
@@ -231,42 +267,8 @@ async function playLeak({ io, root, node, config }: Stage, scene: Scene): Promis
     auditLog: undefined,
     page: undefined,
   };
-  await showExcerpt(io, scene, (inner) => leak.run(params, inner));
+  io.out(await excerptOf(io, scene, (inner) => leak.run(params, inner)));
   io.out(`\n${leak.runningPods.length} of the ${node.running.length} pods are still running.\n`);
-}
-
-/** Runs a scene's command and prints a part of its output. A command that fails is a bug in the demo, and ends it. */
-async function showExcerpt(
-  io: Io,
-  { argv, shown }: Scene,
-  run: (io: Io) => Promise<ExitStatus>,
-): Promise<void> {
-  io.out(`$ nodeqos ${argv.join(' ')} --root $NODE\n`);
-  let output = '';
-  const collect = (text: string): void => {
-    output += text;
-  };
-  const warn = (message: string): void => {
-    collect(`warning: ${message}\n`);
-  };
-  const { columns, signal } = io;
-  const status = await run({
-    out: collect,
-    err: collect,
-    warn,
-    isTerminal: false,
-    columns,
-    // Inside a pod or a service, the real environment names a real node and its API server.
-    env: {},
-    signal,
-  });
-  // An interrupted command may return any status. `playScenes` then stops before the next scene.
-  if (status === EXIT.ok || signal.aborted) {
-    for (const [part] of output.matchAll(shown)) io.out(`${part}\n`);
-    return;
-  }
-  io.err(output);
-  throw new Failure(status, `the demo ended at "nodeqos ${argv.join(' ')}", which gave status ${status}`);
 }
 
 /** Prefers a tmpfs: a fake node is thousands of files that need not reach a disk. */
@@ -291,7 +293,7 @@ function tryMkdtemp(parent: string): string | undefined {
   try {
     return mkdtempSync(join(parent, 'nodeqos-demo-'));
   } catch {
-    // Read-only or not permitted: the next location is tried.
+    // The directory is read-only or not permitted, so the caller tries the next one.
     return undefined;
   }
 }

@@ -92,7 +92,7 @@ memoryThrottlingFactor: 0.9
 /** The container that leaks in the demo. */
 export const LEAK = { pod: 'shop/recommender-0', container: 'app', mibPerSecond: 100n } as const;
 
-/** The leaking pod has no memory limit. It starts within its request, and so ranks late until it has grown. */
+/** The leaking pod has no memory limit. It starts within its request, so it ranks low for eviction until it has grown. */
 export const LEAKING_POD: DemoPod = {
   ...pod('shop', 'recommender-0', 0, [{ name: LEAK.container, memory: '512Mi', cpu: '250m', calmMiB: 400 }]),
   statefulSet: 'recommender',
@@ -100,6 +100,29 @@ export const LEAKING_POD: DemoPod = {
 
 /** The node's memory. */
 export const DEMO_MEMORY = '8Gi';
+
+/** The node of the first scene. The backup reads about three times as much as fits beside the database. */
+export const BACKUP = {
+  memory: '2Gi',
+  database: 'shop/postgres-0/postgres',
+  reader: 'ops/backup/tar',
+  mibPerSecond: 200n,
+  seconds: 10,
+} as const;
+
+/** The pods and the usage of that node, by file name. Most of the database's memory is page cache. */
+export function backupFiles(): ReadonlyMap<string, string> {
+  const database = PODS.filter(({ name }) => name === 'postgres-0');
+  const pods = [...database, pod('ops', 'backup', 0, [{ name: 'tar', calmMiB: 10 }])];
+  const usageByContainer = {
+    [BACKUP.database]: { anon: '100Mi', file: '800Mi' },
+    [BACKUP.reader]: { anon: '10Mi' },
+  };
+  return new Map([
+    ['backup-pods.json', json({ apiVersion: 'v1', kind: 'PodList', items: pods.map(document) })],
+    ['backup-usage.json', json(usageByContainer)],
+  ]);
+}
 
 /** The files that the demo starts from, by name. */
 export function demoFiles(...extraPods: readonly DemoPod[]): ReadonlyMap<string, string> {
@@ -149,8 +172,8 @@ function document({ namespace, name, priority, isStatic, statefulSet, containers
 }
 
 /**
- * Usage is mostly anonymous memory. One part in `fileShare` is page cache, `inactiveShare` of it inactive; under
- * pressure little is left, and none of it is active.
+ * Builds the contents of a `--usage` file. Usage is mostly anonymous memory: 1/`fileShare` of it is page cache, and `inactiveShare`
+ * of that cache is inactive. The file for memory pressure has little page cache, all of it inactive.
  */
 function usage(
   pods: readonly DemoPod[],

@@ -6,14 +6,15 @@ import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { detectDriver } from '#cgroup/tree/driver.ts';
 import { subtree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
+import { type MemoryStat, readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import { greatest } from '#config/numbers/bytes.ts';
 import { CACHE_FILLER, containerCgroups } from './fake-cgroups.ts';
 import { FAKE_CGROUP_MOUNT } from './fake-node.ts';
-import type { MemoryUsage, Reclaims, UsageByContainer } from './memory-usage.ts';
+import type { MemoryUsage, ReclaimCounters, UsageByContainer } from './memory-usage.ts';
 
-/** Each fact is undefined in a directory that has no fake node yet. */
+/** Reads the machine of an existing fake node. The optional fields are undefined if the directory has no fake node yet. */
 export function existingMachine(
   directory: string,
   cgroupRoot: string,
@@ -42,14 +43,14 @@ export function existingUsage(
   const cgroups = subtree(diskTree(directory), FAKE_CGROUP_MOUNT);
   const usage = new Map<string, MemoryUsage>();
   for (const [container, cgroup] of containerCgroups(pods, layout)) {
-    const stat = textOf(cgroups, `${cgroup}/memory.stat`);
-    const [anonBytes, fileBytes, inactiveFileBytes] = ['anon', 'file', 'inactive_file'].map((key) =>
-      flatKeyedValue(stat, key),
+    const stat = readMemoryStat(cgroups, cgroup);
+    const [anonBytes, fileBytes, inactiveFileBytes] = (['anon', 'file', 'inactive_file'] as const).map(
+      (key) => stat.bytes(key),
     );
     if (anonBytes === undefined || fileBytes === undefined || inactiveFileBytes === undefined) continue;
-    const statedBytes = parseCounter(textOf(cgroups, `${cgroup}/memory.current`)) ?? 0n;
+    const reportedBytes = parseCounter(textOf(cgroups, `${cgroup}/memory.current`)) ?? 0n;
     usage.set(container, {
-      currentBytes: greatest(statedBytes, anonBytes + fileBytes),
+      currentBytes: greatest(reportedBytes, anonBytes + fileBytes),
       anonBytes,
       fileBytes,
       inactiveFileBytes,
@@ -59,10 +60,12 @@ export function existingUsage(
   return usage;
 }
 
-/** A running agent would take counters that fall back to 0 for a new container. */
-function reclaimsIn(stat: string, events: string): Reclaims {
+/** Reads the reclaim counters so that a rebuild keeps them. If they fell back to 0, a running agent would assume a new container. */
+function reclaimsIn(stat: MemoryStat, events: string): ReclaimCounters {
   return {
-    pages: flatKeyedValue(stat, 'pgsteal') ?? 0n,
+    pages: stat.reclaimedPages ?? 0n,
+    refaultedPages: stat.fileRefaultPages ?? 0n,
+    lowEvents: flatKeyedValue(events, 'low') ?? 0n,
     highEvents: flatKeyedValue(events, 'high') ?? 0n,
     maxEvents: flatKeyedValue(events, 'max') ?? 0n,
   };

@@ -10,16 +10,16 @@ import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
 import { greatest, KIB, MIB } from '#config/numbers/bytes.ts';
 import type { FakeCgroup } from './cgroup-files.ts';
 import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
-import { addUsage, NO_USAGE, plausibleUsage, usageOf, wholePages } from './memory-usage.ts';
+import { addUsage, idleCache, NO_USAGE, plausibleUsage, usageOf, wholePages } from './memory-usage.ts';
 
-/** What the cgroups of a fake node are made from. */
+/** The inputs from which a fake node's cgroups are built. */
 export interface FakeCgroupInputs {
   /** The node's pods, with defaults and identities. */
   readonly pods: readonly Pod[];
   readonly layout: CgroupLayout;
   /** Usage of unlisted containers is derived from their requests and limits. */
   readonly usage: UsageByContainer;
-  /** memory.max of the cgroup of all pods. */
+  /** memory.max of the kubepods cgroup. */
   readonly kubepodsMaxBytes: bigint;
   /** memory.max of the reserved cgroups by their paths. */
   readonly reserved: ReadonlyMap<string, bigint>;
@@ -27,12 +27,12 @@ export interface FakeCgroupInputs {
   readonly filledToBytes?: bigint;
 }
 
-/** Holds the page cache of a full node, as a login session does that has copied large files. Nothing protects it. */
+/** The cgroup that is charged for a full node's page cache, like a login session that has copied large files. It has no protection. */
 export const CACHE_FILLER = 'user.slice/session-1.scope';
 
 const FIRST_PROCESS_ID = 2001;
 
-/** A pause process and the bookkeeping of its namespaces. */
+/** The usage of a pod's sandbox: the pause process, and the kernel memory of its namespaces. */
 const SANDBOX_USAGE = usageOf(40n * KIB, 0n, 280n * KIB);
 
 /** The system's cgroups and their usage. */
@@ -45,8 +45,8 @@ const SYSTEM: readonly (readonly [string, MemoryUsage])[] = [
 ];
 
 /**
- * The cgroups of a node that runs these pods, parents before their children, bytewise by path. Limits of memory are as the
- * kubelet sets them (kubelet: ResourceConfigForPod, node container manager); sums are consistent at every level.
+ * The cgroups of a node that runs these pods, sorted bytewise by path, so parents precede their children. Memory limits are set as
+ * the kubelet sets them (kubelet: ResourceConfigForPod, node container manager). Each parent's usage is the sum of its children's.
  */
 export function fakeCgroups(inputs: FakeCgroupInputs): readonly FakeCgroup[] {
   const tree = new CgroupSums();
@@ -67,13 +67,12 @@ export function fakeCgroups(inputs: FakeCgroupInputs): readonly FakeCgroup[] {
   }
   if (inputs.filledToBytes !== undefined) {
     const bytes = wholePages(greatest(0n, inputs.filledToBytes - rootUsage(tree.cgroups()).currentBytes));
-    const usage = { currentBytes: bytes, anonBytes: 0n, fileBytes: bytes, inactiveFileBytes: bytes };
-    tree.addLeaf({ cgroup: CACHE_FILLER, usage, maxBytes: null, isContainer: false });
+    tree.addLeaf({ cgroup: CACHE_FILLER, usage: idleCache(bytes), maxBytes: null, isContainer: false });
   }
   return tree.cgroups();
 }
 
-/** The usage of the root, which is that of its children together. */
+/** The root cgroup's usage, which is the sum of its children's. */
 export function rootUsage(cgroups: readonly FakeCgroup[]): MemoryUsage {
   return cgroups
     .filter(({ cgroup }) => !cgroup.includes('/'))
@@ -153,7 +152,7 @@ function usageOfContainer(
 
 type Leaf = Pick<FakeCgroup, 'cgroup' | 'usage' | 'maxBytes' | 'isContainer'>;
 
-/** A tree of cgroups whose counters grow with every leaf that is put in. */
+/** A tree of cgroups. Adding a leaf adds its usage and its task to all of its ancestors. */
 class CgroupSums {
   private readonly byPath = new Map<string, FakeCgroup>();
   private nextProcessId = FIRST_PROCESS_ID;

@@ -1,22 +1,23 @@
-// The kubelet of a fake node: a process and a listening socket in its proc directory, which is all that nodeqos sees of a real one.
+// Simulates a kubelet on a fake node, as a process and a listening socket in the node's proc directory. That is all that nodeqos
+// checks to detect a real kubelet.
 
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface FakeKubelet {
   readonly pid: number;
-  /** Its comm, which is another where a distribution embeds the kubelet. */
+  /** The process's comm. It is not `kubelet` in a distribution that embeds the kubelet in its own binary. */
   readonly name: string;
   readonly commandLine: readonly string[];
 }
 
-/** Without flags, so that the KubeletConfiguration is read from the usual place. */
+/** A kubelet without flags, so that nodeqos reads the KubeletConfiguration from its default path. */
 const PLAIN_KUBELET: FakeKubelet = { pid: 700, name: 'kubelet', commandLine: ['kubelet'] };
 const STATUS = 'State:\tS (sleeping)\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\n';
 const SOCKETS =
   '0000000000000000: 00000002 00000000 00010000 0001 01 7000 /var/lib/kubelet/device-plugins/kubelet.sock\n';
 
-/** Its process appears whole, since an agent may be looking. Throws system errors. */
+/** Creates the process's directory atomically, since a running agent may be reading proc. Throws system errors. */
 export function startFakeKubelet(directory: string, kubelet: FakeKubelet = PLAIN_KUBELET): void {
   const { pid, name, commandLine } = kubelet;
   const staged = join(directory, `.process-${pid}`);

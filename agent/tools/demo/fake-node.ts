@@ -17,7 +17,7 @@ import { fakeCgroups, rootUsage } from './fake-cgroups.ts';
 import type { UsageByContainer } from './memory-usage.ts';
 import { procFiles } from './proc-files.ts';
 
-/** What a fake node is made from. */
+/** The inputs from which a fake node is built. */
 export interface FakeNodeInputs {
   /** All given pods, with IDs; they are saved for `--pods`. */
   readonly pods: readonly Pod[];
@@ -30,9 +30,9 @@ export interface FakeNodeInputs {
   readonly usage: UsageByContainer;
   readonly memoryCapacityBytes: bigint;
   readonly kernelRelease: string;
-  /** Absent: an existing node keeps its LRU, and a new one does not tell. */
+  /** If absent, an existing node keeps its LRU, and a new node does not report one. */
   readonly lru?: Lru;
-  /** Page cache takes nearly all the memory that is left. */
+  /** Whether page cache fills nearly all of the remaining memory. */
   readonly isFull?: boolean;
 }
 
@@ -46,7 +46,7 @@ const MARKER_TEXT =
   'This folder is a fake node, built by nodeqos fake-tree. No process of this machine is in it.\n';
 /** Tasks outside pods: kernel threads and system services. */
 const OTHER_TASKS = 214;
-/** A full node has this share of its memory free, a little above where kswapd stops. */
+/** A full node has its capacity divided by this free, which is a little above the watermark at which kswapd stops. */
 const FULL_NODE_FREE_DIVISOR = 200n;
 
 export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
@@ -64,7 +64,7 @@ export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
   });
 }
 
-/** Every file of a fake node by its path below the node's root. Same inputs, same files. */
+/** The contents of every file of a fake node, by path below the node's root. The same inputs always give the same files. */
 export function fakeNodeFiles(inputs: FakeNodeInputs): ReadonlyMap<string, string> {
   const { memoryCapacityBytes } = inputs;
   const cgroups = cgroupsOf(inputs);

@@ -134,7 +134,7 @@ export const fakeTreeCommand = defineCommand({
       });
       return EXIT.ok;
     }
-    // The IDs in this file match the cgroup names.
+    // Print the path of the saved pod list, whose IDs match the cgroup names.
     io.out(`${join(dir, PODS_FILE)}\n`);
     const ofNode = params.nodeName === undefined ? '' : ` --node-name ${shellWord(params.nodeName)}`;
     const root = visible(`--root ${shellWord(dir)}${ofNode}`);
@@ -146,7 +146,7 @@ export const fakeTreeCommand = defineCommand({
   },
 });
 
-/** Plays the kernel for `--grow` or `--reread`. Throws Failure and system errors. */
+/** Simulates the kernel for `--grow` or `--reread`. Throws Failure and system errors. */
 async function simulate(
   { dir, grow, reread }: { readonly dir: string; readonly grow?: string; readonly reread?: string },
   node: FakeNodeInputs,
@@ -207,7 +207,7 @@ interface FakeTreeParams {
   readonly nodeName?: string;
 }
 
-/** `nodeqos fake-tree`. Returns what the node was built from. */
+/** Builds or updates the fake node for `nodeqos fake-tree`, and returns the inputs that it was built from. */
 export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): FakeNodeInputs {
   const directory = resolve(params.dir);
   const state = stateOf(directory, params.dir);
@@ -228,9 +228,9 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   // Without --pods, the existing pods keep their usage and their cgroup.freeze and cgroup.kill files.
   const staying = params.pods === undefined ? running : [];
   const kept = staying.length > 0 ? [...LIMIT_FILES, 'cgroup.freeze', 'cgroup.kill'] : LIMIT_FILES;
-  const stated = usageOf(params, running, io);
-  for (const message of overLimitWarnings(running, stated)) io.warn(message);
-  const usage = new Map([...existingUsage(directory, staying, machine.layout), ...stated]);
+  const explicitUsage = usageOf(params, running, io);
+  for (const message of overLimitWarnings(running, explicitUsage)) io.warn(message);
+  const usage = new Map([...existingUsage(directory, staying, machine.layout), ...explicitUsage]);
   const inputs = { ...machine, pods, running, kubelet, kubeletText: kubeletText?.text, usage };
   attempt(params.dir, () => {
     writeFakeNode(directory, fakeNodeFiles(inputs), kept);
@@ -240,7 +240,7 @@ export function buildFakeTree(params: FakeTreeParams, io: Pick<Io, 'warn'>): Fak
   return inputs;
 }
 
-/** Far more than a node runs. */
+/** Limits `--replicas`. This is far more than a real node runs. */
 const MAX_PODS = 5000;
 
 function withReplicas({ pods, replicas = [], warnings }: PodSnapshot, source: string): PodSnapshot {
@@ -272,8 +272,9 @@ function machineOf(
   kubelet: KubeletSettings,
 ): Pick<FakeNodeInputs, 'layout' | 'memoryCapacityBytes' | 'kernelRelease' | 'lru' | 'isFull'> {
   const existing = existingMachine(directory, kubelet.cgroupRoot);
-  const isNewlyStated = kubelet.cgroupDriverStated && (params.kubeletConfig ?? params.pods) !== undefined;
-  const driver = params.driver ?? (isNewlyStated ? kubelet.cgroupDriver : existing.driver);
+  const isNewlyConfigured =
+    kubelet.isCgroupDriverExplicit && (params.kubeletConfig ?? params.pods) !== undefined;
+  const driver = params.driver ?? (isNewlyConfigured ? kubelet.cgroupDriver : existing.driver);
   return {
     layout: cgroupLayout(driver ?? 'systemd', kubelet.cgroupRoot),
     memoryCapacityBytes: params.memoryCapacityBytes ?? existing.memoryCapacityBytes ?? 16n * GIB,
@@ -285,7 +286,10 @@ function machineOf(
 
 const DEFAULT_KERNEL = '6.1.0';
 
-/** The multi-generational LRU of the default kernel still honours memory.low, so no memory would be kept free. */
+/**
+ * Picks a newer kernel for the multi-generational LRU. In the default kernel that LRU still honours memory.low, so the agent would
+ * keep no memory free.
+ */
 function kernelFor(lru: Lru | undefined, existing = DEFAULT_KERNEL): string {
   return lru === 'multi-generational' && existing === DEFAULT_KERNEL ? '6.12.0' : existing;
 }

@@ -1,4 +1,4 @@
-// `fake-tree --grow`: one container leaks in real time, beside an agent in another process.
+// `fake-tree --grow`: one container leaks memory in real time, while an agent in another process watches the fake node.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
@@ -14,7 +14,7 @@ const STEPS_PER_SECOND = 10;
 /** The container uses up its headroom in this time, whatever the size of the node. */
 const GROWTH_SECONDS = 12;
 /** How long to wait for the agent to evict a pod, or a further pod, once the node has stopped changing. */
-const PATIENCE_SECONDS = 3;
+const EVICTION_WAIT_SECONDS = 3;
 
 /** Resolves `NAMESPACE/POD/CONTAINER`, or `[NAMESPACE/]POD` to the pod's first regular container. Throws Failure 65. */
 export function containerNamed(name: string, { running, layout }: FakeNodeInputs, option = '--grow'): string {
@@ -52,7 +52,7 @@ export async function growUntilEviction(
   );
   let hasEvicted = false;
   let idleSteps = 0;
-  while (idleSteps < PATIENCE_SECONDS * STEPS_PER_SECOND && !io.signal.aborted) {
+  while (idleSteps < EVICTION_WAIT_SECONDS * STEPS_PER_SECOND && !io.signal.aborted) {
     const killed = kernel.removeKilledPods();
     for (const pod of killed)
       say(`${podName(pod)} is gone, and ${humanBytes(kernel.availableBytes)} of memory is available again.`);

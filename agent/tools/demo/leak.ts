@@ -36,13 +36,13 @@ export class LeakSimulation {
     nowMs: () => this.#elapsedMs,
     wallMs: () => this.#startWallMs + this.#elapsedMs,
     sleep: (ms, signal) => {
-      // After a kill, the evictor sleeps until the pod is gone.
+      // The evictor sleeps after a kill until the pod is gone, so remove killed pods whenever the agent sleeps.
       if (this.#kernel.removeKilledPods().length > 0) this.#endMs = this.#elapsedMs + AFTERMATH_MS;
       return systemClock.sleep(ms, signal);
     },
   };
 
-  /** `node` is what the fake node in `directory` was built from. */
+  /** `node` holds the inputs that the fake node in `directory` was built from. */
   constructor(directory: string, node: FakeNodeInputs) {
     this.#kernel = new SimulatedKernel(directory, node);
   }
@@ -64,11 +64,11 @@ export class LeakSimulation {
       await agent.tick();
       await agent.writeAll();
       await agent.idle();
-      // Lets a pending signal be delivered.
+      // Yield to the event loop, so that a pending signal is delivered.
       await setImmediate();
       this.#advance();
     }
-    // The pending evictions have simulated timestamps, which would mislead the next agent on a node kept with --dir.
+    // Delete the pending evictions, since their simulated timestamps would mislead the next agent on a node kept with --dir.
     rmSync(pendingPath(daemon.stateDirectory), { force: true });
   }
 

@@ -1,6 +1,6 @@
 import { nearNames } from '#agent/text/near-names.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
-import { MIB } from '#config/numbers/bytes.ts';
+import { least, MIB } from '#config/numbers/bytes.ts';
 import { parseQuantity, quantityToInteger } from '#config/numbers/quantity.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import {
@@ -12,21 +12,24 @@ import {
   valueAt,
 } from '#config/text/plain-value.ts';
 
-/** What a cgroup uses, all in bytes; `current` also holds what is neither anonymous nor file: kernel memory. */
+/** A cgroup's memory usage. `currentBytes` also includes kernel memory, which is neither anonymous nor file-backed. */
 export interface MemoryUsage {
   readonly currentBytes: bigint;
   readonly anonBytes: bigint;
   readonly fileBytes: bigint;
   readonly inactiveFileBytes: bigint;
-  /** Absent if nothing was ever reclaimed from it. */
-  readonly reclaims?: Reclaims;
+  /** Absent if nothing was ever reclaimed from the cgroup. */
+  readonly reclaims?: ReclaimCounters;
 }
 
-/** The kernel's counters of reclaim. */
-export interface Reclaims {
-  /** pgsteal and workingset_refault_file: every page that is reclaimed is read again. */
+/** The kernel's reclaim counters. */
+export interface ReclaimCounters {
+  /** pgsteal. */
   readonly pages: bigint;
-  /** The counters `high` and `max` of memory.events. */
+  /** workingset_refault_file. */
+  readonly refaultedPages: bigint;
+  /** The counters `low`, `high` and `max` of memory.events. */
+  readonly lowEvents: bigint;
   readonly highEvents: bigint;
   readonly maxEvents: bigint;
 }
@@ -40,7 +43,7 @@ export const NO_USAGE: MemoryUsage = {
 
 export const PAGE_BYTES = 4096n;
 
-/** The sum, as a parent's counters include its children's. */
+/** Adds two usages, as a parent's counters add up its children's. */
 export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
   return {
     currentBytes: a.currentBytes + b.currentBytes,
@@ -51,16 +54,37 @@ export function addUsage(a: MemoryUsage, b: MemoryUsage): MemoryUsage {
   };
 }
 
-function addReclaims(a: Reclaims | undefined, b: Reclaims | undefined): Reclaims | undefined {
+function addReclaims(
+  a: ReclaimCounters | undefined,
+  b: ReclaimCounters | undefined,
+): ReclaimCounters | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return {
     pages: a.pages + b.pages,
+    refaultedPages: a.refaultedPages + b.refaultedPages,
+    lowEvents: a.lowEvents + b.lowEvents,
     highEvents: a.highEvents + b.highEvents,
     maxEvents: a.maxEvents + b.maxEvents,
   };
 }
 
-/** A usage whose parts are whole pages, as the kernel counts them. */
+/** The usage after reclaim has taken this much page cache, the inactive part first. */
+export function withCacheReclaimed(usage: MemoryUsage, bytes: bigint): MemoryUsage {
+  return addUsage(usage, {
+    currentBytes: -bytes,
+    anonBytes: 0n,
+    fileBytes: -bytes,
+    inactiveFileBytes: -least(bytes, usage.inactiveFileBytes),
+    reclaims: { pages: bytes / PAGE_BYTES, refaultedPages: 0n, lowEvents: 0n, highEvents: 0n, maxEvents: 0n },
+  });
+}
+
+/** The usage of page cache that was read only once, and is therefore inactive. */
+export function idleCache(bytes: bigint): MemoryUsage {
+  return { currentBytes: bytes, anonBytes: 0n, fileBytes: bytes, inactiveFileBytes: bytes };
+}
+
+/** Builds a usage with each part rounded down to whole pages, as the kernel counts them. */
 export function usageOf(anonBytes: bigint, fileBytes: bigint, kernelBytes: bigint): MemoryUsage {
   const anon = wholePages(anonBytes);
   const file = wholePages(fileBytes);
@@ -72,7 +96,10 @@ export function usageOf(anonBytes: bigint, fileBytes: bigint, kernelBytes: bigin
   };
 }
 
-/** A share of the request, chosen by `percentile` (0 to 99), at most 90% of the limit; a few dozen MiB without a request. */
+/**
+ * Makes up a container's usage: a share of its request that `percentile` (0 to 99) selects, or a few dozen MiB if it has no
+ * request. The result is at most 90% of the limit.
+ */
 export function plausibleUsage(
   requestBytes: bigint,
   limitBytes: bigint | null,
@@ -114,7 +141,7 @@ export function readUsage(value: PlainValue): Parsed<UsageByContainer> {
   return parsed(usage);
 }
 
-/** What to write in place of a key that names none of the `known` containers. */
+/** Suggests a replacement for a key of the usage file that names none of the `known` containers. */
 export function usageKeyRemedy(key: string, known: readonly string[]): string {
   if (known.length === 0) return 'none of them runs, so leave out --usage';
   const podOf = (name: string): string => name.split('/').slice(0, 2).join('/');
@@ -151,8 +178,8 @@ function complete(amounts: ReadonlyMap<string, bigint>): Parsed<MemoryUsage> {
   const currentBytes = current ?? anonBytes + fileBytes;
   const inactiveFileBytes = amounts.get('inactiveFile') ?? wholePages(fileBytes / 2n);
   if (anonBytes < 0n || anonBytes + fileBytes > currentBytes) {
-    const stated = amounts.has('file') ? 'file' : 'inactiveFile';
-    return refused(`anon and ${fileBytes === 0n ? 'file' : stated} together are more than current`);
+    const fileField = amounts.has('file') ? 'file' : 'inactiveFile';
+    return refused(`anon and ${fileBytes === 0n ? 'file' : fileField} together are more than current`);
   }
   if (inactiveFileBytes > fileBytes) return refused('inactiveFile is more than file');
   return parsed({ currentBytes, anonBytes, fileBytes, inactiveFileBytes });

@@ -1,7 +1,7 @@
 import { uuidOf } from '#agent/observe/pods/fake-identities.ts';
 import type { MemoryUsage } from './memory-usage.ts';
 
-/** What /proc of a fake node is made from. */
+/** The inputs from which a fake node's /proc is built. */
 export interface FakeMachine {
   readonly memoryCapacityBytes: bigint;
   readonly kernelRelease: string;
@@ -43,7 +43,7 @@ function meminfo(machine: FakeMachine): string {
   const lines: readonly (readonly [string, bigint])[] = [
     ['MemTotal', total],
     ['MemFree', free],
-    // The kernel counts page cache as available, minus the low watermark.
+    // The kernel counts page cache as available, minus the low watermark. A tenth of the cache stands in for that here.
     ['MemAvailable', free + (usage.fileBytes * 9n) / 10n],
     ['Buffers', 0n],
     ['Cached', usage.fileBytes],
@@ -66,7 +66,7 @@ function meminfo(machine: FakeMachine): string {
   return `${sizes.join('')}${pages.join('\n')}\n`;
 }
 
-/** Stalls appear once less than a tenth of the memory is left, and grow from there. */
+/** The contents of /proc/pressure/memory. Stalls begin once less than a tenth of the memory is available, and grow as it falls. */
 function pressure({ memoryCapacityBytes, usage }: FakeMachine): string {
   const left = memoryCapacityBytes - usage.anonBytes - usage.fileBytes + usage.inactiveFileBytes;
   const missing = memoryCapacityBytes / 10n - left;

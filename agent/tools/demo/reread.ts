@@ -1,4 +1,4 @@
-// `fake-tree --reread`: containers lose page cache and read it again in real time, beside an agent in another process.
+// `fake-tree --reread`: containers lose page cache and read it again in real time, while an agent in another process watches.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { coveringRequestBytes } from '#agent/decide/rereads/cause.ts';
@@ -15,28 +15,28 @@ import type { SimulatedKernel } from './simulated-kernel.ts';
 
 const STEP_MS = 500;
 const BYTES_PER_STEP = 10n * MIB;
-/** The agent takes a sample well within this many steps. */
+/** An upper bound on the number of steps between two of the agent's samples. */
 const STEPS_PER_SAMPLE = 40n;
 
 export interface Rereader {
   /** `namespace/pod/container`. */
   readonly container: string;
   readonly cause: RereadCause;
-  /** The usage at which that cause takes page cache. */
+  /** The usage at which the container loses page cache for that cause. */
   readonly usedBytes: bigint;
-  /** What it loses and rereads in each step. */
+  /** The page cache that the container loses and rereads in each step. */
   readonly stepBytes: bigint;
 }
 
-/** Parses `NAME=CAUSE,...`. Throws Failure: 64 for its form, 65 for a container that cannot have that cause. */
+/** Parses `NAME=CAUSE,...`. Throws Failure: 64 for invalid syntax, 65 for a container that cannot have that cause. */
 export function rereadersOf(
   option: string,
   node: FakeNodeInputs,
   kernel: SimulatedKernel,
 ): readonly Rereader[] {
   return option.split(',').map((entry) => {
-    const [, name = '', stated] = /^(.+)=(.*)$/.exec(entry) ?? [];
-    const cause = REREAD_CAUSES.find((one) => one === stated);
+    const [, name = '', causeText] = /^(.+)=(.*)$/.exec(entry) ?? [];
+    const cause = REREAD_CAUSES.find((one) => one === causeText);
     if (cause === undefined)
       throw new Failure(
         EXIT.usage,
@@ -45,7 +45,8 @@ export function rereadersOf(
     const container = containerNamed(name, node, '--reread');
     const usedBytes = usageFor(cause, container, node, kernel);
     if (typeof usedBytes === 'string') throw new Failure(EXIT.badData, `--reread ${entry}: ${usedBytes}`);
-    // A loss counts as within the request only up to the gap between the usage and 90% of that request.
+    // Keep the steps small for `within-request`: the agent counts lost cache as within the request only up to the gap between the
+    // usage and 90% of the request.
     const gapBytes = (requestOf(container, node) * 9n) / 10n - usedBytes;
     const fittingBytes = greatest(wholePages(gapBytes / STEPS_PER_SAMPLE), PAGE_BYTES);
     const stepBytes = cause === 'within-request' ? least(fittingBytes, BYTES_PER_STEP) : BYTES_PER_STEP;
@@ -53,7 +54,7 @@ export function rereadersOf(
   });
 }
 
-/** The usage that goes with a cause, or why the container cannot have that cause. */
+/** Returns the usage that produces `cause`, or a message that says why the container cannot have that cause. */
 function usageFor(
   cause: RereadCause,
   container: string,
@@ -83,7 +84,10 @@ function requestOf(name: string, { running }: FakeNodeInputs): bigint {
   return 0n;
 }
 
-/** Lets the containers reread until a signal. They then get their former usage back, and keep their counters. Throws system errors. */
+/**
+ * Makes the containers reread until a signal arrives. Their former usage is then restored, but their reclaim counters are kept.
+ * Throws system errors.
+ */
 export async function rereadUntilStopped(
   kernel: SimulatedKernel,
   rereaders: readonly Rereader[],
@@ -108,7 +112,7 @@ export async function rereadUntilStopped(
     kernel.setUsage(container, { ...usage, reclaims: kernel.usageOf(container).reclaims });
 }
 
-/** At least half of the new usage is page cache, so that the container has something to lose, and does not stall. */
+/** Resizes a usage so that at least half of it is page cache. The container then has cache to lose, and does not stall. */
 function resized({ anonBytes, reclaims }: MemoryUsage, currentBytes: bigint): MemoryUsage {
   const kept = least(anonBytes, wholePages(currentBytes / 2n));
   const fileBytes = currentBytes - kept;
@@ -124,5 +128,14 @@ function resized({ anonBytes, reclaims }: MemoryUsage, currentBytes: bigint): Me
 function stepOf(cause: RereadCause, bytes: bigint): MemoryUsage {
   const events = (wanted: RereadCause): bigint => (cause === wanted ? 1n : 0n);
   const pages = bytes / PAGE_BYTES;
-  return { ...NO_USAGE, reclaims: { pages, highEvents: events('throttled'), maxEvents: events('limit') } };
+  return {
+    ...NO_USAGE,
+    reclaims: {
+      pages,
+      refaultedPages: pages,
+      lowEvents: events('within-request'),
+      highEvents: events('throttled'),
+      maxEvents: events('limit'),
+    },
+  };
 }

@@ -19,9 +19,17 @@ import {
   removeCgroup,
   replaceFile,
 } from './fake-node.ts';
-import { addUsage, type MemoryUsage, NO_USAGE, usageOf, wholePages } from './memory-usage.ts';
+import {
+  addUsage,
+  idleCache,
+  type MemoryUsage,
+  NO_USAGE,
+  usageOf,
+  wholePages,
+  withCacheReclaimed,
+} from './memory-usage.ts';
 
-/** A container is named `namespace/pod/container`. Methods throw system errors. */
+/** Containers are identified as `namespace/pod/container`. The methods throw system errors. */
 export class SimulatedKernel {
   readonly #directory: string;
   readonly #cgroups: FileTree;
@@ -29,7 +37,7 @@ export class SimulatedKernel {
   #node: FakeNodeInputs;
   #files: ReadonlyMap<string, string>;
 
-  /** `node` is what the fake node in `directory` was built from. */
+  /** `node` holds the inputs that the fake node in `directory` was built from. */
   constructor(directory: string, node: FakeNodeInputs) {
     this.#directory = directory;
     this.#cgroups = diskTree(join(directory, FAKE_CGROUP_MOUNT));
@@ -73,7 +81,7 @@ export class SimulatedKernel {
     return parseCounter(textOf(this.#cgroups, `${this.#containers.get(container) ?? ''}/${file}`));
   }
 
-  /** Adds anonymous memory, as far as there is room and the container is not frozen. Returns whether it grew. */
+  /** Adds as much of the wanted anonymous memory as fits, unless the container is frozen. Returns whether the container grew. */
   grow(container: string, wantedBytes: bigint): boolean {
     const path = this.#containers.get(container);
     const bytes = wholePages(least(wantedBytes, this.headroomOf(container).bytes));
@@ -81,6 +89,31 @@ export class SimulatedKernel {
     if (withParents(path).some((cgroup) => this.#isSet(cgroup, 'cgroup.freeze'))) return false;
     this.setUsage(container, addUsage(this.usageOf(container), usageOf(bytes, 0n, 0n)));
     return true;
+  }
+
+  /**
+   * Reads files into a container's page cache. If free memory runs out, the other containers lose their cache first, whatever
+   * their memory.low is, as under the multi-generational LRU.
+   */
+  readFiles(reader: string, bytes: bigint): void {
+    const freeBytes = this.#node.memoryCapacityBytes - rootUsage(cgroupsOf(this.#node)).currentBytes;
+    const others = [...this.#containers.keys()].filter((container) => container !== reader);
+    let missingBytes = bytes - freeBytes;
+    for (const container of [...others, reader]) {
+      if (missingBytes > 0n) missingBytes -= this.#reclaimCache(container, missingBytes);
+    }
+    this.setUsage(reader, addUsage(this.usageOf(reader), idleCache(bytes - greatest(missingBytes, 0n))));
+  }
+
+  /** Carries out and clears the requests in the containers' memory.reclaim files. Requests to other cgroups have no effect. */
+  serveReclaimRequests(): void {
+    for (const [container, cgroup] of this.#containers) {
+      const file = `${cgroup}/memory.reclaim`;
+      const bytes = parseCounter(textOf(this.#cgroups, file));
+      if (bytes === undefined) continue;
+      this.#reclaimCache(container, bytes);
+      replaceFile(this.#directory, join(FAKE_CGROUP_MOUNT, file), '');
+    }
   }
 
   setUsage(container: string, usage: MemoryUsage): void {
@@ -103,7 +136,10 @@ export class SimulatedKernel {
     return killed.map(({ pod }) => pod);
   }
 
-  /** Frees the memory before removing the pod, as on a real node. Otherwise the agent would evict a second pod. */
+  /**
+   * Writes the node's new state. As on a real node, memory is freed before the pod is removed; otherwise the agent would evict a
+   * second pod.
+   */
   #become(node: FakeNodeInputs, removed: readonly string[]): void {
     const files = fakeNodeFiles(node);
     for (const [path, text] of files) {
@@ -113,6 +149,14 @@ export class SimulatedKernel {
     if (removed.length > 0) replaceFile(this.#directory, PODS_FILE, files.get(PODS_FILE) ?? '');
     this.#node = node;
     this.#files = files;
+  }
+
+  /** Returns the amount that was reclaimed. */
+  #reclaimCache(container: string, wantedBytes: bigint): bigint {
+    const usage = this.usageOf(container);
+    const bytes = wholePages(least(wantedBytes, usage.fileBytes));
+    this.setUsage(container, withCacheReclaimed(usage, bytes));
+    return bytes;
   }
 
   #isSet(cgroup: string, file: 'cgroup.kill' | 'cgroup.freeze'): boolean {

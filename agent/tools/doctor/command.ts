@@ -62,12 +62,15 @@ const COLOUR_OF: Readonly<Record<CheckState | DoctorFeature['works'], number>> =
   'not-known': SGR.grey,
 };
 
-/** `not-known` plus one space; the longest title plus two. */
+/** Column widths: `not-known` plus one space, and the longest title plus two. */
 const STATE_WIDTH = 10;
 const TITLE_WIDTH = 30;
 const MIN_TEXT_COLUMNS = 24;
 
-/** The running agent, the features that will work, then the checks by group, with consequence and remedy under each that is not ok. */
+/**
+ * Renders the running agent, the features that will work, and then the checks by group. A check that is not ok also shows its
+ * consequence and remedy.
+ */
 export function doctorTable(report: DoctorReport, view: DoctorView): string {
   const { agent, checks, summary } = report;
   const { ok, warning, missing, notKnown } = summary;

@@ -71,9 +71,9 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const { env } = io;
   const root = await loadRoot(asked.location);
   const nodeObject = nodeObjectOf(asked.machine, root.captured);
-  const own = lenient(() => readOwnConfiguration(asked, root), {
+  const own = readOrFallBack(() => readOwnConfiguration(asked, root), {
     place: root.files.nameOf('etc/nodeqos/nodeqos.yaml'),
-    standIn: () => salvagedOwnSettings(asked, root),
+    fallback: () => salvagedOwnSettings(asked, root),
   });
   const nodeqos = withPodsFromApi(own.settings, root, env);
   const params = await withOwnNode(asked, { root, nodeqos: withBriefDeadline(nodeqos) }, io);
@@ -81,7 +81,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     settings: kubelet,
     facts: kubeletFacts,
     reading,
-  } = lenient(
+  } = readOrFallBack(
     () => {
       const effective = effectiveKubelet({ files: params.files, root, nodeqos }, nodeObject, 'lenient');
       const { main, dropIns, flags } = effective.inputs;
@@ -89,7 +89,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     },
     {
       place: hostPath(root, nodeqos.kubeletConfiguration.file),
-      standIn: () => defaultsOf(readKubeletConfiguration),
+      fallback: () => defaultsOf(readKubeletConfiguration),
     },
   );
   const read = { root, nodeqos, files: { nodeqos: fileOf(own.facts), kubelet: fileOf(kubeletFacts) } };
@@ -117,7 +117,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     driver: {
       found,
       configured: kubelet.cgroupDriver,
-      isStated: kubelet.cgroupDriverStated,
+      isExplicit: kubelet.isCgroupDriverExplicit,
       used,
       misplaced,
     },
@@ -141,7 +141,10 @@ function readOwnConfiguration(params: OnNodeParams, root: InputRoot): Reading<No
   return { ...reading, errors, file: (texts.main ?? texts.dropIns[0])?.file };
 }
 
-/** The defaults, with the places of the agent's state and of the kubelet's files if an invalid nodeqos.yaml still gives them. */
+/**
+ * The default settings, but with the paths of the state directory and the kubelet's files if those can still be read from an
+ * invalid nodeqos.yaml.
+ */
 function salvagedOwnSettings({ files }: OnNodeParams, root: InputRoot): NodeQosSettings {
   try {
     return loadSettingsLeniently(files, root).settings;
@@ -165,24 +168,24 @@ interface Reading<S> {
 
 type Reader<S> = (main: ConfigurationTexts['main'], dropIns: ConfigurationTexts['dropIns']) => Reading<S>;
 
-/** Reads a configuration like the other commands, but falls back to `standIn` if it is invalid or unreadable. */
-function lenient<S, R extends Reading<S>>(
+/** Reads a configuration like the other commands, but uses `fallback` if it is invalid or unreadable. */
+function readOrFallBack<S, R extends Reading<S>>(
   read: () => R,
-  { place, standIn }: { readonly place: string; readonly standIn: () => S },
+  { place, fallback }: { readonly place: string; readonly fallback: () => S },
 ): { readonly settings: S; readonly facts: ConfigurationFacts; readonly reading?: R } {
   let reading: R;
   try {
     reading = read();
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return { settings: standIn(), facts: { kind: 'unreadable', message: error.message } };
+    return { settings: fallback(), facts: { kind: 'unreadable', message: error.message } };
   }
   const { settings, errors, warnings, file } = reading;
   const [first] = errors;
   if (settings === undefined || first !== undefined) {
     const message = first === undefined ? `${place} is refused` : formatDiagnostic(first);
     return {
-      settings: settings ?? standIn(),
+      settings: settings ?? fallback(),
       facts: {
         kind: 'refused',
         message,

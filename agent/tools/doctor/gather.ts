@@ -5,11 +5,15 @@ import { SYSTEM_BUS } from '#agent/assembly/limits/systemd-writer.ts';
 import { handOverSteps } from '#agent/decide/memory-qos/likely-writer.ts';
 import { unenforcedReservation } from '#agent/decide/memory-qos/parent-limits.ts';
 import { Failure } from '#agent/exit.ts';
-import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
+import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
 import type { LoadContext, OnNodeParams } from '#agent/inputs/params.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';
-import { currentClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import {
+  type AncestorShortfall,
+  ancestorShortfalls,
+  currentProtections,
+} from '#cgroup/memory-qos/ancestors.ts';
 import { floorToPage } from '#cgroup/tree/memory-files.ts';
 import { hasOwnReservation, writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import { type DoctorContext, loadContext } from './context.ts';
@@ -22,7 +26,7 @@ import { credentialsOf, socketsOf } from './source-facts.ts';
 import { writerFacts } from './writer-facts.ts';
 
 /** systemd answers immediately unless it is busy. */
-const BUS_TIMES = { answerMs: 3000, tryAgainMs: 10_000 };
+const BUS_TIMEOUTS = { answerMs: 3000, tryAgainMs: 10_000 };
 
 /**
  * Gathers all facts about a node. Writes and spawns nothing; a PSI trigger is briefly set on this machine's
@@ -41,14 +45,14 @@ export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promis
     pressure: pressureFacts(root, machine.kernelRelease, native),
     systemd: { driver: context.driver, ...(await busOf(root)) },
     kubelet: {
-      evidence: kubeletOf({ ...context, namedSource: params.pods.source }),
+      evidence: kubeletEvidenceOf({ ...context, namedSource: params.pods.source }),
       alive: runningKubelet(context),
       kubeconfig: root.kubelet.process?.kubeconfig,
       configuration: kubeletFacts,
       node: nodeFacts(context),
       hasEvictionHardFlag: context.hasEvictionHardFlag,
       version: nodeObject?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`),
-      gate: kubelet.memoryQosGateStatedFalse ? false : kubelet.memoryQosGateStatedTrue,
+      gate: kubelet.isMemoryQosExplicitlyOff ? false : kubelet.isMemoryQosExplicitlyOn,
       reservesMemory: kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
       handOver: writesMemoryQos(kubelet)
         ? handOverSteps(kubelet, layout.driver, context.nodeqos.profile)
@@ -70,12 +74,15 @@ function nodeFacts({ params, nodeCheck }: DoctorContext): DoctorFacts['kubelet']
   return (nodeCheck.memory ?? nodeCheck.warning) === undefined ? undefined : { warning: nodeCheck.warning };
 }
 
-function shortfallsOf({ root, layout, kubelet, machine }: DoctorContext): readonly Shortfall[] {
+function shortfallsOf({ root, layout, kubelet, machine }: DoctorContext): readonly AncestorShortfall[] {
   const reserved = reservedCgroups(kubelet, layout).map(
     ({ cgroup, bytes }) =>
       ({ cgroup, file: 'memory.min', bytes: floorToPage(bytes, machine.pageSizeBytes) }) as const,
   );
-  return shortfalls([...currentClaims(layout.kubepods, root.cgroups), ...reserved], root.cgroups);
+  return ancestorShortfalls(
+    [...currentProtections(layout.kubepods, root.cgroups), ...reserved],
+    root.cgroups,
+  );
 }
 
 function kindOf({ kind, capture }: NodeRoot): DoctorFacts['root']['kind'] {
@@ -90,7 +97,7 @@ function runningKubelet({ root, processes }: DoctorContext): string | null | und
 
 async function busOf(root: NodeRoot): Promise<Pick<SystemdFacts, 'bus' | 'polkit'>> {
   if (!hasSystemd(root)) return {};
-  const bus = new SystemBus(SYSTEM_BUS, BUS_TIMES);
+  const bus = new SystemBus(SYSTEM_BUS, BUS_TIMEOUTS);
   const answer = await systemdVersion(bus);
   const polkit = (await serviceUser(bus)) === 'nodeqos' ? await polkitSupport(bus) : undefined;
   bus.close();

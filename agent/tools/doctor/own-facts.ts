@@ -1,4 +1,4 @@
-import { learnedFrom, lruLeak } from '#agent/decide/memory-qos/lru-leak.ts';
+import { lruLeak, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
 import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
@@ -39,7 +39,7 @@ export async function ownFacts(
   const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
-  const { agent, outcome } = lock?.kind === 'taken' ? await askedAgent(context, lock.listen) : {};
+  const { agent, outcome } = lock?.kind === 'taken' ? await queryAgent(context, lock.listen) : {};
   const running = lock?.kind === 'taken' ? (agent ?? {}) : lock?.kind === 'free' ? null : undefined;
   return {
     configuration: context.nodeqosFacts,
@@ -54,7 +54,7 @@ export async function ownFacts(
       machine,
       policy,
       isUnattended: hasUnattendedValues(context, running),
-      ...learnedFrom(outcome),
+      ...swappinessSupportOf(outcome),
     }),
     areServicesProtected: areServicesProtected(context),
     podsMaySwap: podsMaySwap(kubelet, nodeqos.memoryQos),
@@ -78,7 +78,7 @@ export async function ownFacts(
   };
 }
 
-async function askedAgent(
+async function queryAgent(
   { stateDirectory = '', nodeqos }: DoctorContext,
   listen: string = nodeqos.listen,
 ): Promise<Pick<NodeqosFacts, 'agent' | 'outcome'>> {

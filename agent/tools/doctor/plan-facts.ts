@@ -1,6 +1,7 @@
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext } from '#agent/inputs/params.ts';
 import { forPlanning, planOfNode } from '../limits/load-plan.ts';
+import { loadHistory } from '../shared/history.ts';
 import { loadNode } from '../shared/load-node.ts';
 import { withBriefDeadline } from '../shared/with-own-node.ts';
 import type { DoctorContext } from './context.ts';
@@ -19,9 +20,14 @@ export async function planFacts(context: DoctorContext, io: LoadContext): Promis
     const loaded = await loadNode(params, { pods: 'optional', cgroups: 'required' }, quiet);
     const { podSnapshot, podsFailure } = loaded;
     if (podSnapshot === undefined) return podsFailure && { whyUnavailable: podsFailure.message };
-    // The warnings about the configuration have checks of their own.
+    // Drop the warnings about the configuration, since other checks report them.
     const node = await forPlanning({ ...loaded, warnings: [] }, params);
-    return { warnings: planOfNode(node).plan.warnings, pods: loaded.pods, podSource: podSnapshot.source };
+    return {
+      warnings: planOfNode(node).plan.warnings,
+      pods: loaded.pods,
+      histories: loadHistory(loaded, Date.now()).histories,
+      podSource: podSnapshot.source,
+    };
   } catch (error) {
     if (error instanceof Failure) return undefined;
     throw error;

@@ -7,7 +7,7 @@ import { isRemote, type PodSourceName, parseSourceName } from '#agent/observe/po
 import { readApiCredentials } from '#agent/peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '#agent/peers/https.ts';
 import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
-import { hasKubeletCredentials, kubeletFiles } from '#agent/peers/kubelet/credentials.ts';
+import { hasKubeletCredentials, kubeletCredentialFiles } from '#agent/peers/kubelet/credentials.ts';
 import { PODS_API_REMEDY } from '#agent/peers/pods-api/failures.ts';
 import { PODS_API_SOCKET } from '#agent/peers/pods-api/pods-api.ts';
 import { rootRelative } from '#cgroup/tree/file-tree.ts';
@@ -130,7 +130,7 @@ function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['s
         'put the file there for the user of nodeqos, or correct kubelet: in nodeqos.yaml',
       );
     }
-    const files = kubeletFiles((path) => hostPath(context.root, path));
+    const files = kubeletCredentialFiles((path) => hostPath(context.root, path));
     return hasKubeletCredentials(context.nodeqos.kubelet, files)
       ? available(`kubelet:${address.text}`)
       : unavailable(
@@ -142,7 +142,7 @@ function probeKubelet(context: DoctorContext, url: string, setting: NamedPath['s
   }
 }
 
-/** As for the CRI client, a socket in pods.source is a path on this machine under any root. */
+/** A socket in pods.source is a path on this machine regardless of the root, as it is for the CRI client. */
 function probeSocket(
   { hasDacOverride }: DoctorContext,
   { kind, socket }: Extract<PodSourceName, { socket: string }>,
@@ -228,11 +228,11 @@ export function socketsOf({
   const { source } = nodeqos.pods;
   const own =
     nodeqos.runtime.endpoint ?? (source.startsWith('cri:') ? source.slice('cri:'.length) : undefined);
-  const stated = [
+  const configured = [
     ...named(own, 'nodeqos.yaml'),
     ...named(kubelet.containerRuntimeEndpoint, 'KubeletConfiguration'),
   ];
-  return runtimeSockets(stated, hasDacOverride);
+  return runtimeSockets(configured, hasDacOverride);
 }
 
 function named(endpoint: string | undefined, from: NamedSocket['from']): readonly NamedSocket[] {

@@ -1,4 +1,4 @@
-// `reset --after-stop`: lifts the values of memory.high that an agent would have lifted itself, had it not been killed.
+// `reset --after-stop`: after an agent was killed, lifts the memory.high values that it would have lifted at a clean stop.
 
 import { liftThrottles, liftWrites } from '#agent/act/memory-qos/lift-throttles.ts';
 import type { RequestedWrite } from '#agent/act/memory-qos/limit-writes.ts';
@@ -7,7 +7,7 @@ import {
   mountOf,
   openJournal,
   type WritablePaths,
-  type Writer,
+  type WritingCommand,
   withWriteSession,
   writablePaths,
 } from '#agent/assembly/limits/write-session.ts';
@@ -26,14 +26,14 @@ import { resetEntry } from './reset.rules.ts';
 const REASON = 'lifted: the agent has stopped, and nothing else would relieve a stalled container';
 
 /** Takes the lock only if there is something to lift. Throws Failure. */
-export async function liftLeftThrottles(
+export async function liftLeftoverThrottles(
   {
     files,
     stateDir,
     dryRun,
   }: { readonly files: ConfigurationFiles; readonly stateDir: string; readonly dryRun: boolean },
   root: InputRoot,
-  writer: Omit<Writer, 'limitWriter'>,
+  writer: Omit<WritingCommand, 'limitWriter'>,
 ): Promise<ApplyReport> {
   const { settings, isValid } = settingsAfterStop(files, root);
   const paths = writablePaths(root, stateDir);

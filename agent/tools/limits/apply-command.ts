@@ -50,7 +50,7 @@ export const applyCommand = defineCommand({
   },
 });
 
-/** Why `apply` would write nothing to this node. */
+/** Says why `apply` would refuse to write to this node. Returns undefined if it would not refuse. */
 function refusalOf(node: LoadedNode): string | undefined {
   if (node.root === undefined) return NOT_OFFLINE;
   return sessionRefusal(node.root, node.nodeqos.stateDir, { needsLock: true }) ?? coverageOf(node).foreign;

@@ -12,17 +12,17 @@ import { API_VERSION } from '#config/api-version.ts';
 import { defined } from '#config/text/defined.ts';
 import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts';
 
-/** A plan entry with its outcome and error, both absent in a dry run. `error` is null on success. */
+/** A plan entry with its outcome and error. Both are absent in a dry run, and `error` is null on success. */
 interface ApplyEntry extends PlanEntry {
   readonly outcome?: Outcome;
   readonly error?: string | null;
-  /** The writer that was used, if there was a choice. */
+  /** Whether the value was written directly or through systemd. Set only if there was a choice. */
   readonly writer?: LimitWriter;
   /** Why the value was written directly instead of through systemd. */
   readonly because?: string;
 }
 
-/** The document of `apply` and `reset`. */
+/** The output document of `apply` and `reset`. */
 export interface ApplyResult {
   readonly apiVersion: typeof API_VERSION;
   readonly kind: 'ApplyResult';
@@ -121,7 +121,7 @@ function resultTable(result: ApplyResult, command: Writer, screen: Screen): stri
   return `${[table, ...[...errors].map((error) => `${visible(error)}\n`)].join('')}${summaryLine(result, command)}\n`;
 }
 
-/** What the other counts of the summary mean. Those that are 0 are left out. */
+/** The wording for the summary's other counts. A count of 0 is not printed. */
 const SUM_WORDS: Readonly<Record<string, string>> = {
   failed: 'failed',
   keep: 'already as planned',

@@ -19,12 +19,12 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.t
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
-import { memoryQosPolicy, statedThresholds } from '#config/policy.ts';
+import { configuredThresholds, memoryQosPolicy } from '#config/policy.ts';
 import { agentPlanWarnings } from '../shared/agent-options.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
 
-/** A plan, and what it was made from; the snapshot is undefined offline. */
+/** A plan, and the cgroup snapshot that it was made from. The snapshot is undefined offline. */
 export interface PlanOfNode {
   readonly plan: MemoryQosPlan;
   readonly snapshot: CgroupSnapshot | undefined;
@@ -54,7 +54,7 @@ export async function loadPlan(
   return { plan, node };
 }
 
-/** Who will keep the planned values up to date. */
+/** Whether an agent will keep the planned values up to date. */
 type Upkeep = Pick<PlanInputs, 'hasAgent' | 'withoutAgent'>;
 
 /** Adds the warnings and the facts about the agent that only planning needs. */
@@ -64,7 +64,10 @@ export async function forPlanning<T extends LoadedNode>(node: T, params: NodePar
   return { ...node, warnings, hasAgent: await hasEnforcingAgent(node), withoutAgent: policy.withoutAgent };
 }
 
-/** Checked only under `protection: safe`, since no other plan depends on a running agent. */
+/**
+ * Whether an enforcing agent is running. Always false unless `protection` is `safe`, since no other plan depends on a running
+ * agent.
+ */
 export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): Promise<boolean> {
   const directory = root && stateDirectoryIn(root, nodeqos.stateDir);
   if (directory === undefined || !policy.scheme.isSafe) return false;
@@ -75,7 +78,10 @@ export async function hasEnforcingAgent({ root, nodeqos, policy }: LoadedNode): 
   return found.kind === 'answers' && found.memory.view.mode === 'enforce';
 }
 
-/** The policy of `apply` and of a script: under `protect`, only the agent writes memory.high. */
+/**
+ * The policy for `apply` and for `plan -o sh`. It differs from the agent's because, under `protect`, only the agent writes
+ * memory.high.
+ */
 export function policyOfApply(
   { kubelet, nodeqos }: LoadedNode,
   { policy }: NodeParams,
@@ -96,7 +102,7 @@ function alreadyAppliedPlan(node: LoadedNode, params: NodeParams): MemoryQosPlan
   return plan.summary.write === 0 ? plan : undefined;
 }
 
-/** Throws Failure 65 for a summary that is malformed or of another node. */
+/** Warns if the node's summary is stale. Throws Failure 65 if it is malformed or belongs to another node. */
 function checkSummary(node: LoadedNode, context: LoadContext): void {
   if (node.summary !== undefined) warnIfStale(node, readSummaryText(node.summary, node).readings, context);
 }
@@ -143,7 +149,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
     pods: node.pods,
     kubelet,
     policy,
-    thresholds: statedThresholds(kubelet, nodeqos),
+    thresholds: configuredThresholds(kubelet, nodeqos),
     machine,
     nodeObject: node.nodeObject,
     layout,
@@ -165,7 +171,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
       ...warnings,
     ],
   });
-  // Without a capacity memory.high would be `max`, which would pass for a real plan.
+  // Fail if a value depends on an unknown capacity: memory.high would otherwise be `max`, which looks like a valid plan.
   if (plan.entries.some(({ needsCapacity }) => needsCapacity === true)) {
     requireCapacity(node);
   }
@@ -179,7 +185,10 @@ function memoryLeftOf(node: LoadedNode): MemoryLeft | undefined {
   return memoryLeft(loadReadings(node).readings, []);
 }
 
-/** The journal of this boot, from which a plan takes the original values of removed overrides. A plan also works without it. */
+/**
+ * Reads the journal of this boot, in which a plan finds the original values to restore after an override was removed. A plan also
+ * works without the journal.
+ */
 export function journalForPlan({ root, nodeqos, policy }: LoadedNode): {
   readonly journal?: Journal;
   readonly keepsReliefs?: boolean;

@@ -12,10 +12,10 @@ const BURSTABLE_LOWEST = 3;
 const BURSTABLE_HIGHEST = 999;
 
 /**
- * The oom_score_adj that the kubelet gives a container on a machine of `capacityBytes` of memory, which must be above 0.
- * A Burstable container's falls with the share of the machine that it requests; a sidecar's is never above that of the
- * pod's smallest regular container, so that it does not die first (kubelet: GetContainerOOMScoreAdjust). An ephemeral
- * container counts as one that requests nothing.
+ * The oom_score_adj that the kubelet gives a container on a machine with `capacityBytes` of memory, which must be above 0. A
+ * Burstable container's score falls as its request takes a larger share of the machine. A sidecar's score is never above that of
+ * the pod's smallest regular container, so that the sidecar is not killed first (kubelet: GetContainerOOMScoreAdjust). An ephemeral
+ * container counts as requesting nothing.
  */
 export function oomScoreAdj(pod: Pod, container: Container, capacityBytes: bigint): number {
   if (isCritical(pod) && pod.priorityClassName === 'system-node-critical') return GUARANTEED;
@@ -25,12 +25,12 @@ export function oomScoreAdj(pod: Pod, container: Container, capacityBytes: bigin
     case 'BestEffort':
       return BEST_EFFORT;
     case 'Burstable':
-      return burstableScore(protectedBytes(pod, container) + shareOfPodLevelBytes(pod), capacityBytes);
+      return burstableScore(scoredRequestBytes(pod, container) + shareOfPodLevelBytes(pod), capacityBytes);
   }
 }
 
-/** The request that a container's score is made from: a sidecar has at least that of the smallest regular container. */
-function protectedBytes(pod: Pod, container: Container): bigint {
+/** The request from which a container's score is computed. For a sidecar, it is at least the smallest regular container's request. */
+function scoredRequestBytes(pod: Pod, container: Container): bigint {
   switch (container.type) {
     case 'ephemeral':
       return 0n;

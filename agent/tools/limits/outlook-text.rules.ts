@@ -12,18 +12,18 @@ import { counted, preciseBytes } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { Warning } from '#cgroup/warning.ts';
 
-/** A cgroup with its throttling outlook. */
+/** A cgroup with the predicted effect of its memory.high, and the node that it is on. */
 interface Located extends ThrottledCgroup {
   /** Set if several nodes are shown. */
   readonly node?: string;
-  /** The outlook is for an agent that relieves it, and may have done so already. */
+  /** Whether an agent relieves this cgroup if it stalls. The agent may already have done so. */
   readonly hasRelief?: boolean;
 }
 
 const REMEDY = 'raise its limit, remove the throttling factor, or leave memory.high to nodeqos run';
 
 /** Describes the effect of a plan's memory.high values; empty if it has none. Lists at most `maxLines` containers of each kind. */
-export function verdictLines(
+export function throttlingVerdictLines(
   { cgroups, relief }: { readonly cgroups: readonly Located[]; readonly relief: boolean },
   maxLines = Number.POSITIVE_INFINITY,
 ): readonly string[] {
@@ -57,7 +57,7 @@ export function verdictLines(
 }
 
 /** The verdict as sentences, for the cgroups of one pod. */
-export function verdictSentences({ cgroups, relief }: ThrottlingOutlook): readonly string[] {
+export function throttlingVerdictSentences({ cgroups, relief }: ThrottlingOutlook): readonly string[] {
   return [
     ...cgroups.map(
       (one) => `${one.container === null ? 'The pod' : `Container ${one.container}`} ${outlookText(one)}.`,
@@ -99,7 +99,7 @@ function reliefText(relief: boolean): string {
     : "Nothing would relieve a container that stalls: delete stuckContainers.mode, or raise the container's limit.";
 }
 
-/** The predicate of a sentence about a container. */
+/** Describes how memory.high affects a container, worded to follow the container's name. */
 function outlookText(one: Located): string {
   const { outcome, usedBytes, neededBytes, neededAtMostBytes, highBytes } = one;
   const high = `a memory.high of ${preciseBytes(highBytes)}`;
@@ -126,7 +126,10 @@ function outlookText(one: Located): string {
   }
 }
 
-/** Reclaim takes inactive page cache first. Whatever else has to go, the container has used lately. */
+/**
+ * Describes a loss of page cache. Reclaim takes inactive cache first, so any loss beyond that is cache that the container used
+ * recently.
+ */
 function cacheLossText(lostBytes: bigint, inactiveBytes = 0n): string {
   const lost = `would lose ${preciseBytes(lostBytes)} of page cache`;
   return inactiveBytes >= lostBytes

@@ -4,7 +4,7 @@ import { compareBytewise } from '#cgroup/byte-order.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { Warning } from '#cgroup/warning.ts';
 
-/** The changes per cgroup, in bytewise order. An unknown current value has no `-` line. */
+/** Formats the plan as a diff, with one section per cgroup in bytewise order. An unknown current value has no `-` line. */
 export function planDiff(entries: readonly PlanEntry[]): string {
   const sections = new Map<string, string[]>();
   for (const entry of entries.filter(({ action }) => action === 'write')) {
@@ -43,7 +43,7 @@ export function planScript(
       return `printf ${desired} > ${shellWord(`${mount}/${cgroup}/${file}`)}  # ${comment}`;
     });
   const notices = warnings.map(({ message }) => `printf 'warning: %s\\n' ${shellWord(visible(message))} >&2`);
-  // Empty braces are a syntax error too.
+  // Omit the braces if there is nothing to write, since empty braces are a syntax error.
   const body = lines.every((line) => line.startsWith('#'))
     ? lines
     : ['{', ...notices, ...lines, '}  # end of plan'];

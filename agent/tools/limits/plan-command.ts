@@ -56,7 +56,7 @@ export async function runPlan(
   const params = nodeParams({ withoutAgent: args.output === 'sh', ...args });
   const { plan, node } = await loadPlan(params, io, args.check);
   onLoaded?.(node);
-  // A table that is computed from manifests alone needs no UIDs.
+  // Drop the warnings about missing UIDs for a table that is computed from manifests alone, since it needs none.
   const needsUids = args.output !== 'table' || (node.root ?? node.summary) !== undefined;
   reportWarnings(
     io,
@@ -81,7 +81,7 @@ function printPlan(io: Io, { output: format, all }: PlanArguments, plan: MemoryQ
   else printDocument(io, format, plan, () => planTable(plan, all));
 }
 
-/** The cgroup2 mount on the node itself, so a capture keeps its original path. */
+/** The path of the cgroup2 mount as seen on the node itself. For a capture, that is the path on the captured node. */
 function mountOnNode({ root }: LoadedNode): string {
   return root?.capture?.cgroupRoot ?? resolve(root?.cgroupMountPath ?? '/sys/fs/cgroup');
 }

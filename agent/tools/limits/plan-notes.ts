@@ -4,7 +4,7 @@ import { visible } from '#agent/text/visible.ts';
 import { recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
-import { verdictLines } from './outlook-text.rules.ts';
+import { throttlingVerdictLines } from './outlook-text.rules.ts';
 
 /** The first kubelet whose MemoryQoS gate is on by default. */
 const GATE_ON_SINCE_MINOR = 37;
@@ -14,10 +14,10 @@ export function planVerdict(
   { throttling, entries }: MemoryQosPlan,
   { location, cluster, stats }: NodeParams,
 ): readonly string[] {
-  const lines = verdictLines(throttling).map(visible);
+  const lines = throttlingVerdictLines(throttling).map(visible);
   const hasNoSource = (location ?? cluster) === undefined && (stats?.kind ?? 'cgroup') === 'cgroup';
   if (!hasNoSource || lines.length === 0) return lines;
-  // A summary is matched by UID, which manifests lack.
+  // A summary is matched to pods by UID, so suggest one only if the pods have UIDs. Manifests do not.
   const how = entries.some(({ uid }) => uid !== null)
     ? 'run plan with --stats summary:FILE'
     : 'run plan with --from-cluster NODE, or on a node built by nodeqos fake-tree';
@@ -54,7 +54,7 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
   ];
 }
 
-/** The settings that give pods values although a part of Memory QoS is off, or all of it. */
+/** Names the settings that still give pods values, although protection or all of Memory QoS is off. */
 function exceptionText({ overrides, swap }: LoadedNode['policy'], isAllOff: boolean): string {
   const settings = [
     ...(overrides === undefined ? [] : ['overrides']),
@@ -63,9 +63,15 @@ function exceptionText({ overrides, swap }: LoadedNode['policy'], isAllOff: bool
   return settings.length === 0 ? '' : `, except for ${settings.join(' and ')}`;
 }
 
-/** Whether the MemoryQoS gate is off by default. /configz then still shows the default throttling factor, as if it applied. */
-function isOffInKubelet({ version, memoryQosGateStatedTrue }: LoadedNode['kubelet']): boolean {
-  return version !== undefined && version.minor < GATE_ON_SINCE_MINOR && memoryQosGateStatedTrue !== true;
+/**
+ * Whether the kubelet's release has the MemoryQoS gate off by default, and nothing turns it on. /configz then still shows the
+ * default throttling factor, as if it applied.
+ */
+function isOffInKubelet({
+  version,
+  isMemoryQosExplicitlyOn: isMemoryQosExplicitlyOn,
+}: LoadedNode['kubelet']): boolean {
+  return version !== undefined && version.minor < GATE_ON_SINCE_MINOR && isMemoryQosExplicitlyOn !== true;
 }
 
 function wrongMachineNotes({ warnings }: MemoryQosPlan): readonly string[] {

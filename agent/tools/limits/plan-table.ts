@@ -12,9 +12,9 @@ import { isOptionalFile, WRITABLE_FILES } from '#cgroup/tree/memory-files.ts';
 import { protectsRequests, resolveScheme } from '#config/scheme.ts';
 import { usageCell } from './outlook-text.rules.ts';
 
-/** About a screenful. */
+/** The number of pods that the table shows without --all, which is about a screenful. */
 export const MAX_PODS = 15;
-/** The longest name that a column is widened for; a longer one shifts its own row. */
+/** The maximum width of the name column. A longer name pushes the rest of its own row to the right. */
 const NAME_COLUMNS = 20;
 const HEAD: Row = { name: '', file: 'FILE', change: 'NOW -> WANTED', used: 'MEMORY.CURRENT', formula: 'WHY' };
 
@@ -33,7 +33,10 @@ interface Group {
   readonly rows: readonly Row[];
 }
 
-/** The node first, then each pod, every value with its formula. Defaults are only counted, unless they replace another value. */
+/**
+ * Formats the plan as a table: the node first, then each pod, with the formula for every value. Kernel defaults are only counted,
+ * unless they replace another value.
+ */
 export function planTable(plan: MemoryQosPlan, showsAll = false): string {
   const shown = plan.entries.filter((entry) => isOptionalFile(entry.file) || !isQuietDefault(entry, plan));
   const judgementOf = outlookLookup(plan.throttling);
@@ -62,7 +65,10 @@ export function planTable(plan: MemoryQosPlan, showsAll = false): string {
   return `${[...lines, '', summaryLine(plan, plan.entries.length - shown.length)].join('\n')}\n`;
 }
 
-/** The node and at most MAX_PODS pods, in the order given. Throttled pods are chosen first, then those that change, and replicas last. */
+/**
+ * Keeps the node's groups and at most MAX_PODS pods, in their original order. Throttled pods are preferred, then pods whose values
+ * change. Further replicas with the same values are dropped first.
+ */
 function mostRelevantGroups(
   groups: readonly Group[],
   judgementOf: ReturnType<typeof outlookLookup>,
@@ -127,7 +133,7 @@ function summaryLine({ summary, effective }: MemoryQosPlan, hidden: number): str
   return `${toWrite}, ${keep} to keep${defaults}${missing === 0 ? '' : `, ${missing} missing: no such cgroup or file`}`;
 }
 
-/** Defaults (0 and max) make up most of a plan, and are noise unless they replace another value. */
+/** Whether to hide an entry. Kernel defaults (0 and max) make up most of a plan, and are noise unless they replace another value. */
 function isQuietDefault(entry: PlanEntry, plan: MemoryQosPlan): boolean {
   const { action, file, current, desired, needsRequest } = entry;
   if (needsRequest === true || desired !== (file === 'memory.high' ? 'max' : '0')) return false;
@@ -136,7 +142,10 @@ function isQuietDefault(entry: PlanEntry, plan: MemoryQosPlan): boolean {
   return action === 'keep' ? current === desired : action === 'write' && current === null && isOffline;
 }
 
-/** Node and tiers first, then pods by namespace and name; within a pod, the pod and then its containers as they come. */
+/**
+ * Groups the entries: kubepods and the QoS cgroups first, then the pods by namespace and name. Within a pod, its own cgroup comes
+ * first, then its containers by name.
+ */
 function groupEntries(entries: readonly PlanEntry[], toRow: (entry: PlanEntry) => Row): readonly Group[] {
   return [...groupedBy(entries, groupKey)]
     .sort(([a], [b]) => compareBytewise(a, b))

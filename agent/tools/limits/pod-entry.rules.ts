@@ -12,13 +12,13 @@ import type { Container, ContainerType, Pod, QosClass } from '#agent/model/pod.t
 import { quantityToMilli } from '#config/numbers/quantity.ts';
 import { oomScoreAdj } from './oom-score.rules.ts';
 
-/** One container of a QosReport. Bytes; null if there is none. */
+/** One container of a QosReport. An amount is null if it is not set or not known. */
 interface ContainerEntry {
   readonly name: string;
   readonly type: ContainerType;
   readonly memoryRequestBytes: bigint;
   readonly memoryLimitBytes: bigint | null;
-  /** Only for a container without a limit of its own under a pod-level limit, which is then its memory.max. */
+  /** The pod-level limit, which is the memory.max of a container without a limit of its own. Set only for such a container. */
   readonly memoryLimitFromPodBytes?: bigint;
   readonly oomScoreAdj: number | null;
 }

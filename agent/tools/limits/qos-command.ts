@@ -12,7 +12,7 @@ import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
 import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
 import type { ConfigurationFiles, LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import { asOfRelease, podsInText, podsNamed } from '#agent/inputs/pod-files.ts';
+import { admittedByRelease, podsInText, podsNamed } from '#agent/inputs/pod-files.ts';
 import { type PodOrigin, podOrigin, podSourceName } from '#agent/inputs/pods.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
 import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
@@ -92,7 +92,7 @@ function className(pod: PodEntry): string {
     : `${pod.qosClass} (status: ${pod.reportedQosClass})`;
 }
 
-/** Millicores as Kubernetes writes them: 250m, 2. */
+/** Formats millicores as Kubernetes does, such as 250m or 2. */
 function cores(milli: bigint): string {
   return milli % 1000n === 0n ? String(milli / 1000n) : `${milli}m`;
 }
@@ -110,9 +110,9 @@ function oomScores(pod: PodEntry): string {
 }
 
 /**
- * `nodeqos qos`: every pod of the source in its order, finished ones included. A node name filters out other nodes' pods, and
- * a mirror pod is dropped if its static pod is listed. Needs no cgroup tree. Throws Failure: 64 without a source, 65 for
- * malformed pods and duplicate UIDs, 66 and 77 for missing or unreadable files.
+ * Classifies every pod of the source for `nodeqos qos`, in the source's order and including finished pods. A node name filters out
+ * other nodes' pods, and a mirror pod is dropped if its static pod is listed. Needs no cgroup tree. Throws Failure: 64 without a
+ * source, 65 for malformed pods and duplicate UIDs, 66 and 77 for missing or unreadable files.
  */
 async function classifyPods(
   asked: NodeParams,
@@ -126,7 +126,7 @@ async function classifyPods(
   const { text } = params.pods;
   const read = text === undefined ? await podsOf(origin, params.files, context) : podsInText(text);
   const minor = params.files.kubeletMinor ?? parseMinor(nodeObject?.kubeletVersion ?? '');
-  const pods = listedPods(asOfRelease(read, minor).pods, origin.nodeName, podSourceName(origin));
+  const pods = listedPods(admittedByRelease(read, minor).pods, origin.nodeName, podSourceName(origin));
   return {
     pods: pods.map((pod) => podEntry(pod, memoryCapacityBytes)),
     warnings: [
@@ -137,7 +137,10 @@ async function classifyPods(
   };
 }
 
-/** QoS classes follow from the pods alone, so the configurations are read only if named, or needed to get the pods. */
+/**
+ * Reads the pods. QoS classes depend on the pods alone, so the configurations are read only if an option names them, or if they are
+ * needed to get the pods.
+ */
 async function podsOf(
   origin: PodOrigin,
   files: ConfigurationFiles,

@@ -37,7 +37,7 @@ export const resetCommand = defineCommand({
     const { neutral, dryRun, thawOnly, afterStop } = args;
     const params = { ...onNodeParams(args), neutral, dryRun, thawOnly, afterStop };
     const { result, status } = await resetLimits(params, io);
-    // The service runs this at every stop, and an empty table would only fill its log.
+    // Print no empty table: the systemd unit runs this at every stop, and the table would only fill its log.
     const isQuiet = (thawOnly || afterStop) && result.entries.length === 0 && args.output === 'table';
     if (isQuiet) reportWarnings(io, result.warnings);
     else printApplyResult(io, args.output, result, afterStop ? 'lift' : 'reset');

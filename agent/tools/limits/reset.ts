@@ -10,7 +10,7 @@ import {
   writablePaths,
 } from '#agent/assembly/limits/write-session.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
-import { loadKubeletSettings, loadSettingsLeniently, salvagedForUndo } from '#agent/inputs/configuration.ts';
+import { loadKubeletSettings, loadSettingsLeniently, loadUndoSettings } from '#agent/inputs/configuration.ts';
 import { driverOf } from '#agent/inputs/machine.ts';
 import type { OnNodeParams } from '#agent/inputs/params.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
@@ -26,18 +26,19 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 import { applyWrites, type WriteResult } from '#cgroup/write/apply.ts';
 import { emptyJournal, type Journal } from '#cgroup/write/journal.ts';
 import { optionalRecords, type ResetWrite, restorations } from '#cgroup/write/reset.ts';
-import { liftLeftThrottles } from './after-stop.ts';
+import { liftLeftoverThrottles } from './after-stop.ts';
 import { type ApplyReport, applyResult, dryRunResult, statusOfResults } from './apply-result.ts';
 import { sessionRefusal } from './refusal.ts';
 import { cgroupsAtAndBelow, neutralWrites, resetEntry, restoreWarnings } from './reset.rules.ts';
+import { type ResetNode, unrecordedValueWarnings } from './unrecorded-values.ts';
 
 interface ResetParams extends OnNodeParams {
   /** Write the kernel's defaults instead of the journalled values. */
   readonly neutral: boolean;
   readonly dryRun: boolean;
-  /** Restore no limits. */
+  /** Only thaw the pods that a killed agent left frozen, and restore no limits. */
   readonly thawOnly?: boolean;
-  /** Restore no limits, but lift memory.high as a clean stop of the agent does. */
+  /** Thaw those pods, and lift memory.high as the agent does at a clean stop. Restore no other limits. */
   readonly afterStop?: boolean;
 }
 
@@ -54,7 +55,7 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
     throw new Failure(EXIT.usage, `--after-stop cannot be combined with ${other}; give one of them`);
   }
   const root = await loadRoot(params.location);
-  const stateDir = notedStateDir(io.env) ?? salvagedForUndo(params.files, root).stateDir;
+  const stateDir = notedStateDir(io.env) ?? loadUndoSettings(params.files, root).stateDir;
   const thawed = await thawLeftovers(root, writablePaths(root, stateDir), params.dryRun);
   const thawStatus = thawed.hasFailed ? EXIT.ioError : EXIT.ok;
   if (params.thawOnly === true) {
@@ -69,7 +70,7 @@ export async function resetLimits(params: ResetParams, io: Io): Promise<ApplyRep
   if (params.afterStop === true) {
     reportWarnings(io, thawed.unknown);
     const writer = { command: 'reset', io, withoutLock: warnWithoutLock(io) };
-    const { result, status } = await liftLeftThrottles({ ...params, stateDir }, root, writer);
+    const { result, status } = await liftLeftoverThrottles({ ...params, stateDir }, root, writer);
     return { result, status: thawed.hasFailed || thawed.unknown.length > 0 ? EXIT.ioError : status };
   }
   const { result, status } = await restoreLimits(params, root, io);
@@ -80,7 +81,8 @@ async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Prom
   const { settings: nodeqos, manifestError, isGuess = false } = loadSettingsLeniently(params.files, root);
   const paths = writablePaths(root, nodeqos.stateDir);
   requireCgroup2(root);
-  // With a guessed stateDir the journal may be elsewhere, and "0 values restored" would look like success.
+  // Fail if stateDir is only a guess and its journal is empty. The real journal may be elsewhere, and "0 values restored" would
+  // look like success.
   if (isGuess && !params.neutral && journalOrNone(root, paths).records.size === 0) {
     const remedy = `${nodeqos.stateDir} has nothing to restore, and the file may name another stateDir: correct it, or use --neutral`;
     throw new Failure(EXIT.badData, `${manifestError ?? ''}; ${remedy}`);
@@ -90,8 +92,9 @@ async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Prom
   const kubelet = params.neutral ? loadKubeletSettings(params.files, root, nodeqos) : undefined;
   const neutralTop =
     kubelet && cgroupLayout(driverOf(params.machine, root, kubelet).driver, kubelet.cgroupRoot).kubepods;
+  const node = { params, root, nodeqos };
   if (params.dryRun) {
-    const { writes, others, warnings } = await planReset(root, neutralTop, paths);
+    const { writes, others, warnings } = await planReset(node, neutralTop, paths);
     const refusal = sessionRefusal(root, nodeqos.stateDir, { needsLock: params.neutral });
     if (refusal !== undefined) io.warn(`without --dry-run, reset would fail: ${refusal}`);
     return { result: dryRunResult(writes.map(resetEntry), others, warnings), status: EXIT.ok };
@@ -103,15 +106,16 @@ async function restoreLimits(params: ResetParams, root: InputRoot, io: Io): Prom
     ...(params.neutral ? {} : { withoutLock: warnWithoutLock(io) }),
   };
   const done = await withWriteSession(root, paths, writer, (session) =>
-    neutralTop === undefined ? restore(session, io) : makeNeutral(root, neutralTop, session, io),
+    neutralTop === undefined ? restore(node, session, io) : makeNeutral(root, neutralTop, session, io),
   );
   const results = done.results.map((result) => ({ ...result, write: resetEntry(result.write) }));
   return { result: applyResult(results, done.others, done.warnings), status: done.status };
 }
 
 /**
- * Limits may have to be removed while the disk is full (`apt remove`), and writing cgroups needs no disk, so the journal is
- * restored without a lock. An agent without the lock writes no planned limit, so it cannot undo the reset.
+ * Returns the callback that lets `reset` continue with a warning if it cannot create the lock file. Limits may have to be removed
+ * while the disk is full (`apt remove`), and writing cgroups needs no disk space. An agent that lacks the lock writes no planned
+ * limit, so it cannot undo the reset.
  */
 function warnWithoutLock(io: Io): (why: string) => void {
   return (why) => {
@@ -133,10 +137,11 @@ interface ResetPlan {
 }
 
 async function planReset(
-  root: NodeRoot,
+  node: ResetNode,
   neutralTop: string | undefined,
   paths: WritablePaths,
 ): Promise<ResetPlan> {
+  const { root } = node;
   const mount = mountOf(root, paths);
   try {
     const files = limitFiles(mount);
@@ -151,7 +156,8 @@ async function planReset(
     }
     const { journal, stale } = openJournal(root, paths);
     const plan = await planRestore(journal, files);
-    return { ...plan, others: { ...plan.others, stale } };
+    const warnings = [...plan.warnings, ...(await unrecordedValueWarnings(node, journal, files))];
+    return { ...plan, others: { ...plan.others, stale }, warnings };
   } finally {
     closeMount(mount);
   }
@@ -166,7 +172,10 @@ async function planRestore(journal: Journal, files: LimitFiles): Promise<ResetPl
   };
 }
 
-/** The dry run of `--neutral` also works for a user who cannot read the journal. */
+/**
+ * Returns an empty journal if the real one cannot be read, so that the dry run of `--neutral` also works for a user without access
+ * to it.
+ */
 function journalOrNone(root: NodeRoot, paths: WritablePaths): Journal {
   try {
     return openJournal(root, paths).journal;
@@ -177,7 +186,8 @@ function journalOrNone(root: NodeRoot, paths: WritablePaths): Journal {
 }
 
 /** Restores the journalled values; those that fail stay in the journal for the next reset. */
-async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
+async function restore(node: ResetNode, session: WriteSession, io: Io): Promise<ResetOutcome> {
+  const unrecorded = await unrecordedValueWarnings(node, session.journal.journal, session.files);
   const { results, unchanged, changedByOthers, lifted, notForgotten } = await restoreJournal(session);
   if (notForgotten !== undefined) {
     io.warn(
@@ -187,7 +197,7 @@ async function restore(session: WriteSession, io: Io): Promise<ResetOutcome> {
   return {
     results,
     others: { unchanged, stale: session.journal.stale },
-    warnings: restoreWarnings({ changedByOthers, lifted }),
+    warnings: [...restoreWarnings({ changedByOthers, lifted }), ...unrecorded],
     status: notForgotten === undefined ? statusOfResults(results) : statusOf(notForgotten.code),
   };
 }

@@ -8,7 +8,7 @@ import { loadRoot } from '#agent/inputs/root.ts';
 import type { Io } from '#agent/io.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { type ApiClient, apiClient } from '#agent/peers/api/api-client.ts';
-import { answerFailure, isDone } from '#agent/peers/api/failures.ts';
+import { answerFailure, isSuccessStatus } from '#agent/peers/api/failures.ts';
 import type { Clock } from '#agent/ports.ts';
 import { NO_CONDITIONS, NO_MARKS } from '#agent/report/cluster/node-conditions.ts';
 import { conditionPatch, hasOwnTaints } from '#agent/report/cluster/node-patches.ts';
@@ -67,7 +67,7 @@ async function unmark(
 
 /** How many Nodes are listed per page, and then patched concurrently. */
 const PAGE_SIZE = 50;
-/** Pagination cap, with a threefold margin over the largest clusters. */
+/** The most pages that are fetched. That is three times what the largest clusters need. */
 const MAX_PAGES = 1000;
 
 /** A Node that had taints or conditions of nodeqos. */
@@ -103,7 +103,7 @@ export async function unmarkNodes(
     tokens.add(next);
     const query = { limit: String(PAGE_SIZE), ...(next === '' ? {} : { continue: next }) };
     const answer = await client.request('GET', '/api/v1/nodes', { query, isList: true }, signal);
-    const list = isDone(answer) ? asRecord(answer.body) : undefined;
+    const list = isSuccessStatus(answer) ? asRecord(answer.body) : undefined;
     if (list === undefined) throw answerFailure(answer, { client, verb: 'list', resource: 'nodes' });
     const nodes = (asList(list['items']) ?? []).map((item) => asRecord(item) ?? {});
     unmarked.push(...(await Promise.all(nodes.filter(isMarked).map(unmark))));

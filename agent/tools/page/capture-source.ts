@@ -11,7 +11,7 @@ import type { PageSource } from '#agent/report/page/routes.ts';
 import { readMemoryQosStatus } from '../inspect/status/memory-qos.ts';
 import { journalForPlan, planOfNode } from '../limits/load-plan.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
-import { loadForOverview, ownInputs, ownOverview } from '../top/own-view.ts';
+import { loadForOverview, localOverview, localOverviewInputs } from '../top/own-view.ts';
 
 /** Reads a capture or a fake node once. Throws Failure. */
 export async function captureSource(
@@ -20,8 +20,8 @@ export async function captureSource(
   context: LoadContext,
 ): Promise<PageSource> {
   const node = await loadForOverview({ ...params, location: { root: file } }, context);
-  const inputs = ownInputs(node, context);
-  const overview = await ownOverview(node, new OverviewSeries(), context);
+  const inputs = localOverviewInputs(node, context);
+  const overview = await localOverview(node, new OverviewSeries(), context);
   const snapshot: PageSnapshot = {
     origin: originOf(file, node),
     overview,

@@ -75,7 +75,7 @@ async function serve(source: PageSource, listen: string): Promise<Extract<Server
   return server;
 }
 
-/** A pipe can be read only once, so it is taken for a trace. */
+/** Whether a path is a directory or a gzip archive. A pipe is assumed to be a trace, since it can be read only once. */
 async function isCapture(path: string): Promise<boolean> {
   const stats = await stat(path);
   if (!stats.isFile()) return stats.isDirectory();

@@ -3,7 +3,7 @@ import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
 import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
 import type { DecisionInputs } from '#agent/decide/overview/queue.ts';
-import { type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { type OverviewSample, withOverviewSample } from '#agent/decide/overview/rates.ts';
 import { countedReadings } from '#agent/decide/signals/accounting.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import type { Io } from '#agent/io.ts';
@@ -11,7 +11,7 @@ import type { Forecast } from '#agent/model/forecast.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { MemorySample, PageDecision, PageSnapshot } from '#agent/model/page.ts';
 import { evictionDecision } from '#agent/report/page/content.ts';
-import { CHART_SAMPLES, History, isLower, memorySample } from '#agent/report/page/history.ts';
+import { CHART_SAMPLES, isLower, MemorySampleHistory, memorySample } from '#agent/report/page/history.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
 import { REPLAY_ASSUMES, type ReplayedTick } from '../capture/replay/replay.rules.ts';
 import { type ReplayOutput, replayTrace } from '../capture/replay/replay.ts';
@@ -20,7 +20,7 @@ import { type ReplayOutput, replayTrace } from '../capture/replay/replay.ts';
 interface Moment extends MemorySample {
   readonly inputs: DecisionInputs & { readonly forecasts: readonly Forecast[] };
   /** The signals of the last minute. */
-  readonly signals: readonly Sample[];
+  readonly signals: readonly OverviewSample[];
   /** The earlier observation that the growth of pods is measured against. */
   readonly earlier: Observation;
 }
@@ -89,14 +89,14 @@ export async function traceSource(
 }
 
 class TraceDigest {
-  readonly memory = new History(CHART_SAMPLES);
+  readonly memory = new MemorySampleHistory(CHART_SAMPLES);
   readonly decisions: PageDecision[] = [];
   isCut = false;
   hasClock = false;
-  readonly #lows = new History<Moment>(MAX_MOMENTS);
+  readonly #lows = new MemorySampleHistory<Moment>(MAX_MOMENTS);
   readonly #evictions: Moment[] = [];
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
-  #signals: readonly Sample[] = [];
+  #signals: readonly OverviewSample[] = [];
   /** Added to the trace's times to get the times shown. It is set once, so that a jump of the wall clock reorders nothing. */
   #offsetMs: number | undefined;
   #conditions: ReplayedTick['conditions'] = [];
@@ -137,7 +137,7 @@ class TraceDigest {
     if (tick.evict !== null) this.#evictions.push(moment);
   }
 
-  /** The moments in order, and the one to show first: that of the first eviction, or else that of the least memory. */
+  /** The moments in order, and the index of the one to show first: the first eviction, or else the lowest available memory. */
   timeline(): { readonly moments: readonly Moment[]; readonly opening: number } {
     const moments = [...new Set([...this.#lows.samples, ...this.#evictions])].sort((a, b) => a.atMs - b.atMs);
     const first =

@@ -1,5 +1,5 @@
-// Compares a command's options with the running agent's, read from its lock file. Otherwise the command could answer for other
-// settings than the agent uses.
+// Compares a command's options with those of the running agent, which its lock file records. Without this, a command could answer
+// for settings that the agent does not use.
 import { accessSync, constants, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
@@ -38,7 +38,10 @@ export function adoptableOptions(node: ReadNode, own: ConfigurationFiles): Confi
   return Object.keys(options).length === 0 ? undefined : options;
 }
 
-/** The root with the kubelet that the running agent has seen, so that a command answers as it does while that is stopped. */
+/**
+ * Marks the root as having a kubelet if the running agent has seen one, so that a command gives the same answers as the agent while
+ * the kubelet is stopped.
+ */
 export function withAgentsKubelet<Root extends InputRoot | undefined>(
   root: Root,
   nodeqos: NodeQosSettings,
@@ -48,7 +51,7 @@ export function withAgentsKubelet<Root extends InputRoot | undefined>(
   return { ...root, kubelet: { ...root.kubelet, hasRun: true } };
 }
 
-/** Says which of the agent's files and which profile this command lacks. */
+/** Warns about each configuration file and profile that the running agent uses and this command does not. */
 export function agentOptionWarnings(node: ReadNode, own: ConfigurationFiles): readonly Warning[] {
   const ofFiles = otherFiles(node, own).map(({ option, path }) => {
     const remedy = isReadable(path)
@@ -74,7 +77,10 @@ export function agentPlanWarnings(node: ReadNode, { policy }: NodeParams): reado
   return options.length === 0 ? [] : [warning('agent-settings-differ', message)];
 }
 
-/** Cgroup values outlast the agent that wrote them, so its profile still matters. `last` is that profile, from the audit log. */
+/**
+ * Warns if a stopped agent used another profile, since the cgroup values that it wrote are still in place. `last` is that profile,
+ * from the audit log.
+ */
 export function stoppedAgentWarnings(node: ReadNode, last: Profile | undefined): readonly Warning[] {
   if (last === undefined || last === node.nodeqos.profile || lockOf(node)?.kind !== 'free') return [];
   const message = `the agent that last ran here was started with the profile ${last}, and this answer is for the profile ${node.nodeqos.profile}; add --profile ${last} to match it`;
@@ -92,7 +98,10 @@ interface AgentFile {
   readonly path: string;
 }
 
-/** The agent's configuration files that this command did not read, except where the command names its own file. */
+/**
+ * The configuration files that the running agent uses but this command did not read. A file is left out if the command was given
+ * its own file for the same option.
+ */
 function otherFiles(node: ReadNode, own: ConfigurationFiles): readonly AgentFile[] {
   const lock = lockOf(node);
   const read = Object.values(node.files).flatMap((file: string | undefined) => (file ? resolve(file) : []));

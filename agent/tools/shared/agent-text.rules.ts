@@ -1,9 +1,13 @@
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { humanDuration } from '#agent/text/human.ts';
-import { roomTaintText } from '#agent/text/room-taint.ts';
+import { makeRoomTaintText } from '#agent/text/make-room-taint.ts';
+import { labelOf } from '#agent/text/unrecognised.ts';
 import { visible } from '#agent/text/visible.ts';
 
-/** What `status` and `doctor` say of the running agent, before anything else. `nowMs` is wall clock. */
+const MODES = { 'dry-run': 'dry-run', enforce: 'enforce' };
+const IDLE_EVICTIONS = { dry: 'dry', off: 'off' };
+
+/** The lines about the running agent with which `status` and `doctor` begin. `nowMs` is wall-clock time. */
 export function agentLines(agent: AgentView | null | undefined, nowMs: number): readonly string[] {
   if (agent === null || agent === undefined) return [];
   const { configurationValid, configurationError = '', roomTaint, troubles = [], withheld = [] } = agent;
@@ -12,7 +16,7 @@ export function agentLines(agent: AgentView | null | undefined, nowMs: number): 
     ...(configurationValid === false
       ? [`it has rejected the configuration on disk, and keeps its earlier settings: ${configurationError}`]
       : []),
-    ...(roomTaint === undefined ? [] : [roomTaintText(roomTaint)]),
+    ...(roomTaint === undefined ? [] : [makeRoomTaintText(roomTaint)]),
     ...troubles.map((failure) => `problem with ${failure}`),
     ...withheld.map(({ signal, why }) => `no eviction for ${signal}: ${why}`),
   ].map((text) => visible(`Agent: ${text}`));
@@ -27,6 +31,6 @@ function modeText({ pid, mode, lastTickAt, evictions, evictionsBecause }: AgentV
   const evictionMode =
     evictions === 'on' || evictions === undefined
       ? ''
-      : `; evictions are ${evictions}${evictionsBecause === undefined ? '' : `: ${evictionsBecause}`}`;
-  return `${mode}, PID ${pid}${last}${evictionMode}`;
+      : `; evictions are ${labelOf(IDLE_EVICTIONS, evictions)}${evictionsBecause === undefined ? '' : `: ${evictionsBecause}`}`;
+  return `${labelOf(MODES, mode, 'mode ')}, PID ${pid}${last}${evictionMode}`;
 }

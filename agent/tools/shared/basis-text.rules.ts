@@ -7,7 +7,7 @@ import type { Threshold } from '#config/signal.ts';
 type Listed = Pick<Threshold, 'signal' | 'type' | 'value' | 'basis'>;
 
 /** The reasons for each threshold that the profile derives, a paragraph each. */
-export function basisLines(thresholds: readonly Listed[]): readonly string[] {
+export function thresholdBasisLines(thresholds: readonly Listed[]): readonly string[] {
   return thresholds.toReversed().flatMap(({ signal, value, basis }) => {
     if (basis === undefined) return [];
     const { capacityBytes, limitBytes, kubeletBytes, kernelBytes, marginBytes } = basis;
@@ -29,7 +29,10 @@ export function basisLines(thresholds: readonly Listed[]): readonly string[] {
   });
 }
 
-/** A soft threshold is listed beside derived ones only where no kubelet acts on it. */
+/**
+ * Explains the eviction rule of `protect`. A soft threshold appears in `thresholds` beside the derived ones only if no kubelet acts
+ * on it.
+ */
 function ruleText(thresholds: readonly Listed[], capacityBytes: bigint): string {
   return [
     `Below it, a pod over its request that has grown by ${humanBytes(MIN_GROWTH_BYTES)} is evicted once the OOM killer or the kubelet's threshold is near, or the node stalls.`,

@@ -26,7 +26,7 @@ const WITHOUT_HISTORY: readonly Assumption[] = [
   'no-limit-reached',
 ];
 
-/** Samples the signals and the pods' usage, for every command that asks for a verdict. Throws Failure. */
+/** Samples the signals and the pods' usage. Every command that predicts an eviction starts from this. Throws Failure. */
 export function firstTickOf(
   node: LoadedNode,
   context: LoadContext,
@@ -58,8 +58,8 @@ export function firstTickOf(
 }
 
 /**
- * Like the agent, compares the pod list with the cgroup tree and rejects a list from another node. Without a tree, uses the
- * statistics.
+ * Compares the pod list with the cgroup tree and rejects a list from another node, as the agent does. Without a tree, it compares
+ * the list with the kubelet's statistics.
  */
 function listProblems(
   { root, layout, podSnapshot, pods }: LoadedNode,
@@ -74,14 +74,14 @@ function listProblems(
   return foreign === undefined ? { unlistedPods } : { unlistedPods, podsAgeMs: Infinity, podsError: foreign };
 }
 
-/** The path of the operator's stop file; null: there is none; undefined: not known. */
+/** The path of the operator's stop file. Returns null if there is no such file, and undefined if that is not known. */
 export function stopFileOf(node: LoadedNode): string | null | undefined {
   const stateDirectory = stateDirectoryOf(node);
   if (stateDirectory === undefined) return node.root?.capture?.inputs.stopFile;
   return canSeeStopFile(stateDirectory) ? (findStopFile(stateDirectory) ?? null) : undefined;
 }
 
-/** undefined on a captured node and offline, where no agent runs. */
+/** Returns undefined for a capture and offline, where no agent runs. */
 export function stateDirectoryOf({ root, nodeqos }: LoadedNode): string | undefined {
   return root && stateDirectoryIn(root, nodeqos.stateDir);
 }

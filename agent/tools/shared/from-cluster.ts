@@ -21,12 +21,12 @@ import {
 /** The command's parameters, with the fetched objects added. */
 export interface FetchedInputs {
   readonly params: NodeParams;
-  /** A Failure only where the statistics are optional. */
+  /** Can be a Failure only if the statistics are optional. */
   readonly summary: TextFile | Failure | undefined;
   readonly warnings: readonly Warning[];
 }
 
-/** Long enough for a login in a browser. */
+/** The time that one kubectl call may take. It is long enough for a login in a browser. */
 const TIMEOUT_MS = 120_000;
 const EMPTY_LIST = '{"kind": "List", "items": []}';
 const CHECK_CLUSTER =
@@ -34,16 +34,19 @@ const CHECK_CLUSTER =
 
 interface Request {
   readonly what: string;
-  /** What follows `kubectl get`. */
+  /** The arguments that follow `kubectl get`. */
   readonly words: readonly string[];
   /** The required permission, as arguments for `kubectl auth can-i`. */
   readonly permission: string;
-  /** The option that replaces the request. */
+  /** The option that supplies the same input without this request. */
   readonly option: string;
-  /** What to check if it fails for another reason than credentials. */
+  /** Advice on what to check if the request fails for a reason other than credentials. */
   readonly check: string;
   readonly ifNotFound?: string;
-  /** Set if a cluster may not serve the kind, which then means no objects. kubectl gives the same error if all discovery fails. */
+  /**
+   * Set if a cluster may not serve this kind, which is then read as an empty list. kubectl gives the same error if API discovery
+   * fails altogether.
+   */
   readonly isOptional?: boolean;
 }
 
@@ -89,8 +92,9 @@ function requestsFor(name: string): Readonly<Record<NodeInput, Request>> {
 }
 
 /**
- * Fetches each input that the command line does not name, one after another, so that a credential plugin asks for one login.
- * Many users may not use the node proxy, so a failure of /configz is only a warning. Throws Failure 65, 66, 69 and 77.
+ * Fetches each input that the command line does not name. The requests are sequential, so that a credential plugin asks for only
+ * one login. Many users are not allowed to use the node proxy, so a failure of /configz is only a warning. Throws Failure 65, 66,
+ * 69 and 77.
  */
 export async function fetchInputs(
   params: NodeParams,
@@ -174,7 +178,7 @@ async function required(
   return answer;
 }
 
-/** A node's statistics, for a command that can do without them. */
+/** Fetches a node's /stats/summary. A failure is returned, not thrown, for commands that can do without it. */
 export async function fetchSummary(target: ClusterTarget, context: LoadContext): Promise<TextFile | Failure> {
   return await send(requestsFor(target.nodeName).summary, target, context);
 }
@@ -220,7 +224,10 @@ export async function fetchNodeList(
   return answer;
 }
 
-/** All objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their versions and joins the pages. */
+/**
+ * Fetches all objects of some kinds, such as `nodes,pods`, in one namespace or in all. kubectl finds their API versions and handles
+ * pagination.
+ */
 export async function fetchKinds(
   { kinds, namespace, isOptional }: Readonly<{ kinds: string; namespace?: string; isOptional?: boolean }>,
   access: ClusterAccess,

@@ -1,7 +1,7 @@
 import { kubeletEviction } from '#agent/decide/pods/kubelet-eviction.ts';
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
-import { byContainer, dayOf, KEPT_DAYS, seenOnce } from '#agent/decide/sizing/history.ts';
+import { byContainer, dayOf, historyOfOneReading, KEPT_DAYS } from '#agent/decide/sizing/history.ts';
 import { oldestFirst, statusKills, withListedPods } from '#agent/decide/sizing/listed-pods.ts';
 import { type ContainerNeed, needOf, rereadsAtLimit } from '#agent/decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
@@ -21,21 +21,21 @@ import type { PodMemory } from './outside-containers.rules.ts';
 import { loadPodMemory } from './outside-containers.ts';
 import { loadReportedMemory } from './usage.ts';
 
-/** A cap on the history files read, since a capture can hold any number. Twice what the agent keeps. */
+/** The most history files that are read, since a capture can contain any number. This is twice what the agent keeps. */
 const MAX_FILES = 2 * KEPT_DAYS;
 
-/** All that is known of the sizes of a node's containers. */
+/** Everything that is known about the memory use of a node's containers. */
 export interface NodeHistory {
   /** One per container of each workload, combining the agent's week of history with current usage. */
   readonly histories: readonly ContainerHistory[];
   /** The pod-level memory of each running pod. */
   readonly pods: readonly PodMemory[];
-  /** The sum of the running containers' peaks, plus what their pods hold outside the containers. */
+  /** The sum of the running containers' peaks, plus what their pods use outside the containers. */
   readonly peaksBytes: bigint;
   readonly warnings: readonly Warning[];
 }
 
-/** The directory of the agent's history; undefined away from the node. */
+/** The directory of the agent's history, on the node or in a capture. undefined if there is neither. */
 export function historyDirectoryOf(node: LoadedNode): FileTree | undefined {
   if (node.root?.capture !== undefined) return subtree(node.root.files, CAPTURED_HISTORY);
   const stateDirectory = stateDirectoryOf(node);
@@ -56,9 +56,9 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const nowMs = isCapture ? stored.reduce((last, { lastSeenMs }) => Math.max(last, lastSeenMs), 0) : wallMs;
   const pods = loadPodMemory(node, node.pods);
   const present = presentNeeds(node, pods, new Set(stored.map(workloadKey))).map(({ pod, container, need }) =>
-    seenOnce(pod, container, need, nowMs),
+    historyOfOneReading(pod, container, need, nowMs),
   );
-  // A capture without a history does not say when it was made.
+  // A capture is dated by its history. If it has none, use the current time.
   const todayMs = nowMs === 0 ? wallMs : nowMs;
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
     statusKills(pods, stored, nowMs, todayMs);
@@ -76,7 +76,7 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   };
 }
 
-/** What the containers of a pod used when the kubelet evicted it for memory, if that was this week. */
+/** The usage of a pod's containers when the kubelet evicted the pod for memory. Empty unless that happened in the last week. */
 function evictedIn(pod: Pod, seenMs: number, todayMs: number): readonly ContainerHistory[] {
   const eviction = kubeletEviction(pod);
   if (eviction?.kind !== 'shortage' || eviction.resource !== 'memory') return [];
@@ -85,13 +85,13 @@ function evictedIn(pod: Pod, seenMs: number, todayMs: number): readonly Containe
     const bytes = eviction.usedBytes.get(container.name);
     if (bytes === undefined) return [];
     return {
-      ...seenOnce(pod, container, { heldBytes: 0n, neededBytes: bytes }, seenMs),
+      ...historyOfOneReading(pod, container, { heldBytes: 0n, neededBytes: bytes }, seenMs),
       evictedAtBytes: bytes,
     };
   });
 }
 
-/** Only the newest pod counts, since a Job's failed pod stays listed after the limit has been raised. */
+/** Picks each workload's newest pod. Older ones are ignored, since a Job's failed pod stays listed after the limit has been raised. */
 function newestOfEachWorkload(pods: readonly Pod[]): readonly Pod[] {
   const byWorkload = oldestFirst(pods).map((pod) => [workloadKey(workloadContainer(pod, '')), pod] as const);
   return [...new Map(byWorkload).values()];
@@ -103,7 +103,10 @@ interface PresentNeed {
   readonly need: ContainerNeed;
 }
 
-/** From the cgroup tree, else from the kubelet's statistics. `watched` has the `workloadKey`s for which an agent has kept a history. */
+/**
+ * Each container's current need, from the cgroup tree or else the kubelet's statistics. `watched` contains the `workloadKey`s for
+ * which an agent has kept a history.
+ */
 function presentNeeds(
   node: LoadedNode,
   wholes: readonly PodMemory[],

@@ -8,15 +8,15 @@ import { visible } from '#agent/text/visible.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
 
 export interface KubectlOptions {
-  /** Such as `--context=prod`. */
+  /** kubectl's global flags, such as `--context=prod`. */
   readonly flags: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly timeoutMs: number;
-  /** Gets the command line, then kubectl's stderr as it arrives: a credential plugin may be asking for a login. */
+  /** Receives the command line, and then kubectl's stderr as it arrives, since a credential plugin may be asking for a login. */
   readonly log: (text: string) => void;
 }
 
-/** The response body, or why kubectl failed. Its own message has been logged. */
+/** The response body, or why kubectl failed. kubectl's own error message has already been logged. */
 export type KubectlResult = { readonly body: string } | { readonly error: KubectlError };
 export type KubectlError = 'forbidden' | 'unauthorized' | 'not-found' | 'not-served' | 'other';
 
@@ -26,9 +26,9 @@ const MAX_BODY_BYTES = 64 * 1024 * 1024;
 const KEPT_STDERR_CHARACTERS = 4096;
 
 /**
- * Runs `kubectl get` with the `words`, without a shell. This is the only program that nodeqos runs: it brings every
- * credential plugin and proxy that a kubeconfig can name. Throws Failure 69 if it cannot be started or times out, and 65
- * for an oversized response.
+ * Runs `kubectl get` with `words` as its arguments, without a shell. kubectl is the only program that nodeqos runs, and is used
+ * because it supports every credential plugin and proxy that a kubeconfig can name. Throws Failure 69 if it cannot be started or
+ * times out, and 65 for an oversized response.
  */
 export async function kubectlGet(words: readonly string[], options: KubectlOptions): Promise<KubectlResult> {
   const args = [...options.flags, 'get', ...words];
@@ -38,12 +38,12 @@ export async function kubectlGet(words: readonly string[], options: KubectlOptio
 
 /** The first kubectl whose `--raw` keeps the path of the server's URL. */
 const KEEPS_PATH_SINCE_MINOR = 34;
-/** Cached by environment and flags, so that `fleet` runs these kubectl commands only once. */
+/** The results of `droppedPath`, by environment and flags, so that `fleet` runs its kubectl commands only once. */
 const droppedPaths = new WeakMap<KubectlOptions['env'], Map<string, Promise<string>>>();
 
 /**
- * Rancher and Lens serve a cluster below a path. An older `kubectl get --raw` drops that, and so asks the cluster at the root.
- * For such a kubectl, the path becomes part of the request. Throws as `kubectlGet` does.
+ * Prefixes a `--raw` request with the path of the server's URL if this kubectl would drop it. Rancher and Lens serve each cluster
+ * below such a path, so an older kubectl would query the cluster at the root instead. Throws as `kubectlGet` does.
  */
 export async function withServerPath(
   words: readonly string[],
@@ -83,7 +83,7 @@ async function kubectl(
   what: string,
   { env, timeoutMs, log }: KubectlOptions,
 ): Promise<KubectlResult> {
-  // A terminal is passed on for login prompts; a pipe may hold another input.
+  // Pass stdin on only if it is a terminal, for login prompts. A pipe may carry another of the command's inputs.
   const child = spawn('kubectl', args, { env, stdio: [isatty(0) ? 'inherit' : 'ignore', 'pipe', 'pipe'] });
   const stopped = new AbortController();
   const timer = setTimeout(() => {
@@ -116,7 +116,7 @@ async function kubectl(
   } catch (error) {
     if (!stopped.signal.aborted) throw notStarted(errorCode(error));
     child.kill('SIGKILL');
-    // A credential plugin may outlive kubectl and hold the pipes open.
+    // Close the pipes, since a credential plugin may outlive kubectl and keep them open.
     child.stdout.destroy();
     child.stderr.destroy();
     throw stopped.signal.reason as Failure;
@@ -138,7 +138,7 @@ function notStarted(code: string): Failure {
   );
 }
 
-/** kubectl exits with 1 for every error, and names the API's reason in its message. */
+/** Classifies an error by kubectl's message, which names the API's reason. The exit status is 1 for every error. */
 function errorOf(stderr: string): KubectlError {
   if (stderr.includes('(Forbidden)')) return 'forbidden';
   if (stderr.includes('(NotFound)')) return 'not-found';

@@ -2,7 +2,7 @@ import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { loadConfiguration } from '#agent/inputs/configuration.ts';
 import type { ConfigurationFiles, LoadContext } from '#agent/inputs/params.ts';
-import { asOfRelease, podsInFiles, podsInText } from '#agent/inputs/pod-files.ts';
+import { admittedByRelease, podsInFiles, podsInText } from '#agent/inputs/pod-files.ts';
 import { remotePodSource } from '#agent/inputs/pod-source.ts';
 import { createClients, type LoadedPods, type PodSetup } from '#agent/inputs/pods.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
@@ -64,13 +64,13 @@ export async function podsOnNode(
     isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName, moreFiles);
   const [name, read] =
     typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
-  const counted = podsOfNode(asOfRelease(read, parseMinor(kubeletVersion)).pods, nodeName);
+  const counted = podsOfNode(admittedByRelease(read, parseMinor(kubeletVersion)).pods, nodeName);
   if (!counted.ok) throw new Failure(EXIT.badData, `${name}: ${counted.message}`);
   const warnings = counted.value.warnings.filter(({ code }) => code !== 'pod-without-uid');
   return { pods: counted.value.pods, warnings: [...read.warnings, ...warnings] };
 }
 
-/** For a command that requires pods. */
+/** The error for a command that requires pods and has no pod source. */
 export function podsNotKnown(): Failure {
   return new Failure(
     EXIT.usage,

@@ -5,14 +5,14 @@ import { EXIT, Failure } from '#agent/exit.ts';
 import { loadConfiguration, loadOwnConfiguration } from '#agent/inputs/configuration.ts';
 import { configurationWarnings } from '#agent/inputs/configuration-warnings.ts';
 import { loadSetup, type NodeSetup, profileWarnings, type WithRoot } from '#agent/inputs/node-setup.ts';
-import { uncheckedText } from '#agent/inputs/own-node.ts';
+import { nodeUncheckedMessage } from '#agent/inputs/own-node.ts';
 import type { LoadContext, NodeParams, OnNodeParams } from '#agent/inputs/params.ts';
 import { podsInText } from '#agent/inputs/pod-files.ts';
-import { countedPods, type PodSetup } from '#agent/inputs/pods.ts';
+import { activePodsOfNode, type PodSetup } from '#agent/inputs/pods.ts';
 import {
   impossibleAmountWarnings,
   readCapacities,
-  withPossibleAmounts,
+  withoutImpossibleAmounts,
 } from '#agent/inputs/possible-amounts.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { withSummaryCapacities } from '#agent/inputs/summary.ts';
@@ -29,19 +29,19 @@ import { adoptableOptions, agentOptionWarnings, withAgentsKubelet } from './agen
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 import { withOwnNode } from './with-own-node.ts';
 
-/** What a command needs besides the configuration. */
+/** The inputs that a command needs besides the configuration. */
 export interface NodeNeeds {
-  /** `if-known`: a missing pod source is accepted. `optional`: so is a failing one, unless --pods named it. */
+  /** `if-known` accepts a missing pod source. `optional` also accepts a source that fails, unless --pods named it. */
   readonly pods: 'required' | 'if-known' | 'optional';
-  /** Ranking from a summary needs no cgroup tree. */
+  /** `unless-summary` needs no cgroup tree if usage comes from a summary, which is enough to rank pods. */
   readonly cgroups: 'required' | 'unless-summary';
   /** Absent: no summary is read. `optional`: an unavailable source is accepted, unless --stats named it. */
   readonly statistics?: 'required' | 'optional';
-  /** The answer has cgroup paths even offline, so a pod without a UID always deserves a warning. */
+  /** Set if the output has cgroup paths even offline, so that a pod without a UID always gets a warning. */
   readonly cgroupPaths?: true;
   /** Whether the command reads finished pods in `podSnapshot`. */
   readonly withFinishedPods?: boolean;
-  /** Whether the running agent's `--profile` and configuration files are the defaults of those options. */
+  /** Whether `--profile` and the configuration files default to those of the running agent. */
   readonly usesAgentOptions?: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface LoadedNode extends NodeSetup {
   readonly podSnapshot: PodSnapshot | undefined;
   /** Why an optional pod source returned no list. */
   readonly podsFailure?: Failure;
-  /** Why a cluster gave no optional statistics. */
+  /** Why the optional statistics could not be fetched from the cluster. */
   readonly summaryFailure?: Failure;
   /** The active pods of this node. */
   readonly pods: readonly Pod[];
@@ -133,7 +133,7 @@ async function readNode(
   warnIfNodeIsDenied(setup, context);
   const listed = await listPods(params.pods, setup, needs, context);
   const podSnapshot = listed instanceof Failure ? undefined : listed;
-  const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : countedPods(setup, podSnapshot);
+  const { pods = [], warnings = [] } = podSnapshot === undefined ? {} : activePodsOfNode(setup, podSnapshot);
   // Report these now, since a missing file below may end the command.
   reportWarnings(context, treeWarnings(setup, podSnapshot && pods));
   if (podSnapshot === undefined && needs.pods === 'required') throw podsNotKnown();
@@ -142,7 +142,7 @@ async function readNode(
   const summary = fetchedSummary ?? (needs.statistics && (await loadSummary(setup, isOptional, context)));
   const needsUids = (needs.cgroupPaths ?? setup.root ?? summary) !== undefined;
   const capacities = withSummaryCapacities(readCapacities(setup), summary);
-  const possible = withPossibleAmounts(setup, capacities);
+  const possible = withoutImpossibleAmounts(setup, capacities);
   const facts = readNodeFacts(setup);
   return {
     ...possible,
@@ -164,12 +164,15 @@ async function readNode(
   };
 }
 
-/** Any other failure to fetch the Node shows when the pods are listed. */
+/** Warns if access to the Node is denied. Any other failure to fetch it shows up anyway when the pods are listed. */
 function warnIfNodeIsDenied({ nodeFailure }: SetupOnce, context: LoadContext): void {
-  if (nodeFailure?.status === EXIT.notPermitted) context.warn(uncheckedText(nodeFailure));
+  if (nodeFailure?.status === EXIT.notPermitted) context.warn(nodeUncheckedMessage(nodeFailure));
 }
 
-/** Adds a hint about other nodes to the error if no option names a location, since the user may be on a laptop. */
+/**
+ * Throws Failure unless the cgroup tree is usable. If no option names a location, the message also says how to read another node,
+ * since the user may be on a laptop.
+ */
 async function requireCgroups(root: InputRoot, params: NodeParams, context: LoadContext): Promise<void> {
   try {
     await requireTree(root, params, context);
@@ -182,7 +185,7 @@ async function requireCgroups(root: InputRoot, params: NodeParams, context: Load
   }
 }
 
-/** Returns the Failure of a source that may fail, and throws any other. */
+/** Lists the pods. A Failure is returned if the pod source is optional, and thrown otherwise. */
 async function listPods(
   { source, text }: NodeParams['pods'],
   setup: NodeSetup,

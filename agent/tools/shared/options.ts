@@ -57,7 +57,7 @@ export const WHOLE_CLUSTER_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** Where usage comes from. */
+/** The option that selects the source of usage statistics. */
 export const STATS_OPTIONS = {
   stats: {
     type: 'string',
@@ -68,7 +68,7 @@ export const STATS_OPTIONS = {
 } as const satisfies Record<string, Options>;
 
 /** The address of the running agent. */
-export const ASK_OPTIONS = {
+export const AGENT_ADDRESS_OPTIONS = {
   listen: {
     type: 'string',
     requiresArg: true,
@@ -76,7 +76,7 @@ export const ASK_OPTIONS = {
   },
 } as const satisfies Record<string, Options>;
 
-/** How the answer is printed. */
+/** The option that selects the output format. */
 export const OUTPUT_OPTIONS = {
   output: {
     alias: 'o',
@@ -103,7 +103,7 @@ function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
     if ((kubeconfig ?? context) === undefined) return undefined;
     throw new Failure(EXIT.usage, '--kubeconfig and --context need --from-cluster NODE');
   }
-  // `kubectl get nodes -o name` prints the prefix.
+  // Strip the prefix that `kubectl get nodes -o name` prints.
   const nodeName = fromCluster.replace(/^nodes?\//, '');
   if (!isDnsSubdomain(nodeName)) {
     throw new Failure(
@@ -124,8 +124,9 @@ function clusterTarget(args: NodeArguments): ClusterTarget | undefined {
 }
 
 /**
- * A yargs `coerce` for options that name the subject of a command. Normally the last of a repeated option wins, so that
- * overrides can be appended; here a result for the last would be mistaken for one about all. Throws Failure 64.
+ * A yargs `coerce` that rejects a repeated option, for options that name the subject of a command. Normally the last value wins, so
+ * that overrides can be appended, but here the result for the last value could be mistaken for a result about all of them. Throws
+ * Failure 64.
  */
 export function singleValue<T>(option: string): (value: T) => T {
   return (value) => {

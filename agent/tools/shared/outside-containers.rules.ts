@@ -1,4 +1,5 @@
-// Memory that is in no container: in a pod, in a cgroup outside the pods, or in no cgroup at all.
+// Types and messages for memory that belongs to no container. It may be in a pod's cgroup, in a cgroup outside the pods, or in no
+// cgroup at all.
 
 import type { Pod } from '#agent/model/pod.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
@@ -6,7 +7,7 @@ import { isContainerScope } from '#cgroup/tree/runtimes.ts';
 import { greatest, MIB } from '#config/numbers/bytes.ts';
 
 /** A cgroup, and the memory in it that cannot be reclaimed. */
-export interface Holder {
+export interface CgroupConsumer {
   readonly cgroup: string;
   readonly heldBytes: bigint;
 }
@@ -16,7 +17,7 @@ export interface PodMemory {
   readonly pod: Pod;
   /** The pod's unreclaimable memory. */
   readonly heldBytes: bigint;
-  /** Only from the kubelet's statistics, which do not tell page cache from shared memory. */
+  /** Set only if the reading is from the kubelet's statistics, which do not distinguish page cache from shared memory. */
   readonly workingSetBytes?: bigint;
   /** Absent if the amount is within a pod's normal overhead. */
   readonly outside?: OutsideContainers;
@@ -25,9 +26,9 @@ export interface PodMemory {
 /** The part of a pod's unreclaimable memory (or, from a summary, of its working set) that is in none of its running containers. */
 export interface OutsideContainers {
   readonly bytes: bigint;
-  /** The part of that in tmpfs and shared memory; absent if it is not known. */
+  /** The part of `bytes` that is tmpfs and shared memory. Absent if it is not known. */
   readonly sharedBytes?: bigint;
-  /** The pod's child cgroup that is not a container and holds more than half of `bytes`, if there is one. */
+  /** The pod's child cgroup that is not a container and uses more than half of `bytes`, if there is one. */
   readonly cgroup?: string;
 }
 
@@ -35,15 +36,21 @@ export interface OutsideContainers {
 export interface OutsidePods {
   /** The anonymous and shared memory of everything outside pods. */
   readonly outsideBytes?: bigint;
-  /** The cgroup that holds more than half of `outsideBytes`. */
-  readonly holder?: Holder;
-  /** In use, but neither charged to a cgroup nor among the kernel's own counters. */
+  /** The cgroup that uses more than half of `outsideBytes`. */
+  readonly holder?: CgroupConsumer;
+  /** Memory that is in use, but is neither charged to a cgroup nor included in the kernel's own counters. */
   readonly unaccountedBytes?: bigint;
 }
 
-/** Normal overhead stays below this: the pause container, CRI-O's monitors, and changes between two readings. */
+/**
+ * The least memory outside a pod's containers that is reported, in bytes and as a divisor of the pod's memory. Normal overhead
+ * stays below it: the pause container, CRI-O's monitors, and changes between two readings.
+ */
 const NOTABLE_IN_POD = { leastBytes: 32n * MIB, divisor: 20n } as const;
-/** Every machine has some unaccounted memory, in the buffers of its network cards and other devices. */
+/**
+ * The least unaccounted memory that is reported, in bytes and as a divisor of the capacity. Every machine has some, in the buffers
+ * of its network cards and other devices.
+ */
 const NOTABLE_UNACCOUNTED = { leastBytes: 256n * MIB, divisor: 16n } as const;
 
 export function isNotableInPod(bytes: bigint, ofPodBytes: bigint): boolean {
@@ -58,7 +65,7 @@ export function isNotableUnaccounted(bytes: bigint, capacityBytes: bigint): bool
 const ENGINE_PARENTS: readonly string[] = ['docker', 'buildkit', 'libpod_parent'];
 
 /** Whether a cgroup outside the pods belongs to containers, rather than to system services. */
-export function isOfContainers({ cgroup }: Holder): boolean {
+export function isContainerEngineCgroup({ cgroup }: CgroupConsumer): boolean {
   return cgroup.split('/').some((name) => ENGINE_PARENTS.includes(name) || isContainerScope(name));
 }
 
@@ -74,9 +81,9 @@ export function outsideContainersText({ bytes, sharedBytes, cgroup }: OutsideCon
     : `${opening}, but charged to the pod itself, as the memory of a sandbox is.`;
 }
 
-export function holderText(holder: Holder): string {
+export function consumerText(holder: CgroupConsumer): string {
   const opening = `The cgroup /${holder.cgroup} holds ${size(holder.heldBytes)} outside the pods`;
-  return isOfContainers(holder)
+  return isContainerEngineCgroup(holder)
     ? `${opening}, in containers that the kubelet does not know. If a privileged pod runs Docker or a builder, give that the pod's own cgroup as its parent, so that the pod's request and limit apply.`
     : `${opening}.`;
 }

@@ -1,7 +1,7 @@
 // Reads the memory that is in no container. Only commands use this, so it adds no cost to the agent's ticks.
 
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
-import { heldBytes } from '#agent/decide/sizing/samples.ts';
+import { unreclaimableBytes } from '#agent/decide/sizing/samples.ts';
 import type { MemoryUse } from '#agent/model/memory-use.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ContainerSample } from '#agent/model/sizing.ts';
@@ -12,12 +12,13 @@ import { readArcBytes } from '#agent/observe/node/zfs-arc.ts';
 import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
 import { readContainers, readSample, type SampledNode } from '#agent/observe/sizing/read-sample.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { anonAndSharedBytes, flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
+import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
 import { greatest, least, sumOf } from '#config/numbers/bytes.ts';
 import type { LoadedNode } from './load-node.ts';
 import {
-  type Holder,
+  type CgroupConsumer,
   isNotableInPod,
   isNotableUnaccounted,
   type OutsidePods,
@@ -36,9 +37,9 @@ export function loadPodMemory(node: LoadedNode, pods: readonly Pod[]): readonly 
   );
 }
 
-/** What is in swap counts neither towards the limit nor towards an eviction. */
+/** Unreclaimable memory without swap, which counts towards neither the limit nor an eviction. */
 function residentBytes(sample: ContainerSample): bigint {
-  return heldBytes(sample) - sample.swapBytes;
+  return unreclaimableBytes(sample) - sample.swapBytes;
 }
 
 function podInTree(node: SampledNode, pod: Pod): PodMemory | undefined {
@@ -46,15 +47,15 @@ function podInTree(node: SampledNode, pod: Pod): PodMemory | undefined {
   const whole = cgroup === undefined ? undefined : readSample(node, cgroup, 0);
   if (cgroup === undefined || whole === undefined || whole.currentBytes === 0n) return undefined;
   const containers = readContainers(node, [pod], 0);
-  const held = residentBytes(whole);
-  // memory.stat can lag behind memory.current, and by a different time in each cgroup.
+  const unreclaimableBytes = residentBytes(whole);
+  // Take the smaller of two estimates, since memory.stat can lag behind memory.current, and by a different time in each cgroup.
   const bytes = least(
-    held - sumOf(containers, ({ latest }) => residentBytes(latest)),
+    unreclaimableBytes - sumOf(containers, ({ latest }) => residentBytes(latest)),
     whole.currentBytes - sumOf(containers, ({ latest }) => latest.currentBytes),
   );
   // A manifest without a status does not say which cgroups are those of containers.
   const isPlaced = pod.containers.some(({ containerId }) => containerId !== undefined);
-  if (!isPlaced || !isNotableInPod(bytes, held)) return { pod, heldBytes: held };
+  if (!isPlaced || !isNotableInPod(bytes, unreclaimableBytes)) return { pod, heldBytes: unreclaimableBytes };
   const beside = childCgroups(node.tree, cgroup)
     .filter((child) => !containers.some((one) => one.cgroup === child))
     .find((child) => {
@@ -63,7 +64,7 @@ function podInTree(node: SampledNode, pod: Pod): PodMemory | undefined {
     })
     ?.slice(cgroup.length + 1);
   const sharedBytes = greatest(whole.sharedBytes - sumOf(containers, ({ latest }) => latest.sharedBytes), 0n);
-  return { pod, heldBytes: held, outside: { bytes, sharedBytes, cgroup: beside } };
+  return { pod, heldBytes: unreclaimableBytes, outside: { bytes, sharedBytes, cgroup: beside } };
 }
 
 function podInSummary(
@@ -83,45 +84,48 @@ export function loadOutsidePods(node: LoadedNode): OutsidePods {
   const { root, layout } = node;
   if (root === undefined) return { outsideBytes: loadOutsideBytes(node) };
   const unaccountedBytes = readUnaccountedBytes(node);
-  const [all, ofPods] = [heldIn(root.cgroups, ''), heldIn(root.cgroups, layout.kubepods)];
-  // Where pods have processes outside kubepods, those would count as the system's.
+  const [all, ofPods] = [anonAndSharedIn(root.cgroups, ''), anonAndSharedIn(root.cgroups, layout.kubepods)];
+  // If pods have processes outside kubepods, report no amount outside the pods, since those processes would count as the system's.
   if (all === undefined || ofPods === undefined || findStrayProcesses(root.cgroups) !== undefined)
     return { unaccountedBytes };
   const outsideBytes = all - ofPods;
-  const holderBelow = (parent: string): Holder | undefined => {
+  const consumerBelow = (parent: string): CgroupConsumer | undefined => {
     const holder = childCgroups(root.cgroups, parent)
       .filter((cgroup) => cgroup !== layout.kubepods)
       .map((cgroup) => ({
         cgroup,
         heldBytes:
-          (heldIn(root.cgroups, cgroup) ?? 0n) - (layout.kubepods.startsWith(`${cgroup}/`) ? ofPods : 0n),
+          (anonAndSharedIn(root.cgroups, cgroup) ?? 0n) -
+          (layout.kubepods.startsWith(`${cgroup}/`) ? ofPods : 0n),
       }))
       .find((one) => one.heldBytes * 2n > greatest(outsideBytes, 0n));
-    return holder && (holderBelow(holder.cgroup) ?? holder);
+    return holder && (consumerBelow(holder.cgroup) ?? holder);
   };
-  return { outsideBytes, holder: holderBelow(''), unaccountedBytes };
+  return { outsideBytes, holder: consumerBelow(''), unaccountedBytes };
 }
 
-function statOf(tree: FileTree, cgroup: string): string {
-  return textOf(tree, cgroup === '' ? 'memory.stat' : `${cgroup}/memory.stat`);
-}
-
-function heldIn(tree: FileTree, cgroup: string): bigint | undefined {
-  return anonAndSharedBytes(statOf(tree, cgroup));
+/** The anonymous and shared memory of a cgroup, which reclaim can only move to swap. */
+function anonAndSharedIn(tree: FileTree, cgroup: string): bigint | undefined {
+  const stat = readMemoryStat(tree, cgroup);
+  const anonBytes = stat.bytes('anon');
+  return anonBytes === undefined ? undefined : anonBytes + (stat.bytes('shmem') ?? 0n);
 }
 
 const PAGE_LISTS = ['Active(anon)', 'Inactive(anon)', 'Active(file)', 'Inactive(file)', 'Unevictable'];
 const KERNEL_KEYS = ['Slab', 'KernelStack', 'PageTables', 'SecPageTables', 'Percpu', 'Zswap'];
 
-/** A lower bound: where two counters overlap, the larger is taken. A node that is a container has the meminfo of its host. */
+/**
+ * A lower bound on the unaccounted memory: where two counters overlap, the larger counts as accounted. Returns undefined for a node
+ * that is itself a container, since it sees its host's meminfo.
+ */
 function readUnaccountedBytes({ root, machine }: LoadedNode): bigint | undefined {
   if (root === undefined || observeNesting(root.cgroups, []) !== undefined) return undefined;
   const { files, cgroups } = root;
   const meminfo = readMeminfo(files);
   const pagesIn = (cgroup: string): bigint | undefined => {
-    const stat = statOf(cgroups, cgroup);
-    const anonBytes = flatKeyedValue(stat, 'anon');
-    return anonBytes === undefined ? undefined : anonBytes + (flatKeyedValue(stat, 'file') ?? 0n);
+    const stat = readMemoryStat(cgroups, cgroup);
+    const anonBytes = stat.bytes('anon');
+    return anonBytes === undefined ? undefined : anonBytes + (stat.bytes('file') ?? 0n);
   };
   const [totalBytes, freeBytes, pagesBytes] = [meminfo.get('MemTotal'), meminfo.get('MemFree'), pagesIn('')];
   if (totalBytes === undefined || freeBytes === undefined || pagesBytes === undefined) return undefined;
@@ -133,7 +137,7 @@ function readUnaccountedBytes({ root, machine }: LoadedNode): bigint | undefined
     greatest(pagesBytes, sumOf(PAGE_LISTS, meminfo.get)) +
     greatest(chargedKernelBytes, sumOf(KERNEL_KEYS, meminfo.get)) +
     (hugepagesBytesOf(meminfo, machine) ?? 0n);
-  // These are as good as free: the pools of drivers, the cache of ZFS, and the free pages that each CPU keeps.
+  // Count these as free: the drivers' reclaimable pools, the ZFS ARC, and the per-CPU lists of free pages.
   const pooledBytes = (meminfo.get('KReclaimable') ?? 0n) - (meminfo.get('SReclaimable') ?? 0n);
   const idleBytes =
     greatest(pooledBytes, meminfo.get('GPUReclaim') ?? 0n) +

@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import { fold } from '#agent/cli/console/wrap.ts';
+import { wrapLines } from '#agent/cli/console/wrap.ts';
 import type { Io, Screen } from '#agent/io.ts';
 import { jsonText } from '#agent/text/json-text.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -19,9 +19,9 @@ export function paragraph(text: string, { columns }: Pick<Screen, 'columns'>, in
   return `${wrapText(visible(text), columns, indent)}\n`;
 }
 
-/** Prints text for people, folded on a terminal. */
+/** Prints human-readable text, and wraps its long lines on a terminal. */
 export function printText(io: Io, text: string): void {
-  io.out(io.isTerminal ? fold(text, io.columns) : text);
+  io.out(io.isTerminal ? wrapLines(text, io.columns) : text);
 }
 
 /** How a table is laid out. */

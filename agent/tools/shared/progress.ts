@@ -6,7 +6,10 @@ const QUIET_MS = 500;
 const STEP_MS = 100;
 const BAR_WIDTH = 30;
 
-/** Runs work that reports the share that is done, and erases its bar afterwards. Without a terminal there is no `show`. */
+/**
+ * Runs `work` with a progress bar, and erases the bar afterwards. `work` reports the fraction done through `show`, which is
+ * undefined without a terminal.
+ */
 export function withProgress<T>(io: Io, label: string, work: (show?: (done: number) => void) => T): T {
   if (!canRedraw(io)) return work();
   const progress = new Progress(io, label, () => performance.now());
@@ -36,7 +39,7 @@ export class Progress {
     this.#startMs = nowMs();
   }
 
-  /** `done` is the share that is done, from 0 to 1. */
+  /** `done` is the fraction done, from 0 to 1. */
   show(done: number): void {
     const nowMs = this.#nowMs();
     if (!canRedraw(this.#io) || nowMs - this.#startMs < QUIET_MS) return;
@@ -47,10 +50,10 @@ export class Progress {
     const percent = `${Math.floor(Math.min(1, done) * 100)}%`.padStart(4);
     const left = this.#left(done, nowMs);
     const line = `${this.#label} [${bar}] ${percent}${left}`;
-    // A line that wraps cannot be drawn over.
-    const room = this.#io.columns - 1;
+    // Keep the line narrower than the terminal, since a line that wraps cannot be redrawn.
+    const maxWidth = this.#io.columns - 1;
     this.#io.err(
-      `\r${line.length <= room ? line : `${this.#label} ${percent}${left}`.slice(0, room)}\u001b[K`,
+      `\r${line.length <= maxWidth ? line : `${this.#label} ${percent}${left}`.slice(0, maxWidth)}\u001b[K`,
     );
   }
 
@@ -70,7 +73,7 @@ export class Progress {
 
 type OnProgress = (done: number) => void;
 
-/** A listener for each file. Together they report the share of all bytes that is done. */
+/** Returns a progress listener for each file. Together they report the fraction of all bytes that is done. */
 export function progressOfFiles(paths: readonly string[], onProgress: OnProgress): readonly OnProgress[] {
   const sizes = paths.map(sizeOf);
   const totalBytes = sizes.reduce((sum, size) => sum + size, 0);

@@ -9,13 +9,13 @@ import { parseAs } from '#config/text/json-schemas.ts';
 /** Whether an agent runs on a node, and the state that it reports. */
 export type RunningAgent =
   | { readonly kind: 'none' }
-  /** `doubt` warns that the responder holds no lock, so it may not be this node's agent. */
-  | { readonly kind: 'answers'; readonly memory: ReportedAgentState; readonly doubt?: string }
+  /** `lockWarning` warns that the responder holds no lock, so it may not be this node's agent. */
+  | { readonly kind: 'answers'; readonly memory: ReportedAgentState; readonly lockWarning?: string }
   /** An agent holds the lock but does not respond; `why` is a message. */
   | { readonly kind: 'silent'; readonly view: AgentView; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string };
 
-/** A busy agent answers between two ticks; one that needs longer is not waited for. */
+/** How long to wait for the agent's response. Even a busy agent answers between two ticks. */
 const DEADLINE_MS = 1000;
 const LARGEST_ANSWER_BYTES = 4 << 20;
 const NO_ADDRESS = 'listen is set to none';
@@ -32,8 +32,8 @@ export async function findRunningAgent(stateDirectory: string, listen: string): 
     return responseOfOwner(answer, lock, { stateDirectory, listen });
   }
   if (typeof answer !== 'string' && answer.stateDir === stateDirectory) {
-    const doubt = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateDirectory)}; it writes no limit until it does`;
-    return { kind: 'answers', memory: answer.memory, doubt };
+    const lockWarning = `the agent that answers at ${listen} (PID ${answer.pid}) does not hold ${lockPath(stateDirectory)}; it writes no limit until it does`;
+    return { kind: 'answers', memory: answer.memory, lockWarning };
   }
   if (lock.kind !== 'unknown') return { kind: 'none' };
   return {

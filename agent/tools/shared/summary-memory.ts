@@ -1,5 +1,5 @@
 import type { MemoryUse, ReportedMemory } from '#agent/model/memory-use.ts';
-import { unsignedCount } from '#agent/observe/summary/summary-shape.ts';
+import { unsignedCount } from '#agent/observe/summary/summary-fields.ts';
 import {
   asList,
   asRecord,
@@ -37,7 +37,7 @@ function podMemory(pod: PlainRecord): ReadonlyMap<string | null, MemoryUse> {
   return uses;
 }
 
-/** `rssBytes` is anonymous memory. The rest of the working set is page cache or shared memory, and nothing says which. */
+/** `rssBytes` is anonymous memory. The rest of the working set is page cache or shared memory, and the summary does not say which. */
 function memoryUse(memory: PlainRecord | undefined): MemoryUse | undefined {
   const [usage, workingSet, anonymous] = ['usageBytes', 'workingSetBytes', 'rssBytes'].map((key) =>
     unsignedCount(valueAt(memory, key)),

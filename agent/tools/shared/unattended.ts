@@ -11,7 +11,7 @@ interface InspectedNode {
 }
 
 /**
- * Whether the pods have a memory.low that no enforcing agent looks after, as after `apply` or a stop. `agent` is null if none is
+ * Whether the pods have a memory.low that no enforcing agent maintains, as after `apply` or a stop. `agent` is null if none is
  * running, and undefined if that is not known, as for a capture.
  */
 export function hasUnattendedValues(
@@ -19,7 +19,6 @@ export function hasUnattendedValues(
   agent: Pick<AgentView, 'mode'> | null | undefined,
 ): boolean {
   if (root === undefined || root.capture !== undefined || agent === undefined) return false;
-  const isEnforced =
-    agent !== null && nodeqos.memoryQos.enabled && (agent.mode ?? nodeqos.mode) === 'enforce';
-  return !isEnforced && (parseLimit(textOf(root.cgroups, `${layout.kubepods}/memory.low`)) ?? 0n) !== 0n;
+  const isIdle = agent === null || !nodeqos.memoryQos.enabled || (agent.mode ?? nodeqos.mode) === 'dry-run';
+  return isIdle && (parseLimit(textOf(root.cgroups, `${layout.kubepods}/memory.low`)) ?? 0n) !== 0n;
 }

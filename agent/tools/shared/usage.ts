@@ -1,7 +1,7 @@
 import type { Compatibility } from '#agent/decide/pods/resources.ts';
 import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
 import { accountingRules, countedReadings } from '#agent/decide/signals/accounting.ts';
-import { withMemoryDetails } from '#agent/decide/signals/honest.ts';
+import { withMemoryDetails } from '#agent/decide/signals/kernel-availability.ts';
 import {
   memoryCapacityIn,
   plausiblePodUsage,
@@ -14,7 +14,7 @@ import type { ReportedMemory } from '#agent/model/memory-use.ts';
 import type { FilesystemLayout, Readings } from '#agent/model/node.ts';
 import type { UsageByUid } from '#agent/model/pod.ts';
 import { readCgroupUsage } from '#agent/observe/node/cgroup-usage.ts';
-import { scanMemory } from '#agent/observe/node/honest-memory.ts';
+import { scanMemory } from '#agent/observe/node/kernel-availability.ts';
 import { hugepageReservation, readMeminfo } from '#agent/observe/node/machine.ts';
 import { readNodeCounters, swapUseIn } from '#agent/observe/node/node-counters.ts';
 import { findStrayProcesses } from '#agent/observe/pods/stray-processes.ts';
@@ -28,7 +28,7 @@ import { anonymousOutsidePods, summaryMemory } from './summary-memory.ts';
 export interface UsageStatistics {
   readonly usage: UsageByUid;
   readonly layout: FilesystemLayout;
-  /** The node's numbers from the same source. */
+  /** The node's signals, from the same source as `usage`. */
   readonly readings: Readings;
   readonly warnings: readonly Warning[];
 }
@@ -97,7 +97,7 @@ function readUsage(node: LoadedNode, compat: Compatibility): UncheckedUsage {
   };
 }
 
-/** For rankings by disk or inodes, which the cgroup tree does not account. */
+/** Warns that no pod is measured when ranking by disk or inodes without a summary, since cgroups do not account for those. */
 export function storageWarning(node: LoadedNode): readonly Warning[] {
   if (node.root === undefined || node.summary !== undefined) return [];
   const message =
@@ -119,12 +119,12 @@ export function loadReadings(node: LoadedNode): SignalStatistics {
   const { readings, unavailableReasons } = plausibleReadings(read.readings);
   return {
     ...read,
-    readings: withHonest(readings, node),
+    readings: withKernelAvailability(readings, node),
     warnings: [...read.warnings, ...unavailableReasons.map(impossible)],
   };
 }
 
-function withHonest(readings: Readings, node: LoadedNode): Readings {
+function withKernelAvailability(readings: Readings, node: LoadedNode): Readings {
   const { root, layout, machine, nodeqos } = node;
   if (root === undefined) return readings;
   const { counters } = readNodeCounters(root, layout, machine);
@@ -151,11 +151,14 @@ function readSignals(node: LoadedNode): SignalStatistics {
   return { readings: signalReadings(counters), warnings };
 }
 
-/** A kubelet samples every 10 to 20 s; the rest allows for clocks that differ. */
+/** The age at which a summary counts as stale. A kubelet samples every 10 to 20 s, and the rest allows for clock skew. */
 const STALE_AFTER_MS = 120_000;
 const DAY_MS = 86_400_000;
 
-/** Warns of an old summary. The age is logged only, so that the same input keeps giving the same document. */
+/**
+ * Warns about a stale summary. The warning is only logged and is not part of the output document, so the same input always gives
+ * the same document.
+ */
 export function warnIfStale({ summary }: LoadedNode, readings: Readings, context: LoadContext): void {
   const timesMs = [...readings.values()].flatMap(({ atMs }) => atMs ?? []);
   if (summary === undefined || timesMs.length === 0) return;
@@ -168,8 +171,8 @@ export function warnIfStale({ summary }: LoadedNode, readings: Readings, context
   );
 }
 
-function summaryWarnings({ doubts }: SummaryStatistics): readonly Warning[] {
-  return doubts.map((message) => warning('summary-doubtful', message));
+function summaryWarnings({ caveats }: SummaryStatistics): readonly Warning[] {
+  return caveats.map((message) => warning('summary-doubtful', message));
 }
 
 /** The memory of pods and containers in the node's summary, if it has one. Throws Failure 65. */

@@ -1,5 +1,5 @@
 import type { EvictionPolicy } from '#agent/decide/eviction/state/policy.ts';
-import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
+import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
 import { nobodyEvicts } from '#agent/text/verdict.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { stateDirectoryOf } from './first-tick.ts';
@@ -7,11 +7,14 @@ import type { LoadedNode } from './load-node.ts';
 
 /** Whether the node has a kubelet, and the policy has that kubelet's thresholds and order. */
 export function isKubeletsPolicy(node: LoadedNode, policy: EvictionPolicy): boolean {
-  const hasKubelet = (kubeletOf(node) ?? node.summary) !== undefined;
+  const hasKubelet = (kubeletEvidenceOf(node) ?? node.summary) !== undefined;
   return hasKubelet && policy.hasOwnThresholds !== true && policy.evictsGrowingPod !== true;
 }
 
-/** Whether nobody is known to make the evictions that a command predicts. It asks the agent, if one holds the lock. */
+/**
+ * Whether neither an agent nor a kubelet is known to carry out the evictions that a command predicts. Asks the agent, if one holds
+ * the lock.
+ */
 export async function areEvictionsHypothetical(node: LoadedNode, policy: EvictionPolicy): Promise<boolean> {
   const directory = stateDirectoryOf(node);
   const lock = directory === undefined ? undefined : readLockStatus(directory);

@@ -1,6 +1,6 @@
 import { Failure } from '#agent/exit.ts';
 import { namesKubeletFile } from '#agent/inputs/kubelet-inputs.ts';
-import { askPublishedKubelet, canFetchNode } from '#agent/inputs/own-node.ts';
+import { canFetchNode, fetchPublishedKubelet } from '#agent/inputs/own-node.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { RemoteClients } from '#agent/inputs/remote-clients.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
@@ -8,8 +8,8 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 /**
- * Adds to the params what the Node in the API server shows of the kubelet's configuration, as the agent does. Makes no request if
- * an option gives the Node or the kubelet's configuration file.
+ * Fetches the Node from the API server, as the agent does, and adds what it reveals about the kubelet's configuration to the
+ * params. Makes no request if an option gives the Node or the kubelet's configuration file.
  */
 export async function withOwnNode<Params extends NodeParams>(
   params: Params,
@@ -28,7 +28,7 @@ export async function withOwnNode<Params extends NodeParams>(
     env,
     clock: systemClock,
   });
-  const answer = await askPublishedKubelet(clients, signal);
+  const answer = await fetchPublishedKubelet(clients, signal);
   // Drop-ins named on the command line may be a what-if, so the Node's memory amounts must not override them.
   const isWhatIf = files.kubeletDropIns !== undefined && files.areMounted !== true;
   const published = isWhatIf && !(answer instanceof Failure) ? { ...answer, memory: undefined } : answer;

@@ -1,9 +1,15 @@
 import { type ScalarTag, stringify } from 'yaml';
 import { visible } from '#agent/text/visible.ts';
 
-/** A string that needs no quotes: it starts with a letter or a slash, so is no number or date, and has no special YAML character. */
+/**
+ * Matches a string that needs no quotes: it starts with a letter or a slash, so it is not a number or a date, and it has no special
+ * YAML character.
+ */
 const PLAIN = /^[A-Za-z/][\w./ -]*(?<! )$/;
-/** Booleans and null in YAML 1.1, which kubectl and PyYAML read, and an exponent without a mantissa. */
+/**
+ * Matches words that must be quoted: the booleans and null of YAML 1.1, which kubectl and PyYAML use, and an exponent without a
+ * mantissa.
+ */
 const AMBIGUOUS = /^(?:y|n|yes|no|on|off|true|false|null|e-?\d+)$/i;
 
 const STRING: ScalarTag = {
@@ -14,7 +20,7 @@ const STRING: ScalarTag = {
   stringify: ({ value }) => stringText(String(value)),
 };
 
-/** YAML 1.1 reads 1e-7 as a string, and 1.0e-7 as a number. */
+/** Writes 1e-7 as 1.0e-7, since YAML 1.1 reads the former as a string. */
 const EXPONENT: ScalarTag = {
   tag: 'tag:yaml.org,2002:float',
   default: true,
@@ -24,7 +30,10 @@ const EXPONENT: ScalarTag = {
   stringify: ({ value }) => String(value).replace('e', '.0e'),
 };
 
-/** A document as YAML that readers of 1.1 and 1.2 read alike: a string is quoted unless it cannot be anything else. */
+/**
+ * Serialises a document so that YAML 1.1 and 1.2 parsers read it alike. A string is quoted unless it cannot be mistaken for
+ * anything else.
+ */
 export function yamlText(document: object): string {
   return stringify(document, {
     aliasDuplicateObjects: false,
@@ -35,7 +44,7 @@ export function yamlText(document: object): string {
 
 function stringText(text: string): string {
   if (PLAIN.test(text) && !AMBIGUOUS.test(text)) return text;
-  // Go rejects a lone surrogate even as an escape; its JSON reader turns one into U+FFFD.
+  // Replace lone surrogates with U+FFFD, as Go's JSON reader does, since Go rejects them in YAML even as escapes.
   return visible(JSON.stringify(text.replace(/\p{Surrogate}/gu, '\ufffd'))).replace(
     /[\ufeff\ufffe\uffff]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16)}`,

@@ -5,7 +5,7 @@ import { fileValueText } from '#agent/text/limit-change.ts';
 import { bytesText } from './amounts.ts';
 import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
 
-/** The outcomes of audit records as verbs. */
+/** The verb and style with which each outcome in the audit log is shown. */
 const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['evicting', ['evicting', 'red']],
   ['gone', ['evicted', 'red']],
@@ -21,7 +21,7 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['vanished', ['cgroup gone', 'dim']],
 ]);
 
-/** At most `count` lines: the last evictions, then the last writes. Evictions come first, but leave a line for a write. */
+/** At most `count` lines: the latest evictions, then the latest writes. Evictions take priority, but leave one line for a write. */
 export function recentLines(
   { recent, atMs: nowMs }: NodeOverview,
   count: number,
@@ -59,7 +59,7 @@ export function recentLines(
   return table(Math.max(20, width - Math.max(...table(1).map(widthOf)) + 1));
 }
 
-/** The memory files of kubepods and the three classes. */
+/** A table of the memory files of kubepods and the three QoS classes. */
 export function tierLines(tiers: readonly OverviewTier[], width: number): readonly Line[] {
   if (tiers.length === 0) return [text(' unknown: kubepods is not in a cgroup tree that can be read', 'dim')];
   const head = [

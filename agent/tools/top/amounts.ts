@@ -11,7 +11,7 @@ export const SEVERITY_COLOURS: Readonly<Record<Severity, Style>> = {
   met: 'red',
 };
 
-/** Short enough for a column: 853Mi, 22.1Mi, 1.1Gi, 512B, 0. */
+/** Formats bytes briefly enough for a column, like 853Mi, 22.1Mi, 1.1Gi, 512B or 0. */
 export function bytesText(amount: OverviewLimit): string {
   if (typeof amount !== 'number') return amount ?? UNKNOWN;
   if (amount === 0) return '0';
@@ -31,12 +31,12 @@ export function signedBytesText(amount: number | null): string {
   return amount !== null && amount > 0 ? `+${bytesText(amount)}` : bytesText(amount);
 }
 
-/** Never abbreviated, since 100k or 2000M would look like a size. */
+/** Formats a priority. It is never abbreviated, since 100k or 2000M would look like a size. */
 export function priorityText(priority: number): string {
   return isCriticalPriority(priority) ? 'system' : String(priority);
 }
 
-/** The greater of memory.min and memory.low, as they count in reclaim. */
+/** The greater of the effective memory.min and the effective memory.low. */
 export function protectionOf(cgroup: OverviewCgroup | null): OverviewLimit {
   return cgroup && greater(cgroup.effectiveMinBytes, cgroup.effectiveLowBytes);
 }
@@ -45,7 +45,7 @@ function greater(a: number | null, b: number | null): number | null {
   return a === null || b === null ? null : Math.max(a, b);
 }
 
-/** In UTC, like the log. */
+/** Formats the time of day in UTC, like the log. */
 export function timeText(wallMs: number): string {
   return new Date(wallMs).toISOString().slice(-13, -5);
 }

@@ -1,6 +1,6 @@
 import type { Io } from '#agent/io.ts';
 import { ansiText, type Capabilities, type Line, widthOf } from './lines.ts';
-import type { Size } from './screen.ts';
+import type { ScreenSize } from './screen.ts';
 
 /** ECMA-48 and xterm sequences: the alternate screen with a hidden cursor, and erasing. */
 const ENTER = '\u001b[?1049h\u001b[?25l';
@@ -23,8 +23,8 @@ export class Canvas {
     this.#capabilities = { hasColour: NO_COLOR === undefined, hasUtf8: /utf-?8/i.test(locale) };
   }
 
-  /** A serial console reports no size. */
-  get size(): Size {
+  /** The terminal's size, or 80x24 if it reports none, as a serial console does. */
+  get size(): ScreenSize {
     const { columns, rows = 0 } = this.#io;
     return rows > 0 ? { columns, rows } : { columns: 80, rows: 24 };
   }
@@ -44,7 +44,7 @@ export class Canvas {
     this.#drawn = rows;
   }
 
-  /** The next frame is drawn whole. */
+  /** Makes the next `draw` redraw every row. */
   invalidate(): void {
     this.#drawn = undefined;
   }

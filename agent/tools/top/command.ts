@@ -2,7 +2,7 @@ import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS } from '#agent/cli/options.ts';
 import { ifGiven, intervalOf, parseAll } from '#agent/cli/parse-params.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { ASK_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
+import { AGENT_ADDRESS_OPTIONS, nodeParams, STATS_OPTIONS } from '../shared/options.ts';
 import { keepRefreshing } from './refresh.ts';
 import { jsonLines, statusTables } from './stream.ts';
 
@@ -15,7 +15,7 @@ export const topCommand = defineCommand({
   options: {
     ...NODE_OPTIONS,
     ...STATS_OPTIONS,
-    ...ASK_OPTIONS,
+    ...AGENT_ADDRESS_OPTIONS,
     interval: {
       type: 'string',
       default: '1s',

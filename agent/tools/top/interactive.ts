@@ -8,7 +8,7 @@ import { type Content, type Frame, frameOf } from './screen.ts';
 import { afterKey, INITIAL_VIEW } from './view.ts';
 import { OverviewWatch } from './watch.ts';
 
-/** `top` on a terminal, which it leaves as it found it. Throws Failure if the first refresh fails. */
+/** Runs `top` interactively, and restores the terminal afterwards. Throws Failure if the first refresh fails. */
 export async function showOverviews(params: StatusParams, schedule: Schedule, io: Io): Promise<void> {
   const watch = new OverviewWatch(params);
   const canvas = new Canvas(io);

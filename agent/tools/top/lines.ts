@@ -6,7 +6,7 @@ const FIRST_COLOUR = 30;
 
 export type Style = keyof typeof SGR;
 
-/** Each character of `text` takes one cell. */
+/** A run of text in one style. Each character of `text` takes one terminal cell. */
 interface Span {
   readonly text: string;
   readonly styles: readonly Style[];
@@ -19,7 +19,7 @@ export type Line = readonly Span[];
 const GLYPHS = { '█': '#', '░': '.', '│': '|', '─': '-', '…': '~', '▲': '^', '▼': 'v' } as const;
 type Glyph = keyof typeof GLYPHS;
 
-/** Safe for untrusted text. Everything outside ASCII is escaped, since terminals disagree on its width. */
+/** Makes a line from text, which may be untrusted. Everything outside ASCII is escaped, since terminals disagree on its width. */
 export function text(content: string, ...styles: readonly Style[]): Line {
   return [{ text: visibleAscii(content), styles }];
 }
@@ -43,7 +43,7 @@ export function joined(parts: readonly Line[], separator = '  '): Line {
     .flatMap((part, index) => (index === 0 ? part : [...text(separator), ...part]));
 }
 
-/** Joins as many of the first parts as fit, and at least one. */
+/** Joins as many leading parts as fit in `width`, but at least one. */
 export function asManyAsFit(parts: readonly Line[], width: number, separator = '  '): Line {
   const line = joined(parts, separator);
   return parts.length <= 1 || widthOf(line) <= width
@@ -60,7 +60,7 @@ function slice(line: Line, from: number, to: number): Line {
   });
 }
 
-/** At most `width` cells, with a mark where some are left out. The last `keptEnd` cells stay. */
+/** Truncates a line to `width` cells, with an ellipsis at the cut. The last `keptEnd` cells are kept, up to a third of the width. */
 export function cut(line: Line, width: number, keptEnd = 0): Line {
   const full = widthOf(line);
   if (full <= width) return line;
@@ -72,24 +72,24 @@ export function cut(line: Line, width: number, keptEnd = 0): Line {
   ];
 }
 
-/** Exactly `width` cells. */
+/** Pads or truncates a line to exactly `width` cells. */
 export function padded(line: Line, width: number, side: 'left' | 'right' = 'left'): Line {
   const blanks = text(' '.repeat(Math.max(0, width - widthOf(line))));
   return side === 'left' ? [...cut(line, width), ...blanks] : [...blanks, ...cut(line, width)];
 }
 
-/** A text beside its label, broken between words, and within a word that is longer than a line. */
+/** Wraps `content` beside its label. Lines break between words, or within a word that is longer than a line. */
 export function labelled(label: Line, content: Line, width: number, maxLines = Infinity): readonly Line[] {
-  const room = Math.max(1, width - widthOf(label));
-  const rows = wrapText(content.map((span) => span.text).join(''), room).match(
-    new RegExp(`.{1,${room}}`, 'g'),
+  const contentWidth = Math.max(1, width - widthOf(label));
+  const rows = wrapText(content.map((span) => span.text).join(''), contentWidth).match(
+    new RegExp(`.{1,${contentWidth}}`, 'g'),
   ) ?? [''];
   const kept =
     rows.length <= maxLines ? rows : [...rows.slice(0, maxLines - 1), rows.slice(maxLines - 1).join(' ')];
   const margin = padded([], widthOf(label));
   return kept.map((row, index) => [
     ...(index === 0 ? label : margin),
-    ...cut(text(row, ...(content[0]?.styles ?? [])), room),
+    ...cut(text(row, ...(content[0]?.styles ?? [])), contentWidth),
   ]);
 }
 
@@ -99,7 +99,7 @@ export function rule(title: string, width: number): Line {
   return [...start, ...glyph('─', width - widthOf(start), 'dim')];
 }
 
-/** Aligns rows of cells; the columns in `right` to the right. */
+/** Aligns rows of cells into columns. The columns whose indexes are in `right` are right-aligned. */
 export function aligned(
   rows: readonly (readonly Line[])[],
   right: readonly number[] = [],
@@ -121,7 +121,7 @@ export interface Capabilities {
   readonly hasUtf8: boolean;
 }
 
-/** The line as it is sent to a terminal. Bold, dim and inverse are not colours. */
+/** Renders a line with ANSI escape sequences. Bold, dim and inverse are kept even if colour is off. */
 export function ansiText(line: Line, { hasColour, hasUtf8 }: Capabilities): string {
   let active = '';
   let result = '';

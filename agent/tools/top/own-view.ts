@@ -9,7 +9,7 @@ import { podsNotKnown } from '../shared/list-pods.ts';
 import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 import { isKubeletsPolicy } from '../shared/who-evicts.ts';
 
-/** Throws Failure. */
+/** Loads a node for an overview, which needs statistics but also works without a pod list. Throws Failure. */
 export function loadForOverview(params: NodeParams, context: LoadContext): Promise<LoadedNode> {
   return loadNode(
     params,
@@ -18,19 +18,19 @@ export function loadForOverview(params: NodeParams, context: LoadContext): Promi
   );
 }
 
-/** The next overview of a node from its own files, without asking an agent. Throws Failure. */
-export async function ownOverview(
+/** Builds the next overview directly from the node's files, without asking an agent. Throws Failure. */
+export async function localOverview(
   node: LoadedNode,
   series: OverviewSeries,
   context: LoadContext,
 ): Promise<NodeOverview> {
   const stateDirectory = stateDirectoryOf(node);
   const auditFile = stateDirectory && (node.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`);
-  return await series.next(ownInputs(node, context), { node, auditFile });
+  return await series.next(localOverviewInputs(node, context), { node, auditFile });
 }
 
 /** Samples the signals and the pods' usage. Throws Failure. */
-export function ownInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
+export function localOverviewInputs(node: LoadedNode, context: LoadContext): OverviewInputs {
   const { warnings, ...tick } = firstTickOf(node, context);
   const { ofList, ofSignals, ofUsage } = warnings;
   const ofSource = node.podSnapshot === undefined ? [node.podsFailure ?? podsNotKnown()] : [];

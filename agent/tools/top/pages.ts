@@ -9,7 +9,7 @@ import { containerTable } from './container-table.ts';
 import { type Line, labelled, padded, rule, text } from './lines.ts';
 import { memoryAndHiddenSignalsLine, signalLines } from './summary.ts';
 
-/** A label and its text; one without a text is left out. */
+/** A label and its text. The fact is not shown if the text is null. */
 type Fact = readonly [string, string | null];
 
 function factLines(facts: readonly Fact[], width: number): readonly Line[] {
@@ -18,7 +18,7 @@ function factLines(facts: readonly Fact[], width: number): readonly Line[] {
   );
 }
 
-/** Everything about one pod, with nothing cut short. */
+/** The pod page: all details of one pod, with nothing truncated. */
 export function podPage(
   overview: NodeOverview,
   pod: OverviewPod | undefined,

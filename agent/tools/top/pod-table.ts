@@ -1,6 +1,6 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { NodeOverview, OverviewPod } from '#agent/model/overview.ts';
-import { containersOf, isGrowing, percentText, strainOf } from '#agent/text/highlights.ts';
+import { containersOf, isGrowing, percentText, pressureSeveritiesOf } from '#agent/text/highlights.ts';
 import {
   bytesText,
   countText,
@@ -10,7 +10,7 @@ import {
   signedBytesText,
   UNKNOWN,
 } from './amounts.ts';
-import { strainCell } from './container-table.ts';
+import { severityCell } from './container-table.ts';
 import { cut, glyph, joined, type Line, padded, type Style, styled, text, widthOf } from './lines.ts';
 
 const BAR_WIDTH = 12;
@@ -18,7 +18,7 @@ const BAR_WIDTH = 12;
 const MIN_NAME_WIDTH = 44;
 /** Wide enough for every ranking reason, so that the columns do not move when the order changes. */
 const MIN_REASON_WIDTH = 28;
-/** The random end of a name is what tells replicas apart. */
+/** How many trailing characters a truncated name keeps, since its random suffix is what tells replicas apart. */
 const NAME_END = 6;
 
 interface Column {
@@ -77,13 +77,13 @@ function quietIfNone(content: string, isRising = false): Line {
 /** The stall percentage of the pod's most stalled container. */
 function stallCell(pod: OverviewPod): Line {
   const [worst] = containersOf([pod]);
-  return strainCell(
+  return severityCell(
     percentText(worst?.stallPercent ?? null),
-    worst === undefined ? 'ok' : strainOf(worst).stall,
+    worst === undefined ? 'ok' : pressureSeveritiesOf(worst).stall,
   );
 }
 
-/** Shaded up to the request, solid beyond it. */
+/** A bar of the pod's usage, which is shaded up to the request and solid beyond it. */
 function usageBar({ workingSetBytes, requestBytes }: OverviewPod, largestBytes: number): Line {
   const cells = (bytes: number): number => Math.round((bytes / largestBytes) * BAR_WIDTH);
   const used = cells(workingSetBytes ?? 0);
@@ -95,7 +95,10 @@ function reasonOf({ decidedBy, exemption }: OverviewPod): string {
   return decidedBy ?? exemption ?? '';
 }
 
-/** The head, and a line for each of `pods`. The widths depend on all pods, so that they stay while the list scrolls. */
+/**
+ * The header line, followed by a line for each of `pods`. Column widths are computed from all pods, so that they do not change
+ * while the list scrolls.
+ */
 export function podTable(
   overview: NodeOverview,
   pods: readonly OverviewPod[],
@@ -107,12 +110,12 @@ export function podTable(
     column.head === 'PRIO' ? { ...column, width: priorityWidth } : column,
   );
   const turnWidth = Math.max(2, String(overview.pods.length).length);
-  const room = columns.reduce((rest, column) => rest - column.width - 1, width - turnWidth - 2);
+  const freeWidth = columns.reduce((rest, column) => rest - column.width - 1, width - turnWidth - 2);
   const longest = Math.max(3, ...overview.pods.map((pod) => widthOf(text(podName(pod)))));
   const reasonWidth =
     Math.max(MIN_REASON_WIDTH, ...overview.pods.map((pod) => widthOf(text(reasonOf(pod))))) + 2;
-  const hasReason = room - reasonWidth >= Math.min(longest, MIN_NAME_WIDTH);
-  const nameWidth = Math.max(3, hasReason ? Math.min(longest, room - reasonWidth) : room);
+  const hasReason = freeWidth - reasonWidth >= Math.min(longest, MIN_NAME_WIDTH);
+  const nameWidth = Math.max(3, hasReason ? Math.min(longest, freeWidth - reasonWidth) : freeWidth);
   const largestBytes = Math.max(1, ...overview.pods.map((pod) => pod.workingSetBytes ?? 0));
   const row = (turn: Line, name: Line, cell: (column: Column) => Line, reason: string): Line =>
     joined(

@@ -8,11 +8,11 @@ export interface Schedule {
   readonly count: number;
 }
 
-/** What is read at each refresh, and where it is shown. */
+/** Reads and shows the content of each refresh. */
 export interface Display<T> {
   read(signal: AbortSignal): Promise<T>;
   show(content: T): void;
-  /** A refresh failed after an earlier one succeeded: the error may be transient. */
+  /** Called when a refresh fails after an earlier one succeeded, since the error may be transient. */
   showError(message: string): void;
   /** Called before a slow read, during which a signal would end the process without any cleanup. */
   beforeSlowRead?(): void;

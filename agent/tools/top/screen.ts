@@ -7,39 +7,39 @@ import { asManyAsFit, cut, glyph, joined, type Line, padded, rule, text, widthOf
 import { helpPage, nodePage, podPage } from './pages.ts';
 import { podTable } from './pod-table.ts';
 import { memoryAndHiddenSignalsLine, nextEvictionLines, signalLines, titleLine } from './summary.ts';
-import { type Extent, listedPods, selectedIndex, type View } from './view.ts';
+import { listedPods, type NavigationBounds, selectedIndex, type View } from './view.ts';
 
 /** The screen heights from which recent evictions (RECENT_ROWS) and also the tiers (TALL_ROWS) are shown below the pod list. */
 const RECENT_ROWS = 20;
 const TALL_ROWS = 36;
 const SIDE_BY_SIDE_COLUMNS = 160;
 
-export interface Size {
+export interface ScreenSize {
   readonly columns: number;
   readonly rows: number;
 }
 
-/** The last overview, and why there is no newer one. */
+/** The latest overview, and the error if a later refresh has failed. */
 export interface Content {
   readonly overview: NodeOverview;
   readonly error?: string;
 }
 
-export interface Frame extends Extent {
+export interface Frame extends NavigationBounds {
   readonly lines: readonly Line[];
 }
 
 /** Lays out the whole screen as `rows` lines, each cut to at most `columns` columns. */
-export function frameOf(content: Content, view: View, { columns, rows }: Size): Frame {
+export function frameOf(content: Content, view: View, { columns, rows }: ScreenSize): Frame {
   const { overview, error } = content;
   const stale =
     error === undefined
       ? []
       : [text(` Not updated since ${timeText(overview.atMs)}: ${error}`, 'bold', 'red')];
   const head = [titleLine(overview, columns), ...stale];
-  const room = { columns, rows: Math.max(0, rows - head.length - 1) };
-  const body = view.page === 'list' ? listBody(overview, view, room) : pageBody(content, view, room);
-  const lines = [...head, ...filled(body.lines, room.rows), keyLine(view, body, columns)];
+  const bodySize = { columns, rows: Math.max(0, rows - head.length - 1) };
+  const body = view.page === 'list' ? listBody(overview, view, bodySize) : pageBody(content, view, bodySize);
+  const lines = [...head, ...filled(body.lines, bodySize.rows), keyLine(view, body, columns)];
   return { ...body, lines: lines.slice(0, rows).map((line) => cut(line, columns)) };
 }
 
@@ -47,7 +47,7 @@ function filled(lines: readonly Line[], length: number): readonly Line[] {
   return Array.from({ length }, (_, row) => lines[row] ?? []);
 }
 
-function pageBody(content: Content, view: View, { columns, rows }: Size): Frame {
+function pageBody(content: Content, view: View, { columns, rows }: ScreenSize): Frame {
   const lines = pageLines(content, view, columns);
   const maxScroll = Math.max(0, lines.length - rows);
   return { lines: lines.slice(Math.min(view.scroll, maxScroll)), pods: [], pageRows: rows, maxScroll };
@@ -60,7 +60,7 @@ function pageLines({ overview, error }: Content, view: View, columns: number): r
   return nodePage(overview, error === undefined ? warnings : [error, ...warnings], columns);
 }
 
-function listBody(overview: NodeOverview, view: View, size: Size): Frame {
+function listBody(overview: NodeOverview, view: View, size: ScreenSize): Frame {
   const { columns, rows } = size;
   const above = linesAbove(overview, size);
   const below = [
@@ -87,7 +87,7 @@ function listBody(overview: NodeOverview, view: View, size: Size): Frame {
 }
 
 /** Fills the rows that the pod list leaves free with a table of containers. */
-function containerLines(pods: readonly OverviewPod[], { columns, rows }: Size): readonly Line[] {
+function containerLines(pods: readonly OverviewPod[], { columns, rows }: ScreenSize): readonly Line[] {
   const all = containersOf(pods);
   const shown = all.slice(0, Math.max(0, rows - 3));
   if (shown.length === 0) return [];
@@ -99,7 +99,7 @@ function containerLines(pods: readonly OverviewPod[], { columns, rows }: Size): 
   ];
 }
 
-function linesAbove(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
+function linesAbove(overview: NodeOverview, { columns, rows }: ScreenSize): readonly Line[] {
   const { signals } = overview;
   const shown = signals.filter(
     ({ thresholds }, index) => index < 2 || (rows >= TALL_ROWS && index < 6 && thresholds.length > 0),
@@ -125,7 +125,7 @@ function rangeText(first: number, shown: readonly OverviewPod[], pods: readonly 
     : `${first + 1}-${first + shown.length} of ${pods.length}`;
 }
 
-function activityLines(overview: NodeOverview, { columns, rows }: Size): readonly Line[] {
+function activityLines(overview: NodeOverview, { columns, rows }: ScreenSize): readonly Line[] {
   const recent = (count: number, width: number): readonly Line[] => [
     rule('Last evictions and writes', width),
     ...recentLines(overview, count, width),
@@ -153,7 +153,7 @@ function warningLines(warnings: readonly string[], columns: number): readonly Li
   return [[...cut(line, columns - widthOf(more)), ...more]];
 }
 
-function keyLine({ page, isTyping, filter }: View, { maxScroll }: Extent, columns: number): Line {
+function keyLine({ page, isTyping, filter }: View, { maxScroll }: NavigationBounds, columns: number): Line {
   const hints = (keys: Readonly<Record<string, string>>): readonly Line[] =>
     Object.entries(keys).map(([key, action]) => [...text(` ${key}`, 'bold', 'cyan'), ...text(` ${action}`)]);
   if (isTyping) {

@@ -32,7 +32,10 @@ export function jsonLines(params: StatusParams, io: Io): Display<Refresh> {
   };
 }
 
-/** The table of `status`, one below the other: for a pipe, or a terminal that cannot move its cursor. */
+/**
+ * Prints the table of `status` at each refresh, below the previous one. This is for a pipe, or a terminal that cannot move its
+ * cursor.
+ */
 export function statusTables(params: StatusParams, io: Io, interval: string): Display<Refresh> {
   let shown = '';
   const note = (message: string): string => paragraph(message, io);

@@ -25,9 +25,9 @@ import {
   widthOf,
 } from './lines.ts';
 
-/** From this width on, signals have their full names and their capacities. */
+/** On a screen at least this wide, signals are shown with their full names and their capacities. */
 const WIDE_COLUMNS = 130;
-/** Fixed, so that the thresholds do not move at every refresh. */
+/** The trend column has a fixed width, so that the thresholds after it do not shift at every refresh. */
 const TREND_WIDTH = 12;
 
 /** The title bar: node name, source of the view, node conditions and time. */
@@ -141,7 +141,7 @@ function trend(entry: OverviewSignal): Line {
   return [...glyph(change < 0 ? '▼' : '▲', 1), ...text(` ${amountOf(entry, Math.abs(change))}/min`)];
 }
 
-/** Lists first the threshold that would evict first, since only one may fit. */
+/** Lists a signal's thresholds, starting with the one that would evict soonest, since there may be space for only one. */
 function thresholdsText(entry: OverviewSignal, width: number): Line {
   if (entry.thresholds.length === 0) return text('no threshold', 'dim');
   const dueMs = ({ evictsInMs }: OverviewThreshold): number => evictsInMs ?? Number.MAX_VALUE;
@@ -151,24 +151,26 @@ function thresholdsText(entry: OverviewSignal, width: number): Line {
       const words = `${type} ${amountOf(entry, amount)}${crossedInMs === null ? '' : ` in ${timeLeftText(crossedInMs)}`}`;
       if (severity !== 'met' && entry.available < amount)
         return text(`${type} ${amountOf(entry, amount)} deferred`, 'yellow');
-      // The state shown before the list describes only the worst threshold, so mark those that are not met.
-      const stated =
+      // The state shown before the list describes only the worst threshold, so prefix those that are not met with "not".
+      const shownWords =
         entry.severity === 'met' && severity !== 'met' && crossedInMs === null ? `not ${words}` : words;
-      return severity === 'ok' ? text(stated) : text(stated, SEVERITY_COLOURS[severity]);
+      return severity === 'ok' ? text(shownWords) : text(shownWords, SEVERITY_COLOURS[severity]);
     });
   return asManyAsFit(parts, width, ', ');
 }
 
-/** What the kernel says about memory, and the state of the signals that have no line of their own. */
+/** A line with the kernel's view of available memory, PSI, and the state of the signals that have no line of their own. */
 export function memoryAndHiddenSignalsLine(
-  { kubeletAvailableBytes: kubelet, honestAvailableBytes: honest, stallPercent }: NodeOverview,
+  { kubeletAvailableBytes: kubelet, honestAvailableBytes: kernelView, stallPercent }: NodeOverview,
   hidden: readonly OverviewSignal[],
 ): Line {
   const urgent = hidden
     .filter(({ severity }) => severity !== 'ok')
     .map(({ signal, severity }) => text(`${signal} ${severity.toUpperCase()}`, SEVERITY_COLOURS[severity]));
   const facts = [
-    honest === null ? '' : `${bytesText(honest)} free or reclaimable (kubelet: ${bytesText(kubelet)})`,
+    kernelView === null
+      ? ''
+      : `${bytesText(kernelView)} free or reclaimable (kubelet: ${bytesText(kubelet)})`,
     stallPercent === null ? '' : `PSI some ${Math.round(stallPercent)}%`,
     hidden.length > urgent.length
       ? `${counted(BigInt(hidden.length - urgent.length), 'more signal', 'more signals')} ok`

@@ -8,7 +8,7 @@ function mostFirst(amount: (pod: OverviewPod) => number | null): Comparator<Over
   return byNumber((pod) => -(amount(pod) ?? -Number.MAX_VALUE));
 }
 
-/** Pods that are equal stay in eviction order. */
+/** The sort orders of the pod list. Pods that compare equal stay in eviction order. */
 const ORDERS = {
   'in eviction order': () => 0,
   'by usage': mostFirst((pod) => pod.workingSetBytes),
@@ -26,11 +26,11 @@ export interface View {
   readonly page: 'list' | 'pod' | 'node' | 'help';
   readonly order: Order;
   readonly filter: string;
-  /** Whether keys go into the filter. */
+  /** Whether key presses are being typed into the filter. */
   readonly isTyping: boolean;
-  /** The selection follows this pod as the order changes; undefined: it stays on the first row. */
+  /** The selected pod, which stays selected as the order changes. If undefined, the first row is selected. */
   readonly selected: Pick<OverviewPod, 'namespace' | 'name' | 'uid'> | undefined;
-  /** The first line that is shown of a page other than the list. */
+  /** The index of the first visible line, on any page other than the list. */
   readonly scroll: number;
 }
 
@@ -43,7 +43,7 @@ export const INITIAL_VIEW: View = {
   scroll: 0,
 };
 
-/** The pods of the list. The filter matches names as they are shown. */
+/** Filters and sorts the pods for the list. The filter matches names as they are displayed, after escaping. */
 export function listedPods(pods: readonly OverviewPod[], { filter, order }: View): readonly OverviewPod[] {
   return pods
     .filter((pod) =>
@@ -54,7 +54,7 @@ export function listedPods(pods: readonly OverviewPod[], { filter, order }: View
     .toSorted(ORDERS[order]);
 }
 
-/** -1 if no pod is selected, or it is not among these. */
+/** Returns -1 if no pod is selected, or if the selected pod is not in `pods`. */
 export function selectedIndex(pods: readonly OverviewPod[], { selected }: View): number {
   return selected === undefined
     ? -1
@@ -62,14 +62,14 @@ export function selectedIndex(pods: readonly OverviewPod[], { selected }: View):
 }
 
 /** The bounds for the navigation keys on the current screen. */
-export interface Extent {
+export interface NavigationBounds {
   readonly pods: readonly OverviewPod[];
   readonly pageRows: number;
   readonly maxScroll: number;
 }
 
-/** The view after a key: a character, or a name such as `up`. */
-export function afterKey(view: View, key: string, extent: Extent): View | 'quit' {
+/** Returns the view after a key press. `key` is a character, or a name such as `up`. */
+export function afterKey(view: View, key: string, extent: NavigationBounds): View | 'quit' {
   if (view.isTyping) return afterTyping(view, key);
   const step = stepOf(key, extent.pageRows);
   if (step !== undefined) return moved(view, step, extent);
@@ -100,7 +100,7 @@ function stepOf(key: string, pageRows: number): number | undefined {
   return steps[key];
 }
 
-function moved(view: View, step: number, { pods, maxScroll }: Extent): View {
+function moved(view: View, step: number, { pods, maxScroll }: NavigationBounds): View {
   const within = (value: number, max: number): number => Math.max(0, Math.min(value, max));
   if (view.page !== 'list')
     return { ...view, scroll: within(Math.min(view.scroll, maxScroll) + step, maxScroll) };
@@ -108,7 +108,7 @@ function moved(view: View, step: number, { pods, maxScroll }: Extent): View {
   return { ...view, selected: index === 0 ? undefined : pods[index] };
 }
 
-function afterListKey(view: View, key: string, { pods }: Extent): View {
+function afterListKey(view: View, key: string, { pods }: NavigationBounds): View {
   switch (key) {
     case 'enter': {
       const selected = pods[Math.max(0, selectedIndex(pods, view))];

@@ -6,7 +6,7 @@ import { fetchOverview } from '../inspect/status/agent-overview.ts';
 import { replacesInputs, type StatusParams } from '../inspect/status/status.ts';
 import { stateDirectoryOf } from '../shared/first-tick.ts';
 import { addressInLock, findRunningAgent } from '../shared/running-agent.ts';
-import { loadForOverview, ownOverview } from './own-view.ts';
+import { loadForOverview, localOverview } from './own-view.ts';
 
 const NO_AGENT = 'no agent runs here, so nodeqos evicts no pod';
 
@@ -33,7 +33,7 @@ export class OverviewWatch {
       stateDirectory === undefined ? undefined : { stateDirectory, listen: node.nodeqos.listen };
     answer ??= await this.#askAgent(context);
     if (typeof answer === 'object') return answer;
-    const own = await ownOverview(node, this.#series, collecting);
+    const own = await localOverview(node, this.#series, collecting);
     return {
       ...own,
       next: { ...own.next, caveat: joinedCaveats(own.next.caveat, answer ?? null) },
@@ -41,7 +41,7 @@ export class OverviewWatch {
     };
   }
 
-  /** The agent's overview, or why there is none; undefined if there is no place to ask. */
+  /** Returns the agent's overview, or a message that says why there is none. Returns undefined if the agent's location is unknown. */
   async #askAgent({ signal, env }: Omit<LoadContext, 'warn'>): Promise<NodeOverview | string | undefined> {
     if (this.#agentPlace === undefined) return undefined;
     const { stateDirectory } = this.#agentPlace;
@@ -54,8 +54,8 @@ export class OverviewWatch {
       return `this view uses your options; ${agent} may decide otherwise`;
     const overview = await fetchOverview(listen, signal);
     if (typeof overview === 'string') return `${agent} gives no overview: ${overview}`;
-    return found.doubt === undefined
+    return found.lockWarning === undefined
       ? overview
-      : { ...overview, warnings: [...overview.warnings, found.doubt] };
+      : { ...overview, warnings: [...overview.warnings, found.lockWarning] };
   }
 }

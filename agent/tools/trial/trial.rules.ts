@@ -24,7 +24,8 @@ export function trialQueries(cluster: Scope, namespace: string | undefined): Rec
   const dry = selector('nodeqos_agent_info', { ...cluster, evictions: 'dry' });
   const blind = selector('nodeqos_trouble', { ...cluster, part: 'blindness' });
   return {
-    // Each new value is the time of an eviction. `last` adds those that came after the last step.
+    // The series' value is the time of the latest eviction, so each new value is one eviction. The query `last` adds any that came
+    // after the subquery's last step.
     times: `${each} (${evicted} unless ${evicted} == ${evicted} offset 1m)[${WEEK}:1m]`,
     last: `${each} (max_over_time(${evicted}[${WEEK}]))`,
     nodes: `max by (${TARGET}) (max_over_time(${dry}[${WEEK}]))`,
@@ -102,7 +103,7 @@ function evictionOf(first: Row, rows: readonly Row[], nodeOf: NodeOf): TrialEvic
     workload: { kind, name },
     signal,
     reason,
-    // A newer agent may have a reason that is not known here.
+    // Fall back to the raw reason, since a newer agent may export one that this version does not know.
     why: Object.entries(TRIAL_REASONS).find(([known]) => known === reason)?.[1] ?? reason,
     roomFor: roomFor.length === 0 ? undefined : roomFor,
     times: nodes.reduce((sum, node) => sum + node.times, 0),

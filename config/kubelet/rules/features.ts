@@ -1,7 +1,7 @@
 import { type ConfigProblem, problemIf } from '#config/diagnostic.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FORMER_THROTTLING_FACTOR } from '../defaults.ts';
-import { isGateOn, statedGate } from '../gates.ts';
+import { explicitGate, isGateOn } from '../gates.ts';
 import { asQuantity, durationMsAt, entriesAt, fieldAt, listAt, textAt } from '../values.ts';
 import { choiceProblems, needsGate } from './rule.ts';
 
@@ -63,7 +63,7 @@ export function featureProblems(configuration: PlainRecord, minor: number): read
 }
 
 function memoryQosProblems(configuration: PlainRecord, minor: number): readonly ConfigProblem[] {
-  const needs = `needs the feature gate MemoryQoS, which is ${statedGate(configuration, 'MemoryQoS') === false ? 'set to false' : `off in kubelet 1.${minor}`}`;
+  const needs = `needs the feature gate MemoryQoS, which is ${explicitGate(configuration, 'MemoryQoS') === false ? 'set to false' : `off in kubelet 1.${minor}`}`;
   const factor = configuration['memoryThrottlingFactor'] ?? FORMER_THROTTLING_FACTOR;
   return [
     ...problemIf(

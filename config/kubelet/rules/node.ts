@@ -41,7 +41,7 @@ function cgroupProblems(configuration: PlainRecord): readonly ConfigProblem[] {
     : [];
 }
 
-/** The systemd driver takes the last part of a reserved cgroup's path as the name of a slice. */
+/** Warns of a reserved cgroup that is a service or scope: the systemd driver takes the last part of the path as a slice's name. */
 function unitWarnings(configuration: PlainRecord): readonly ConfigProblem[] {
   return ['kubeReservedCgroup', 'systemReservedCgroup'].flatMap((field) => {
     const unit =
@@ -56,7 +56,7 @@ function unitWarnings(configuration: PlainRecord): readonly ConfigProblem[] {
   });
 }
 
-/** The systemd driver appends `.slice` to every part of cgroupRoot, also to one that has it. */
+/** Warns of `.slice` in cgroupRoot: the systemd driver appends `.slice` to every part, even to one that already has it. */
 function rootWarnings(configuration: PlainRecord): readonly ConfigProblem[] {
   const root = textAt(configuration, 'cgroupRoot');
   // A slice's name repeats its parents: /a.slice/a-b.slice is the kubelet's /a/b.

@@ -25,7 +25,7 @@ export function choiceProblems(
   });
 }
 
-/** A problem at `field`, which is in use, unless its feature gate is on. */
+/** Reports `field`, which the configuration uses, if its feature gate is off. */
 export function needsGate(
   configuration: PlainRecord,
   minor: number,

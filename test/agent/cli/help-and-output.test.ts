@@ -150,13 +150,13 @@ describe('a terminal', () => {
     expect(await onTerminal('explain', 'a/b', ...OFFLINE)).toMatch(/^nodeqos: no pod .*\nwarning: /s);
   });
 
-  it.each(['json', 'yaml', 'sh'])('gets -o %s unfolded', async (format) => {
+  it.each(['json', 'yaml', 'sh'])('shows -o %s without wrapping lines', async (format) => {
     const argv = ['plan', ...OFFLINE, ...FACTOR, '-o', format];
     expect(await onTerminal(...argv)).toContain((await run(...argv)).stdout);
   });
 });
 
-describe('a gap between memory.available of 400 and MemAvailable', () => {
+describe('a gap between a memory.available of 400 and a MemAvailable', () => {
   it.each<[bigint, Record<string, bigint>, boolean, string]>([
     [600n, { 'Active(file)': 100n }, false, 'the kubelet counts 100 bytes of active page cache'],
     [600n, { 'Active(file)': 99n, SUnreclaim: 200n }, false, 'the cause is not known'],
@@ -174,8 +174,13 @@ describe('a gap between memory.available of 400 and MemAvailable', () => {
   it.each([
     [401n, 'while memory could be reclaimed'],
     [300n, 'MemAvailable counts protected page cache as available'],
-  ])('says whether reclaim would help, given an honest availability of %s', (honestBytes, effect) => {
-    const evidence = { meminfo: new Map([['Active(file)', 200n]]), isFromSummary: false };
-    expect(memoryGapNote({ available: 400n, capacity: 800n, honestBytes }, 600n, evidence)).toContain(effect);
-  });
+  ])(
+    "says whether reclaim would help, if the kernel's view of available memory is %s",
+    (honestBytes, effect) => {
+      const evidence = { meminfo: new Map([['Active(file)', 200n]]), isFromSummary: false };
+      expect(memoryGapNote({ available: 400n, capacity: 800n, honestBytes }, 600n, evidence)).toContain(
+        effect,
+      );
+    },
+  );
 });

@@ -215,7 +215,7 @@ it.for(HINTS)('following the hint "$hint" makes it go away', async ({ hint, befo
 });
 
 it.each(['rank', 'status', 'explain shop/web'])(
-  '%s does not ask for UIDs in manifests alone',
+  '%s does not warn about missing UIDs when it reads only manifests',
   async (command) => {
     const { status, text } = await ask(`${command} ${OFFLINE}`);
     expect([status, text]).toEqual([0, expect.not.stringContaining('has no UID')]);

@@ -26,7 +26,7 @@ describe('nodeParams', () => {
     });
   });
 
-  it('has no location offline', () => {
+  it('has no location with --offline', () => {
     expect(nodeParams({ root: '/node', offline: true }).location).toBeUndefined();
   });
 

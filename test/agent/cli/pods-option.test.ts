@@ -48,13 +48,13 @@ describe('--pods', () => {
     expect(stdout).toContain("9 values to set, and 12 at the kernel's default");
   });
 
-  it('gives admit the pods of every file', async () => {
+  it('makes admit read the pods of every file', async () => {
     const admit = (...files: string[]) =>
       run('admit', '--node', node, '--pod', 'examples/pods/batch.yaml', '--pods', ...files);
     expect([(await admit(DB)).status, (await admit(DB, WEB)).status]).toEqual([0, 1]);
   });
 
-  it('warns that only the last of several options counts', async () => {
+  it('warns that only the last one counts if it is repeated', async () => {
     const { stdout, warnings } = await run('qos', '--pods', DB, '--pods', WEB);
     expect(podsIn(stdout)).toEqual(['web']);
     expect(warnings).toContainEqual(expect.stringContaining('write --pods A.yaml B.yaml'));

@@ -75,7 +75,7 @@ describe('the derived threshold', () => {
     },
   );
 
-  it('reports the headroom of its floor, not of the whole threshold', async () => {
+  it('has its headroom reported for its floor, not for the whole threshold', async () => {
     const { memoryRoom } = await checked(await bigKernel(), ...PROTECT);
     expect(memoryRoom).toMatchObject({ thresholdBytes: 840 * MI, floorBytes: 200 * MI, roomBytes: 200 * MI });
   });
@@ -125,15 +125,18 @@ describe('evicting beside a kubelet', () => {
     ['1%', true],
     ['201Mi', false],
     ['2%', false],
-  ])('with a threshold of %s gets a warning that it has no effect: %s', async (threshold, isUseless) => {
-    const node = await bigKernel();
-    const config = configured(node, acting(threshold));
-    const warning = `memory.available of ${threshold} has no effect alongside the kubelet, whose own 200Mi`;
-    for (const argv of [['check'], ['run', '--once', '--listen', 'none']]) {
-      const printed = JSON.stringify(await node.run(...argv, ...config));
-      expect(printed.includes(warning), printed).toBe(isUseless);
-    }
-  });
+  ])(
+    'with a threshold of %s warns that the threshold has no effect (expected: %s)',
+    async (threshold, isUseless) => {
+      const node = await bigKernel();
+      const config = configured(node, acting(threshold));
+      const warning = `memory.available of ${threshold} has no effect alongside the kubelet, whose own 200Mi`;
+      for (const argv of [['check'], ['run', '--once', '--listen', 'none']]) {
+        const printed = JSON.stringify(await node.run(...argv, ...config));
+        expect(printed.includes(warning), printed).toBe(isUseless);
+      }
+    },
+  );
 
   it('through the runtime is valid, with a warning', async () => {
     const node = await bigKernel();

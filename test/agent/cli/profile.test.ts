@@ -223,7 +223,7 @@ describe('profile protect where pods may swap', () => {
     ['LimitedSwap', 'count', false],
     ['NoSwap', 'ignore', false],
   ])(
-    'with %s and eviction.swap: %s, check and doctor suggest counting it: %s',
+    'with %s and eviction.swap: %s, check and doctor suggest counting swap: %s',
     async (swapBehavior, swap, suggests) => {
       const node = await webNode({ failSwapOn: false, memorySwap: { swapBehavior } });
       node.edit('proc/meminfo', (text) => text.replace(/^SwapTotal:.*/m, 'SwapTotal: 4194304 kB'));

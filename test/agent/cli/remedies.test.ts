@@ -28,14 +28,14 @@ it('a misspelt policy or signal gets a "did you mean", and no other remedy', asy
   );
 });
 
-it('a kubelet of 1.37 is not told to turn off the gate that its policy needs', async () => {
+it('with a 1.37 kubelet, plan advises deleting the throttling factor, not turning off the gate that the reservation policy needs', async () => {
   const kubelet = { ...KUBELET, memoryReservationPolicy: 'TieredReservation', memoryThrottlingFactor: 0.8 };
   expect(await said(kubelet, 'plan', '--profile', 'protect')).toMatch(
     /to stop that, delete the kubelet's memoryThrottlingFactor$/m,
   );
 });
 
-it('a factor that /configz shows by default is named under either profile', async () => {
+it('under either profile, plan warns that the throttling factor in /configz may be only a default', async () => {
   const configz = {
     kubeletconfig: { syncFrequency: '1m0s', memoryThrottlingFactor: 0.9, featureGates: { MemoryQoS: false } },
   };

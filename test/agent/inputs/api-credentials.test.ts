@@ -49,7 +49,7 @@ describe('pods.source auto with a kubeconfig, in the default profile', () => {
 });
 
 describe("the Node's name", () => {
-  it('is questioned in a warning about an empty pod list only while pods are running', async () => {
+  it('is suspected of being wrong when the pod list is empty, but only while pods are running', async () => {
     const node = await ClusterNode.start();
     node.useApi('pods: {source: api}');
     const logOf = async () =>

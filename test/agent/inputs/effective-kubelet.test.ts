@@ -115,7 +115,7 @@ const AGREED = {
 
 describe.each(Object.entries(NODES))('on %s', (_name, layOut) => {
   it.each(['the API server', '--node'])(
-    'the agent, every command and a capture have the same settings with the Node from %s',
+    'the agent, every command and a capture have the same kubelet settings, with the Node from %s',
     async (source) => {
       const node = await ClusterNode.start();
       const nodeFile = node.publish(1536, 640, layOut(node));
@@ -190,7 +190,7 @@ describe('k3s', () => {
     );
   });
 
-  it("reads a named file without the Node's flags, which only the agent checks against the Node", async () => {
+  it("reads a named file without the Node's flags, and only the agent warns that it differs from the Node", async () => {
     const node = await k3sNode(...FLAGS);
     const named = ['--kubelet-config', node.inputs.kubelet('evictionHard: {memory.available: 300Mi}')];
     const { effective } = await reportOf(node, 'check', ...named);

@@ -129,7 +129,7 @@ describe('a running kubelet', () => {
     expect((await check()).effective?.staticPodPath).toBe('/usual');
   });
 
-  it('has no file and no default thresholds without --config', async () => {
+  it('without --config has no configuration file and no default thresholds', async () => {
     runKubelet('--max-pods=5');
     expect((await check()).effective).toMatchObject({ staticPodPath: null, evictionThresholds: [] });
   });
@@ -152,7 +152,7 @@ describe('a running kubelet', () => {
     expect((await inputs.run(['plan', '--root', root])).ended).toBe(0);
   });
 
-  it('has its files watched, and is remembered while it restarts', async () => {
+  it('has its files watched, and keeps its configuration while it restarts', async () => {
     const opened = await loadRoot({ root });
     const before = loadConfiguration({}, opened, new RecordingIo());
     expect(configurationPaths(onNodeParams({ root }), before.texts.kubelet.paths).slice(2)).toEqual([

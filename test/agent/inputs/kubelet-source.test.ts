@@ -3,18 +3,14 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 import type { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import { nodeUnderPressure } from '#test/fakes/node/node-under-pressure.ts';
 import { KubeletHarness, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
-const fixtures = process.env['NODEQOS_FIXTURES'];
-if (fixtures === undefined) {
-  console.info(
-    'Commands over the answers of real kubelets are skipped: NODEQOS_FIXTURES does not name their folder.',
-  );
-}
+const { folder, isMissing } = dataSetForTests('kubelet-api');
 
 let scene: KubeletHarness;
 let server: KubeletServer;
@@ -65,7 +61,7 @@ describe('a kubelet as the source of pods and statistics', () => {
     };
   });
 
-  it('serves rank and status', async () => {
+  it('supplies the data for rank and status', async () => {
     const rank = await run('rank', ...asked());
     expect([rank.status, rank.stderr]).toEqual([0, '']);
     expect(rank.answer()['order']).toMatchObject([{ name: 'web', usage: 2048, request: 1024 }]);
@@ -150,12 +146,12 @@ describe('a capture of a node whose kubelet provides the statistics', () => {
   });
 });
 
-describe.skipIf(fixtures === undefined)('the responses of real kubelets, fetched over TLS', () => {
+describe.skipIf(isMissing)('the responses of real kubelets, fetched over TLS', () => {
   it.each(['1.31-kubelet', '1.34-kubelet', '1.9-minikube-2018'])(
     'of %s give the same results as when read from files',
     async (version) => {
-      const pods = join(fixtures ?? '', 'kubelet-api', `L-${version}-pods.json`);
-      const summary = join(fixtures ?? '', 'kubelet-api', `${version}-stats-summary.json`);
+      const pods = join(folder, `L-${version}-pods.json`);
+      const summary = join(folder, `${version}-stats-summary.json`);
       server.pods = readFileSync(pods, 'utf8');
       server.summary = readFileSync(summary, 'utf8');
       for (const command of ['rank', 'status']) {

@@ -39,12 +39,12 @@ async function run(...args: readonly string[]) {
 const PIDS = { signal: 'pid.available', available: 70, capacity: 100, source: 'node.rlimit of the summary' };
 
 describe('stats.source of nodeqos.yaml', () => {
-  it('is where status and top take signals from', async () => {
+  it('is the source of the signals in status and top', async () => {
     expect((await run('status', '-o', 'json')).answer()['signals']).toEqual([PIDS]);
     expect((await run('top', '-o', 'jsonl', '--count', '1')).answer()['signals']).toEqual([PIDS]);
   });
 
-  it('is where rank and explain take usage from', async () => {
+  it('is the source of the usage in rank and explain', async () => {
     const own = { name: 'api', usage: 5 };
     expect((await run('rank', '-o', 'json')).answer()['order']).toContainEqual(expect.objectContaining(own));
     expect((await run('explain', 'shop/api', '-o', 'json')).answer()['rankings']).toMatchObject({
@@ -130,7 +130,7 @@ describe("the agent's settings that depend on the source", () => {
     expect((await withSettings(settings, 'run', '--once', '--stats=cgroup')).status).toBe(0);
   });
 
-  it('do not keep another command from reading a summary', async () => {
+  it('do not make `rank` fail on a summary, even if they need another source', async () => {
     expect((await withSettings(LOOKAHEAD, 'rank', summary())).status).toBe(0);
   });
 });

@@ -68,7 +68,7 @@ describe('the taints of the node', () => {
     expect(others.warnings()).toEqual([]);
   });
 
-  it('are those of the configuration where no file is named', () => {
+  it('are those of taints.extra if no Node file is named', () => {
     const taints = new WatchedTaints({ evict: true, extra: [OWN] }, { root, nodeName: undefined });
     taints.first(0);
     expect([taints.read(5), taints.paths]).toEqual([{ taints: [OWN], ageMs: 0 }, []]);
@@ -80,7 +80,7 @@ describe('the taints of the node', () => {
     expect([taints.read(0), taints.paths]).toEqual([{ taints: [], ageMs: 0 }, []]);
   });
 
-  it('are read again when the file changed, and the last good ones stay while it is bad', () => {
+  it('are reread when the file changes, and the last valid ones stay while it is invalid', () => {
     node.write({ [FILE]: nodeText([A]) });
     const taints = watched();
     taints.first(0);
@@ -110,7 +110,7 @@ describe('the taints of the node', () => {
     ]);
   });
 
-  it('are rejected if the file is of another Node than this one', () => {
+  it('are rejected if the file describes another Node', () => {
     node.write({ [FILE]: nodeText([A]) });
     expect(refusal(watched({}, 'n2'))).toEqual([
       65,
@@ -119,7 +119,7 @@ describe('the taints of the node', () => {
     expect(watched({}, 'n1').read(0).taints).toEqual([A]);
   });
 
-  it('are unknown from the moment the file holds another Node until it holds this one again', () => {
+  it('are unknown while the file describes another Node, and return once it describes this one', () => {
     node.write({ [FILE]: nodeText([A]) });
     const taints = watched({}, 'n1');
     taints.first(0);

@@ -125,7 +125,7 @@ describe('relief of throttled containers, with default settings', () => {
     expect([high(), actions()]).toEqual([100, []]);
   });
 
-  it('needs no pod list, also after a restart', async () => {
+  it('works without a pod list, even after a restart', async () => {
     const { node, high, plans, wants } = throttledNode();
     await plans(100);
     node.hasPodList = false;
@@ -134,7 +134,7 @@ describe('relief of throttled containers, with default settings', () => {
     expect(high()).toBe(200);
   });
 
-  it('needs no space on the disk', async () => {
+  it('works on a full disk', async () => {
     const { node, high, plans, wants } = throttledNode();
     await plans(100);
     node.limits.journal.record = () => Promise.resolve({ code: 'ENOSPC', message: 'the disk is full' });
@@ -195,8 +195,8 @@ describe('relief on a node without spare memory', () => {
   );
 
   it.each([
-    ['never has room', 95],
-    ['has a little room in between', 90],
+    ['never has free memory', 95],
+    ['has a little free memory in between', 90],
   ])('releases a container that repeatedly crosses memory.high, if the node %s', async (_case, lowMib) => {
     const { node, high, plans, wants, actions } = throttledNode();
     await plans(100);
@@ -236,7 +236,7 @@ describe('relief on a node without spare memory', () => {
     expect(high()).toBe(104 + 30);
   });
 
-  it("also applies if the kubelet's threshold would be crossed", async () => {
+  it("keeps a container throttled if a raise would cross the kubelet's threshold", async () => {
     const { node, high, plans, wants, actions } = throttledNode();
     node.mitigations.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
     await plans(100);
@@ -362,7 +362,7 @@ describe('lifting memory.high when the agent stops', () => {
     await expect.poll(highLater, { timeout: 20_000 }).toBe('max');
   });
 
-  it('reports no write when only the planned value of a relieved container changes, and later restores that', async () => {
+  it('reports no write when only the planned value of a relieved container changes, and later restores the new value', async () => {
     const { node, high, plans, wants } = await relievedNode();
     const writes = node.events('write').length;
     await plans(170);
@@ -414,7 +414,7 @@ describe('relief with explicit settings', () => {
     expect([high(), node.limits.journal.journal.records.size]).toEqual([100, 0]);
   });
 
-  it('says once in dry-run what it would write', async () => {
+  it('logs once in dry-run what it would write', async () => {
     const { node, high, wants, anotherWriterSets } = throttledNode({ mode: 'dry-run' });
     anotherWriterSets(100);
     await wants(150, 90);

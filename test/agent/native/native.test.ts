@@ -90,7 +90,7 @@ describe('pidfds', () => {
 describe.each([
   ['by pidfd', true],
   ['by PID', false],
-])('a process handle held %s', (_, isHeldByPidfd) => {
+])('a process handle opened %s', (_, isHeldByPidfd) => {
   function processes(): ReturnType<typeof hostProcesses> {
     return hostProcesses(isHeldByPidfd ? native : { whyUnavailable: 'not wanted' });
   }
@@ -123,7 +123,7 @@ describe.each([
 });
 
 describe('inotify', () => {
-  it('delivers the first event at once, a storm after it as one batch, and listens again once it is over', async () => {
+  it('delivers the first event at once and the burst after it as one batch, then waits for new events again', async () => {
     const directory = mkdtempSync(join(folder, 'watched-'));
     const touch = (name: string) => {
       utimesSync(join(directory, name), 0, 0);
@@ -237,7 +237,7 @@ describe('PSI triggers', () => {
     expect(openDescriptors()).toBe(before);
   });
 
-  it('are refused for a plain file, which is left as it is', () => {
+  it('are refused for a plain file, which is left unchanged', () => {
     const plain = join(folder, 'memory');
     writeFileSync(plain, 'some avg10=0.00\n');
     const before = openDescriptors();

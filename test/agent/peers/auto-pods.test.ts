@@ -34,7 +34,7 @@ function read(...names: readonly string[]): PodSnapshot {
 
 function feedOf(...sources: readonly AutoSource[]) {
   const clock = new FakeClock();
-  const feed = autoPods({ sources, everyMs: 1000, deadlineMs: 5000, patienceMs: 60_000, clock });
+  const feed = autoPods({ sources, everyMs: 1000, deadlineMs: 5000, failoverAfterMs: 60_000, clock });
   const told: string[] = [];
   const stop = new AbortController();
   const follow = () => feed.watch((update) => told.push(shown(update)), stop.signal);
@@ -130,19 +130,22 @@ describe('a feed of several sources', () => {
   it.each([
     ['down', false, 20],
     ['hanging', true, 2],
-  ])('after a failover, probes a lost source that is %s at its own rate', async (_, isSlow, perMinute) => {
-    const runtime = new SaidSource('cri:r', read('web'));
-    const { clock, follow, stop } = feedOf(runtime, new SaidSource('auto', read('static')));
-    const following = follow();
-    await clock.advance(500);
-    Object.assign(runtime, { answer: 'no response', isSlow });
-    await clock.advance(120_000);
-    runtime.asked = 0;
-    await clock.advance(60_000);
-    expect(runtime.asked).toBe(perMinute);
-    stop.abort();
-    await following;
-  });
+  ])(
+    'after a failover, probes a lost source that is %s at the matching rate: often if down, rarely if hanging',
+    async (_, isSlow, perMinute) => {
+      const runtime = new SaidSource('cri:r', read('web'));
+      const { clock, follow, stop } = feedOf(runtime, new SaidSource('auto', read('static')));
+      const following = follow();
+      await clock.advance(500);
+      Object.assign(runtime, { answer: 'no response', isSlow });
+      await clock.advance(120_000);
+      runtime.asked = 0;
+      await clock.advance(60_000);
+      expect(runtime.asked).toBe(perMinute);
+      stop.abort();
+      await following;
+    },
+  );
 
   it('stays with the source that has pods while a better one lists none', async () => {
     const kubelet = new SaidSource('kubelet:k', undefined);
@@ -200,7 +203,7 @@ describe('an empty list', () => {
     expect((await feed.list(NONE))?.source).toBe('api');
   });
 
-  it('does not stand in for a better source that is down', async () => {
+  it('is not used while a better source is down', async () => {
     const { feed } = feedOf(new SaidSource('kubelet:k', 'no answer'), new SaidSource('auto', read()));
     await expect(feed.list(NONE)).rejects.toThrow('no answer');
   });

@@ -14,6 +14,6 @@ it.each([
   ['fd00::2', false],
   ['fe80::1%lo', false],
   ['other', false],
-])("a server's certificate matches %s: %s", (host, matches) => {
+])("a server's certificate matches the host %s: %s", (host, matches) => {
   expect(checkIdentity(host, new X509Certificate(certificate).toLegacyObject()) === undefined).toBe(matches);
 });

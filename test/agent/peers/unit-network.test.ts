@@ -37,9 +37,12 @@ it.each([
   ['[2001:db8::1]', [NETWORK], 'blocks its address'],
   ['api.example', [NETWORK], 'may block its address or the name server'],
   ['10.0.0.1', [NETWORK, 'IPAddressAllow=\nIPAddressAllow=localhost'], 'blocks all addresses'],
-])('names the systemd unit that blocks the connection to %s: case %#', (host, dropIns, words) => {
-  expect(verdict(host, dropIns)).toContain(words);
-});
+])(
+  'blockedByUnit names the systemd unit that blocks the connection to %s: case %#',
+  (host, dropIns, words) => {
+    expect(verdict(host, dropIns)).toContain(words);
+  },
+);
 
 it.each([
   ['127.0.0.1', []],
@@ -49,16 +52,16 @@ it.each([
   ['192.0.2.1', ['IPAddressAllow = 10.0.0.0/8 \\\n  192.0.2.1']],
   ['api.example', ['IPAddressAllow=any']],
   ['api.example', ['IPAddressDeny=']],
-])('does not blame a systemd unit that allows %s: case %#', (host, dropIns) => {
+])('blockedByUnit does not blame a systemd unit that allows %s: case %#', (host, dropIns) => {
   expect(verdict(host, dropIns)).toBeUndefined();
 });
 
-it('diagnoses only the two nodeqos units', () => {
+it('blockedByUnit diagnoses only the two nodeqos units', () => {
   expect(verdict('10.0.0.1', [], 'nodeqos-apply.service')).toContain('nodeqos-apply.service.d/');
   expect(verdict('10.0.0.1', [], 'other.service')).toBeUndefined();
 });
 
-it('finds the unit that install.js installed, and names the drop-in under its prefix', () => {
+it('blockedByUnit finds the unit that install.js installed, and names the drop-in under its prefix', () => {
   expect(verdict('10.0.0.1', [], 'nodeqos.service', 'usr/local')).toContain(
     'install.js --kubeconfig FILE; otherwise copy /usr/local/share/nodeqos/',
   );

@@ -114,7 +114,7 @@ describe('the service manager', () => {
   it.each<[string, Record<string, string>]>([
     ['NOTIFY_SOCKET is unset', {}],
     ['NOTIFY_SOCKET is empty', { NOTIFY_SOCKET: '' }],
-  ])('is not notified where %s, which is no error', (_, env) => {
+  ])('is not notified, and no error is reported, when %s', (_, env) => {
     const socket = new FakeSocket();
     for (const native of [socket, LACK]) {
       const manager = serviceManager({ ...env, WATCHDOG_USEC: '30000000' }, native);
@@ -177,7 +177,7 @@ describe('a real socket', () => {
   it.each([
     ['by its path', (): string => join(folder, 'notify')],
     ['by its abstract name', (): string => `@nodeqos-notify-${process.pid}`],
-  ])('gets one datagram a message, %s', async (_, address) => {
+  ])('receives one datagram per message, %s', async (_, address) => {
     const receiver = new DatagramReceiver(address());
     sayAll(serviceManager({ NOTIFY_SOCKET: address() }, await loadNative()));
     expect(receiver.received()).toEqual([

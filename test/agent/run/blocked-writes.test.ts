@@ -16,7 +16,7 @@ import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { SYSTEM_CALLS } from '#cgroup/disk/system-calls.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -30,7 +30,7 @@ import { activeConfiguration, testAgent } from '../../fakes/eviction/agent-wirin
 const INTERVAL_MS = 50;
 
 let node: ChurningNode;
-let mounts: Mount[] = [];
+let mounts: CgroupMount[] = [];
 beforeEach(() => {
   node = new ChurningNode({ pods: 4, random: new SimRandom(3), diesInMs: () => 30 });
 });
@@ -49,7 +49,7 @@ class SlowLimits {
     this.release = resolve;
   });
 
-  mount(): Mount {
+  mount(): CgroupMount {
     return opened({
       ...SYSTEM_CALLS,
       write: async (fd, bytes) => {
@@ -63,7 +63,7 @@ class SlowLimits {
   }
 }
 
-function opened(calls = SYSTEM_CALLS): Mount {
+function opened(calls = SYSTEM_CALLS): CgroupMount {
   const mount = openMount(node.mount, true, calls);
   if (!mount.ok) throw new Error(mount.message);
   mounts.push(mount.value);

@@ -76,7 +76,7 @@ it('reports a failure once, again when its message changes, and when it ends', a
   await reporter.reportFailure('pods', undefined);
   await reporter.reportFailure('pods', 'the file is gone');
   await reporter.reportFailure('pods', 'the file is gone');
-  expect(reporter.failures).toEqual(['pods: the file is gone']);
+  expect(reporter.failures).toEqual([{ component: 'pods', message: 'the file is gone' }]);
   await reporter.reportFailure('pods', 'the file is bad');
   await reporter.reportFailure('pods', undefined);
   await reporter.reportFailure('pods', undefined);
@@ -102,12 +102,15 @@ it('stops waiting for a sink that takes too long, until that sink has caught up'
   await clock.advance(999);
   expect([told, reporter.failures]).toEqual([[], []]);
   await clock.advance(1);
-  expect([told, reporter.failures]).toEqual([['one at 1000'], ['audit: 1 records wait for a slow disk']]);
+  expect([told, reporter.failures]).toEqual([
+    ['one at 1000'],
+    [{ component: 'audit', message: '1 records wait for a slow disk' }],
+  ]);
   tell('two');
   await settled();
   expect([told.at(-1), reporter.failures]).toEqual([
     'two at 1000',
-    ['audit: 2 records wait for a slow disk'],
+    [{ component: 'audit', message: '2 records wait for a slow disk' }],
   ]);
   finish.shift()?.();
   await settled();

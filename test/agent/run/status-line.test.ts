@@ -44,7 +44,7 @@ it.each<[string, Partial<TickRecord>, string]>([
         evictions: 'dry',
         configurationValid: false,
         blindTicks: 1,
-        failures: ['pods: none'],
+        failures: [{ component: 'pods', message: 'none' }],
       },
     },
     'dry-run, evictions dry; no pressure; blind; slow: the last tick took 3 s; 3 pods; 12 values, 2 to write; the configuration on disk was rejected; trouble: pods: none',

@@ -60,13 +60,16 @@ it.each([
   ['ephemeral-storage', '16106127960, available: 12582912Ki', '15Gi, available: 12Gi'],
   ['inodes', '6400Ki, available: 65536', '6400Ki, available: 65536'],
   ['pids', '419430, available: 20k', '419430, available: 20k'],
-])('explain quotes the threshold of %s, "%s", as "%s"', async (resource, amounts, quoted) => {
-  const message = `The node was low on resource: ${resource}. Threshold quantity: ${amounts}. `;
-  const { stdout } = await (await afterEviction(message)).run('explain', 'ledger-old');
-  expect(stdout.replace(/\s+/g, ' ')).toContain(`Threshold quantity: ${quoted}.`);
-});
+])(
+  'explain restates a %s threshold that the kubelet gave as "%s" as "%s"',
+  async (resource, amounts, quoted) => {
+    const message = `The node was low on resource: ${resource}. Threshold quantity: ${amounts}. `;
+    const { stdout } = await (await afterEviction(message)).run('explain', 'ledger-old');
+    expect(stdout.replace(/\s+/g, ' ')).toContain(`Threshold quantity: ${quoted}.`);
+  },
+);
 
-it('explain does not take an emptyDir volume, which may be in memory, for a disk', async () => {
+it('explain does not mention a disk after an eviction for an emptyDir volume, which may be in memory', async () => {
   const node = await afterEviction('Usage of EmptyDir volume "shm" exceeds the limit "64Mi". ');
   expect((await node.run('explain', 'ledger-old')).stdout).not.toContain('disk');
 });

@@ -7,7 +7,7 @@ import { run } from '#test/fakes/program/run-command.ts';
 
 const NO_SIGNS = { hasKubeconfig: false, hasNodeObject: false, podSource: 'auto', hasRun: false };
 
-describe("the evidence of a kubelet's node", () => {
+describe('kubeletEvidence', () => {
   it.each([
     [{ files: 'offline' }, 'offline'],
     [{ files: 'captured' }, 'the capture'],
@@ -18,19 +18,19 @@ describe("the evidence of a kubelet's node", () => {
     [{ podSource: 'pods-api:/run/pods.sock' }, 'the pod source pods-api:'],
     [{ running: 'process 7 is a kubelet', hasRun: true }, 'process 7'],
     [{ hasRun: true }, 'since it started'],
-  ] as const)('names %j', (signs, part) => {
+  ] as const)('names the evidence of a kubelet in %j', (signs, part) => {
     expect(kubeletEvidence({ ...NO_SIGNS, ...signs })).toContain(part);
   });
 
   it.each(['auto', './api', 'file:/pods.yaml', 'cri:/run/crio.sock'])(
-    'is not the pod source %s',
+    'does not count the pod source %s as evidence of a kubelet',
     (podSource) => {
       expect(kubeletEvidence({ ...NO_SIGNS, podSource })).toBeUndefined();
     },
   );
 });
 
-it('follows the kubelet of a fake node in check, status, doctor, the agent and a capture', async () => {
+it('check, status, doctor, the agent and a capture all detect whether a fake node has a kubelet', async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '64Mi')] });
   node.write('etc/nodeqos/nodeqos.yaml.d/profile.yaml', 'profile: protect\nlisten: none');
   // Under protect, the thresholds for disks are nodeqos' only where no kubelet acts on them.

@@ -14,8 +14,8 @@ const oomKill = (name) => `oom /kubepods.slice/kubepods-pod${name}_uid.slice/mai
 const BYSTANDER = pod('bystander');
 const STARTED = 'note leaker ready\nnote leaker started\n';
 const FALL = '0 left 500\n2000 left 299\n';
-const AT_REST = { trace: '0 left 500\n', after: [pod('leaker'), BYSTANDER], evictions: [] };
-const DONE = { ...AT_REST, noted: `${STARTED}note leaker done\n` };
+const WHEN_IDLE = { trace: '0 left 500\n', after: [pod('leaker'), BYSTANDER], evictions: [] };
+const DONE = { ...WHEN_IDLE, noted: `${STARTED}note leaker done\n` };
 const REFUSED = {
   trace: `${FALL}2020 frozen 0\n2100 thawed 0\n5000 left 2\n5500 ended 0\n5500 left 500\n`,
   after: [exited('leaker', 137), BYSTANDER],
@@ -55,7 +55,7 @@ const killedAt = (cgroup: string) => ({
   noted: `${STARTED}${oomKill('leaker')}limit ${cgroup}\n`,
 });
 
-describe('the race beside a kubelet', () => {
+describe('the judge of the eviction race against a kubelet', () => {
   const signalled = { contestant: 'earlyoom', evictions: [], after: [exited('leaker', 137), BYSTANDER] };
 
   it.each([
@@ -72,13 +72,13 @@ describe('the race beside a kubelet', () => {
       'lost',
     ],
     ['it is evicted before it leaks', run('steady', { noted: 'note leaker ready\n' }), 'lost'],
-    ['it outlasts the shortage', run('steady', { ...AT_REST, trace: FALL }), 'lost'],
+    ['it outlasts the shortage', run('steady', { ...WHEN_IDLE, trace: FALL }), 'lost'],
     [
       'the bystander is evicted too',
       run('steady', { after: [], evictions: [request('leaker', 201), request('bystander', 201)] }),
       'lost',
     ],
-    ['it never reaches the threshold', run('steady', AT_REST), 'invalid'],
+    ['it never reaches the threshold', run('steady', WHEN_IDLE), 'invalid'],
     ['it crashes', run('steady', { evictions: [], after: [exited('leaker', 1), BYSTANDER] }), 'invalid'],
     ['a budget leaves it to the kernel', run('budget', REFUSED), 'won'],
     ['it is killed in spite of its budget', run('budget', { ...REFUSED, noted: STARTED }), 'lost'],
@@ -114,11 +114,11 @@ describe('the race beside a kubelet', () => {
     ['a loop never fills the node', run('comeback', evicting()), 'invalid'],
     ['a cache fills', run('hot-cache', DONE, { unusedMib: 200 }), 'won'],
     ['a cache never fills', run('hot-cache', DONE, { unusedMib: 400 }), 'invalid'],
-  ])('judges a run in which %s', (_, result, expected) => {
+  ])('gives the expected verdict for a run in which %s', (_, result, expected) => {
     expect(verdict(result)).toBe(expected);
   });
 
-  it('checks what else a story asks for', () => {
+  it("checks a scenario's extra conditions: a single freeze, a graceful stop, a Job's failure reason", () => {
     const twice = REFUSED.trace.replace('5000', '3000 frozen 0\n3100 thawed 0\n5000');
     const graceful = { noted: `${STARTED}note leaker preStop\nnote leaker SIGTERM\n` };
     const jobs = ['PodFailurePolicy', 'BackoffLimitExceeded'].map((jobReason) =>
@@ -129,13 +129,13 @@ describe('the race beside a kubelet', () => {
     expect(jobs.map(holdsAlso)).toEqual([true, false]);
   });
 
-  it('gives the longest of several shortages, and none that has not ended', () => {
+  it('reports the longest of several shortages, and no recovery time if the last one has not ended', () => {
     const trace = `${FALL}2100 left 400\n3000 left 200\n3700 left 600\n`;
     expect(run('several', { trace })).toMatchObject({ backMs: 700, lowestMib: 200, mibPerSecond: 101 });
     expect(run('several', { trace: `${trace}4000 left 10\n` }).backMs).toBeNull();
   });
 
-  it('counts each death of several rounds once', () => {
+  it('counts each death once when it joins several rounds', () => {
     const after = [pod('bystander', { phase: 'Failed', reason: 'Evicted' })];
     const rounds = [run('returning'), run('returning', { after }), run('returning', { others: [] })];
     expect(resultTable([rounds.reduce(joinRounds)])).toContain('| 1 of 1 | nodeqos 3 | kubelet 1 |');
@@ -143,7 +143,7 @@ describe('the race beside a kubelet', () => {
       expect(verdict([...rounds, run('returning', last)].reduce(joinRounds))).toBe('lost');
   });
 
-  it('counts every leak and OOM kill of a loop', () => {
+  it('counts every leak and OOM kill in a crash loop', () => {
     const noted = (STARTED + oomKill('leaker')).repeat(2) + STARTED;
     expect(resultTable([run('comeback', { noted })])).toContain('| leaks: 3, OOM kills: 2 |');
   });
@@ -156,15 +156,15 @@ describe('the race beside a kubelet', () => {
     expect(machines).toEqual([['job 1', 'job 2', 'job 3'], ['comeback 1'], ['returning 2'], ['returning 3']]);
   });
 
-  it('repeats an invalid run, and never a lost one', () => {
-    const results = [run('fast-burst'), run('fast-burst', AT_REST, { seed: 2 })];
+  it('repeats an invalid run, but never a run that nodeqos lost', () => {
+    const results = [run('fast-burst'), run('fast-burst', WHEN_IDLE, { seed: 2 })];
     const seeds = (contestant: string, story: string) =>
       remainingEntries({ contestant, stories: [story], runs: undefined }, results).map(({ seed }) => seed);
     expect(seeds('protect', 'fast-burst')).toEqual([2, 3]);
     expect([seeds('protect', 'steady').length, seeds('kubelet', 'steady').length]).toEqual([20, 3]);
   });
 
-  it('says in its table who has ended whom', () => {
+  it('shows in its table whether nodeqos, the kubelet or the kernel ended each pod', () => {
     const after = [pod('bystander', { phase: 'Failed', reason: 'Evicted' })];
     const table = resultTable([run('steady'), run('steady', { after }), run('budget', REFUSED)]);
     expect(table).toContain(

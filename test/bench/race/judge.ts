@@ -91,8 +91,8 @@ function verdictIfAllLive(
   if (aim !== 'survive') return lowestMib < THRESHOLD_MIB ? 'lost' : 'invalid';
   // The peak has fitted after all.
   if (makeRoom !== undefined && pods.every(({ endedBy }) => endedBy === null)) return 'invalid';
-  const isDone = actors.every(({ notes }) => notes.includes('done'));
-  return isDone && (unusedMib === null || unusedMib < THRESHOLD_MIB) ? 'won' : 'invalid';
+  const isSuccessStatus = actors.every(({ notes }) => notes.includes('done'));
+  return isSuccessStatus && (unusedMib === null || unusedMib < THRESHOLD_MIB) ? 'won' : 'invalid';
 }
 
 const ALSO: Readonly<Record<NonNullable<Story['also']>, (actor: PodFate, result: Result) => boolean>> = {

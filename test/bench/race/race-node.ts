@@ -268,7 +268,7 @@ export class RaceNode {
       }),
     };
     const actors = await this.#start(story.pods.map((plan) => ({ ...plan, ...sizes })));
-    await sleep(story.restMs ?? 0);
+    await sleep(story.settleMs ?? 0);
     const others = [...neighbours, ...(await this.#start(newcomersOf(story)))];
     if (!isPods) await fill(leftMib);
     if ([...story.pods, ...neighboursOf(story)].some(({ hasBudget }) => hasBudget))

@@ -44,7 +44,7 @@ export interface Story {
   /** How long the peak is held once it has cost a pod, while a controller replaces those that make room. */
   readonly holdMs?: number;
   /** How long its pods rest before they start. The agent measures a gain over at most the second half of a pod's life. */
-  readonly restMs?: number;
+  readonly settleMs?: number;
   /** The agent gets SIGKILL as soon as a pod is frozen. */
   readonly killsAgent?: true;
   readonly pods: readonly Workload[];
@@ -299,11 +299,11 @@ export const STORIES = {
       goalMib: 295,
       leftMib: 330,
     }),
-    restMs: 60_000,
+    settleMs: 60_000,
   },
   'four-small-pods': {
     ...peakBeside(FOUR_SMALL, { mibPerSecond: 10, goalMib: 390, leftMib: 430 }),
-    restMs: 40_000,
+    settleMs: 40_000,
   },
   'step-back': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 295, leftMib: 300 }),
   'step-back-smaller': peakBeside(FOUR_WITH_BUDGETS, { mibPerSecond: 40, goalMib: 275, leftMib: 300 }),

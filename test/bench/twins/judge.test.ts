@@ -30,7 +30,7 @@ function run(story: string, twin: string, evidence = {}, more = {}) {
   return { story, twin, lru: 'classic', seed: 1, ...outcome, isPlayedOut: true, hostLoad: 1, ...more };
 }
 
-describe('the twin runs beside a kubelet', () => {
+describe('the judge of paired runs with and without nodeqos', () => {
   const terminating = pod('api-1', exited(143), { deletionTimestamp: 'now' });
 
   it.each([
@@ -50,7 +50,7 @@ describe('the twin runs beside a kubelet', () => {
         { of: '/system.slice/a.service', by: 'kernel' },
       ],
     ],
-  ])('counts the dead of a rolling update in which %s', (_, evidence, deaths) => {
+  ])('counts the right deaths in a rolling update in which %s', (_, evidence, deaths) => {
     expect(run('rolling', 'protect', evidence).deaths).toEqual(deaths);
   });
 
@@ -72,13 +72,13 @@ describe('the twin runs beside a kubelet', () => {
     ]);
   });
 
-  it('holds against protect only the deaths that its twin lacks, and not the leaker', () => {
+  it('blames protect only for deaths that the kubelet-only run lacks, and never for the leaking pod', () => {
     const protect = run('priority', 'protect', evicting('leaker', 'batch', 'api-1', 'api-2'));
     const alone = run('priority', 'kubelet', { noted: 'oom batch_uid\noom api_2_uid\n' });
     expect(extraDeaths(protect, alone)).toEqual([{ of: 'api', by: 'nodeqos' }]);
   });
 
-  it('repeats a run whose story did not take place, and never one with a death', () => {
+  it('repeats a run whose scenario did not play out, unless a pod was evicted or killed in it', () => {
     const results = [
       run('unpack', 'protect', evicting('batch'), { isPlayedOut: false }),
       run('unpack', 'protect', {}, { seed: 2, isPlayedOut: false }),
@@ -98,7 +98,7 @@ describe('the twin runs beside a kubelet', () => {
     expect(remainingEntries(selection, []).map(({ seed }) => seed)).toEqual([31, 32]);
   });
 
-  it('adds up the first run of each pair, even an invalid one', () => {
+  it('uses the first run of each pair for the totals, even if it is invalid', () => {
     const table = resultTable([
       run('priority', 'kubelet', { noted: 'oom leaker_uid\noom api_2_uid\n' }),
       run('priority', 'protect', { after: [...without('batch'), pod('batch', exited(1))] }),
@@ -121,7 +121,7 @@ describe('the twin runs beside a kubelet', () => {
     expect(table).toContain('| Healthy pods of high priority | 1 | 0 |');
   });
 
-  it('compares only runs that have a twin', () => {
+  it('compares a run only if the other run of its pair exists', () => {
     const table = resultTable([
       run('unpack', 'kubelet'),
       run('unpack', 'protect', evicting('batch')),

@@ -6,7 +6,7 @@ const ONLY_LOGGED = { evictor: 'dry' } as const;
 
 const TIERED = { ...RECOMMENDED, reservationPolicy: 'TieredReservation' } as const;
 
-/** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. */
+/** What a user states in nodeqos.yaml. `alone` is `none` without the neighbour's use of memory. `previous` runs an earlier build. */
 export const VARIANTS = {
   alone: undefined,
   none: undefined,
@@ -16,6 +16,7 @@ export const VARIANTS = {
     eviction: ONLY_LOGGED,
   },
   recommended: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
+  previous: { mode: 'enforce', memoryQos: RECOMMENDED, eviction: ONLY_LOGGED },
   'dry-run': { mode: 'dry-run', memoryQos: RECOMMENDED },
   factor: {
     mode: 'enforce',
@@ -112,6 +113,8 @@ export interface Measurement {
     readonly records: readonly string[];
     /** Its verdict on protection at the end; absent if it did not answer. */
     readonly verdict?: string;
+    /** The code of the likely cause of its last failure; absent if there was none. */
+    readonly failureCause?: string;
   } | null;
 }
 

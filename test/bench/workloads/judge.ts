@@ -137,15 +137,32 @@ function keepsLessThan(mib: number): Clause['fault'] {
   return ({ runs }) => inRuns(runs, ({ cacheMib }) => cacheMib < mib && `${cacheMib}Mi`);
 }
 
-/** The classic LRU honours memory.low by itself, so protection can fail only on the other. */
-function hasVerdict(state: string, only: readonly StoryName[], variant: VariantName): Clause {
+function storyList(stories: readonly StoryName[]): string {
+  return stories.map((story) => `\`${story}\``).join(', ');
+}
+
+function holdsAfter(only: readonly StoryName[]): Clause {
   return {
-    text: `The agent's verdict on protection is \`${state}\` after ${only.map((story) => `\`${story}\``).join(', ')}`,
+    text: `The agent's verdict on protection is \`holds\` after ${storyList(only)}`,
+    only,
+    under: ['recommended'],
+    isAbout: (_, index) => index === 0,
+    fault: ({ runs }) => inRuns(runs, ({ verdict = 'no answer' }) => verdict !== 'holds' && verdict),
+  };
+}
+
+/** The classic LRU honours memory.low by itself, so a failure is expected only on the other. */
+function failsAfter(only: readonly StoryName[], variant: VariantName, cause: string): Clause {
+  return {
+    text: `Protection fails with the likely cause \`${cause}\` after ${storyList(only)}`,
     only,
     under: [variant],
-    on: state === 'fails' ? 'multi-generational' : undefined,
+    on: 'multi-generational',
     isAbout: (_, index) => index === 0,
-    fault: ({ runs }) => inRuns(runs, ({ verdict = 'no answer' }) => verdict !== state && verdict),
+    fault: ({ runs }) =>
+      inRuns(runs, ({ verdict = 'no answer', failureCause = 'no cause' }) =>
+        verdict === 'fails' ? failureCause !== cause && failureCause : verdict,
+      ),
   };
 }
 
@@ -274,12 +291,13 @@ const CLAUSES: readonly Clause[] = [
     fault: readsAgainMoreThan((without) => Math.max(0.1 * without, 1000)),
   },
   {
-    text: 'Beside a flood of up to 2,000 MiB/s, and on a node with swap, a database keeps 95% of its page cache',
+    text: 'Beside a flood of up to 2,000 MiB/s, on a busy CPU, and on a node with swap, a database keeps 95% of its page cache',
     only: [
       'flood-250',
       'flood-500',
       'flood-1000',
       'flood-2000',
+      'flood-busy-cpu',
       'flood-swap',
       'flood-110-pods',
       'flood-restarted',
@@ -325,12 +343,21 @@ const CLAUSES: readonly Clause[] = [
       return own < without && `${own} a second against ${without}`;
     },
   },
-  hasVerdict(
-    'holds',
-    ['flood-1000', 'flood-late-start', 'flood-full-request', 'db-small-request'],
-    'recommended',
-  ),
-  hasVerdict('fails', ['flood-full-request'], 'keep-none'),
+  holdsAfter(['flood-1000', 'flood-late-start', 'flood-full-request', 'db-small-request']),
+  failsAfter(['flood-full-request', 'flood-agent-restart'], 'keep-none', 'not-in-force'),
+  failsAfter(['flood-starved'], 'recommended', 'waiting-for-cpu'),
+  failsAfter(['db-leak'], 'recommended', 'no-unprotected-cache'),
+  {
+    text: 'Protection holds for a job that rereads its input after it has deleted its scratch files',
+    only: ['scratch-files'],
+    fault: ({ runs }) =>
+      inRuns(runs, ({ verdict = 'no answer', causes }) =>
+        // Without rereads, no verdict could fail.
+        verdict === 'holds'
+          ? (causes?.['beyond-request'] ?? 0) < PAGES_PER_MIB && 'reread under 1Mi'
+          : verdict,
+      ),
+  },
   {
     text: 'Beside a flood, idle anonymous memory beyond a request is swapped no more than without Memory QoS',
     only: ['flood-swap'],

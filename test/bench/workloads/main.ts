@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import yargs from 'yargs';
 import { EXIT } from '#agent/exit.ts';
@@ -9,12 +10,16 @@ import { ALL_PROGRAMS } from './programs.ts';
 import { remainingEntries, whyInvalid } from './runs.ts';
 import { NODE_MIB, STORY_NAMES, storyOf } from './stories.ts';
 import { report } from './tables.ts';
-import { workloadMachine } from './workload-machine.ts';
+import { type MachineOptions, workloadMachine } from './workload-machine.ts';
 
 const OPTIONS = {
   stories: { array: true, choices: STORY_NAMES, describe: '[default: all]' },
   variants: { array: true, choices: VARIANT_NAMES, describe: '[default: all]' },
   lrus: { array: true, choices: LRUS, describe: '[default: both]' },
+  previous: {
+    type: 'string',
+    describe: 'The dist/nodeqos.mjs of the build that the variant `previous` runs',
+  },
   runs: { type: 'number', default: RUNS, describe: 'Runs of each story; 0 only prints the tables' },
   results: {
     type: 'string',
@@ -30,9 +35,20 @@ export async function main(args: readonly string[]): Promise<number> {
     .version(false)
     .options(OPTIONS)
     .check(({ runs }) => (Number.isInteger(runs) && runs >= 0) || '--runs takes a whole number')
+    .check(
+      ({ previous }) => existsSync(previous ?? '.') || '--previous: no such file; build that checkout first',
+    )
+    .check(
+      ({ previous, variants }) =>
+        previous !== undefined ||
+        !variants?.includes('previous') ||
+        'the variant `previous` needs --previous',
+    )
     .strict()
     .parseSync();
-  const { stories = STORY_NAMES, variants = VARIANT_NAMES, lrus = LRUS, runs, results } = options;
+  const { stories = STORY_NAMES, lrus = LRUS, previous, runs, results } = options;
+  const variants =
+    options.variants ?? VARIANT_NAMES.filter((name) => name !== 'previous' || previous !== undefined);
   const entries = remainingEntries({ stories, variants, lrus, runs }, readResults(results));
   if (entries.length > 0) {
     const lack = lackOf(['mmdebstrap', ...PSI_KERNEL_TOOLS]);
@@ -44,7 +60,7 @@ export async function main(args: readonly string[]): Promise<number> {
     for (const memoryMib of new Set(entries.map(sizeOf)))
       await play(
         entries.filter((entry) => sizeOf(entry) === memoryMib),
-        memoryMib,
+        { memoryMib, previous },
         results,
       );
   }
@@ -52,10 +68,13 @@ export async function main(args: readonly string[]): Promise<number> {
   return EXIT.ok;
 }
 
-async function play(entries: readonly Entry[], memoryMib: number, file: string): Promise<void> {
-  const machine = await workloadMachine(scratchFolder('workloads'), await psiKernelFolder(), ALL_PROGRAMS, {
-    memoryMib,
-  });
+async function play(entries: readonly Entry[], options: MachineOptions, file: string): Promise<void> {
+  const machine = await workloadMachine(
+    scratchFolder('workloads'),
+    await psiKernelFolder(),
+    ALL_PROGRAMS,
+    options,
+  );
   for (const [index, entry] of entries.entries()) {
     const startMs = performance.now();
     const result: Result = { ...entry, ...(await machine.run(entry)), hostLoad: loadavg()[0] ?? 0 };

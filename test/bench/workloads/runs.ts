@@ -55,6 +55,7 @@ export interface Selection {
 /** Only servers have a neighbour to do without, only the stories about memory.high need a factor, and `keepFree` is compared under a steady load. */
 export function isPlayed(story: StoryName, variant: VariantName): boolean {
   const { aim, variants } = storyOf(story);
+  if (variant === 'previous') return isPlayed(story, 'recommended');
   if (variants !== undefined) return variants.includes(variant);
   if (variant === 'dry-run') return story === 'db-filled';
   if (variant === 'alone') return aim === 'cache';
@@ -95,6 +96,7 @@ export interface PodRun extends PodResult {
   readonly allocationStalls?: number;
   readonly agentCpuMs?: number;
   readonly verdict?: string;
+  readonly failureCause?: string;
   /** The pace that the story's neighbour reached. */
   readonly floodMibPerSecond?: number;
 }
@@ -113,7 +115,7 @@ export function podRuns(
       pods
         .filter((pod) => pod.name === name)
         .map((pod) => {
-          const isDone = !isCut && !isLost(story, pod);
+          const isSuccessStatus = !isCut && !isLost(story, pod);
           const { jobMs = Number.POSITIVE_INFINITY } = pod;
           return {
             ...pod,
@@ -121,8 +123,9 @@ export function podRuns(
             allocationStalls,
             agentCpuMs: agent?.cpuMs,
             verdict: agent?.verdict,
+            failureCause: agent?.failureCause,
             floodMibPerSecond: pods.find(({ name: other }) => other === 'neighbour')?.mibPerSecond,
-            jobMs: isDone ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
+            jobMs: isSuccessStatus ? jobMs - (agent?.restartCpuMs ?? 0) : Number.POSITIVE_INFINITY,
             systemOomKills: agent?.systemOomKills ?? 0,
           };
         }),

@@ -161,9 +161,11 @@ function withPod(story: Story, pod: PodPlan): Story {
   return { ...story, pods: story.pods.map((own) => (own.name === pod.name ? pod : own)) };
 }
 
-function idlePod(index: number): PodPlan {
-  return { name: `idle-${index}`, requestMib: 16, isExtra: true };
+function numbered(prefix: string, count: number, plan: Omit<PodPlan, 'name'>): readonly PodPlan[] {
+  return Array.from({ length: count }, (_, index) => ({ name: `${prefix}-${index}`, ...plan }));
 }
+
+const fullRequest = withPod(flood(), { name: 'burstable', requestMib: 860, limitMib: 2048 });
 
 const smallRequest = { name: 'small-request', requestMib: 128, isBeyondRequest: true } as const;
 
@@ -176,6 +178,14 @@ function unprotected(...extras: readonly PodPlan[]): Story {
   ];
   return { ...flood(...pods, ...extras), aim: 'unprotected' };
 }
+
+/** The two protected databases, and other pods in place of the usual three. */
+function unprotectedOthers(...pods: readonly PodPlan[]): Story {
+  return { ...flood(...pods), aim: 'unprotected' };
+}
+
+const starter = { ...guaranteed('starter', 1100), isExtra: true } as const;
+const beyondRequest = { isBeyondRequest: true } as const;
 
 const unprotectedBackup: Story = {
   ...backup,
@@ -201,7 +211,7 @@ const start = shortage(
 
 const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts, guest/backups.ts and guest/shortages.ts. */
+/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts, guest/idle-cache.ts, guest/verdicts.ts, guest/backups.ts and guest/shortages.ts. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
@@ -293,22 +303,25 @@ const STORIES = {
   'flood-2000': flood(),
   'flood-unpaced': flood(),
   'flood-bursts': flood(),
-  'flood-allocation': flood({ ...guaranteed('starter', 1100), isExtra: true }),
+  'flood-allocation': flood(starter),
   'flood-busy-cpu': flood({ name: 'spinner', isExtra: true }),
+  'flood-starved': flood({ name: 'spinner', isExtra: true }),
   'flood-swap': {
     ...flood({ name: 'idle', requestMib: 256, isBeyondRequest: true }),
     swapMib: 4096,
     kubelet: LIMITED_SWAP,
   },
-  'flood-110-pods': withPod(flood(...Array.from({ length: 107 }, (_, index) => idlePod(index))), {
+  'flood-110-pods': withPod(flood(...numbered('idle', 107, { requestMib: 16, isExtra: true })), {
     ...neighbour,
     requestMib: 16,
   }),
   'flood-restarted': withPod(flood(), { name: 'burstable', requestMib: 1024, limitMib: 4096 }),
   'flood-late-start': flood(),
-  'flood-full-request': {
-    ...withPod(flood(), { name: 'burstable', requestMib: 860, limitMib: 2048 }),
-    variants: ['keep-none', 'recommended'],
+  'flood-full-request': { ...fullRequest, variants: ['keep-none', 'recommended'] },
+  'flood-agent-restart': { ...fullRequest, variants: ['keep-none'] },
+  'scratch-files': {
+    ...squeezed('others', { name: 'job', requestMib: 128, isBeyondRequest: true }, podBallast(1152)),
+    variants: ['recommended'],
   },
   'unprotected-stream': unprotected(),
   'unprotected-bursts': unprotected(),
@@ -320,7 +333,34 @@ const STORIES = {
   'unprotected-random': unprotected(),
   'unprotected-copy': withPod(unprotected(), { ...neighbour, requestMib: 256 }),
   'unprotected-jobs': unprotected(),
-  'warm-up': { ...flood(smallRequest), aim: 'unprotected' },
+  'unprotected-allocation': unprotected(starter),
+  'unprotected-two-databases': unprotectedOthers(
+    { ...smallRequest, name: 'busy-0' },
+    { name: 'busy-1', ...beyondRequest },
+    starter,
+  ),
+  'unprotected-twelve-pods': unprotectedOthers(...numbered('busy', 12, beyondRequest), starter),
+  'unprotected-eight-streams': unprotected(...numbered('stream', 8, { isExtra: true })),
+  'unprotected-one-job': unprotected({ name: 'job', isExtra: true }),
+  'unprotected-scan': unprotected(),
+  'unprotected-three-passes': unprotectedOthers(
+    { ...smallRequest, name: 'busy-0' },
+    { name: 'job', isExtra: true },
+  ),
+  'unprotected-long-reread': unprotectedOthers(...numbered('busy', 5, beyondRequest)),
+  'unprotected-large-node': {
+    ...unprotectedOthers(
+      smallRequest,
+      ...numbered('busy', 10, beyondRequest),
+      ...numbered('idle', 20, { requestMib: 16, isExtra: true }),
+    ),
+    nodeMib: 16_384,
+  },
+  'unprotected-slow-program': unprotectedOthers({ name: 'slow-program', ...beyondRequest }, starter),
+  'unprotected-cold-start': unprotectedOthers(smallRequest, starter),
+  'unprotected-removed-pods': unprotected(),
+  'warm-up': unprotectedOthers(smallRequest),
+  'warm-up-small-pods': unprotectedOthers(smallRequest, ...numbered('idle', 18, { isExtra: true })),
   nginx: {
     aim: 'cache',
     programs: 'files',

@@ -1,8 +1,8 @@
 import { markdownTable, median, spread } from '../support/figures.ts';
-import { LRUS, type Lru, type Result, VARIANT_NAMES } from './entries.ts';
+import { LRUS, type Lru, type Result, VARIANT_NAMES, type VariantName } from './entries.ts';
 import { verdicts } from './judge.ts';
 import { type PodRun, podRuns, whyInvalid } from './runs.ts';
-import { type Aim, STORY_NAMES, storyOf } from './stories.ts';
+import { type Aim, STORY_NAMES, type StoryName, storyOf } from './stories.ts';
 
 /** A cell, from a pod's runs under one variant and those that its ratios refer to. */
 type Column = (runs: readonly PodRun[], base: readonly PodRun[]) => string;
@@ -21,10 +21,14 @@ function plain(figure: Figure, unit = 1, digits = 0): Column {
     ).replaceAll('Infinity', '∞');
 }
 
+function ratioText(own: number, other: number): string {
+  return Number.isFinite(own / other) ? (own / other).toFixed(2) : '-';
+}
+
 function ratio(figure: Figure): Column {
   return (runs, base) => {
     const [own = Number.NaN, other = Number.NaN] = [runs, base].map((some) => median(valuesOf(some, figure)));
-    return Number.isFinite(own / other) ? (own / other).toFixed(2) : '-';
+    return ratioText(own, other);
   };
 }
 
@@ -170,6 +174,35 @@ function table({ title, aims, base, columns }: Table, results: readonly Result[]
     : [`### ${title}`, markdownTable(['Story', 'Pod', 'Variant', ...Object.keys(columns)], rows)];
 }
 
+/** The pages that a story's pods beyond their requests reread together, in each run under one variant. */
+function unprotectedRereads(
+  results: readonly Result[],
+  story: StoryName,
+  variant: VariantName,
+): readonly number[] {
+  const names = storyOf(story).pods.flatMap(({ name, isBeyondRequest }) => (isBeyondRequest ? [name] : []));
+  return results
+    .filter((one) => one.story === story && one.variant === variant)
+    .map(({ pods }) => pods.reduce((sum, pod) => sum + (names.includes(pod.name) ? pod.refaults : 0), 0));
+}
+
+function comparison(results: readonly Result[]): readonly string[] {
+  const rows = STORY_NAMES.filter((story) => storyOf(story).aim === 'unprotected').flatMap((story) => {
+    const [none, previous, own] = [
+      unprotectedRereads(results, story, 'none'),
+      unprotectedRereads(results, story, 'previous'),
+      unprotectedRereads(results, story, 'recommended'),
+    ];
+    const ratios = [none, previous].map((base) => ratioText(median(own), median(base)));
+    const cells = [none, previous, own].map((pages) => spread(pages, Math.max, 0));
+    return own.length === 0 ? [] : [[story, ...cells, ...ratios]];
+  });
+  const head = ['Story', '`none`', '`previous`', '`recommended`', 'Ratio to `none`', 'Ratio to `previous`'];
+  return rows.length === 0
+    ? []
+    : ['### Pages that the pods beyond their requests reread together', markdownTable(head, rows)];
+}
+
 function section(lru: Lru, valid: readonly Result[]): readonly string[] {
   const results = valid.filter((one) => one.lru === lru);
   if (results.length === 0) return [];
@@ -182,6 +215,7 @@ function section(lru: Lru, valid: readonly Result[]): readonly string[] {
   return [
     `## The ${lru} LRU`,
     ...TABLES.flatMap((one) => table(one, results)),
+    ...comparison(results),
     '### Verdicts',
     lines.join('\n'),
   ];

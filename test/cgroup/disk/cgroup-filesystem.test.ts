@@ -18,28 +18,32 @@ afterEach(() => {
 
 const among = (path: string, at = mount): boolean => isInCgroupFilesystem(path, at);
 
-describe('whether a place is among cgroups', () => {
+describe('isInCgroupFilesystem', () => {
   it.each<[string, string, boolean]>([
-    ['the mount itself', 'cgroup', true],
-    ['the mount with a slash at its end', 'cgroup/', true],
-    ['a cgroup', 'cgroup/there', true],
-    ['what is not there yet', 'cgroup/new/nodeqos', true],
-    ['a folder beside it', 'lib/nodeqos', false],
-    ['a folder whose name begins alike', 'cgroup-of-mine/nodeqos', false],
-    ['the folder above it', '.', false],
-    ['a way into it and out again', 'cgroup/there/../../lib', false],
-    ['a way out of a folder that is not there and in again', 'lib/../cgroup/x', true],
-    ['empty components and dots', './/lib/.././cgroup//x', true],
+    ['is true for the mount itself', 'cgroup', true],
+    ['is true for the mount with a trailing slash', 'cgroup/', true],
+    ['is true for a cgroup', 'cgroup/there', true],
+    ['is true for a path in the mount that does not exist yet', 'cgroup/new/nodeqos', true],
+    ['is false for a folder beside the mount', 'lib/nodeqos', false],
+    [
+      'is false for a folder whose name only starts with the name of the mount',
+      'cgroup-of-mine/nodeqos',
+      false,
+    ],
+    ['is false for the parent of the mount', '.', false],
+    ['is false for a path that enters the mount and leaves it again', 'cgroup/there/../../lib', false],
+    ['is true for a path that reaches the mount through a missing folder', 'lib/../cgroup/x', true],
+    ['is true for a path into the mount with empty components and dots', './/lib/.././cgroup//x', true],
   ])('%s', (_, path, is) => {
     expect(among(`${top}/${path}`)).toBe(is);
   });
 
-  it('a path that is not absolute', () => {
+  it('resolves a relative path against the working directory', () => {
     expect(among(relative('.', join(mount, 'x')))).toBe(true);
     expect(among(relative('.', join(top, 'lib/x')))).toBe(false);
   });
 
-  it('symbolic links lead there, also to what is not there yet, and by a relative name', () => {
+  it('follows symbolic links into the mount, including dangling and relative ones', () => {
     symlinkSync(mount, join(top, 'lib/absolute'));
     symlinkSync('../cgroup/new', join(top, 'lib/dangling'));
     symlinkSync('absolute/there', join(top, 'lib/of-two'));
@@ -51,26 +55,26 @@ describe('whether a place is among cgroups', () => {
     expect(among(`${top}/lib/of-two/..`)).toBe(true);
   });
 
-  it('symbolic links lead out', () => {
+  it('is false for symbolic links that lead out of the mount', () => {
     symlinkSync(join(top, 'lib'), join(mount, 'out'));
     expect(among(join(mount, 'out/nodeqos'))).toBe(false);
   });
 
-  it('a loop of links is no place, and ends', () => {
+  it('terminates and returns false for a loop of links', () => {
     symlinkSync('loop', join(top, 'lib/loop'));
     expect(among(join(top, 'lib/loop/x'))).toBe(false);
   });
 
-  it('the mount may be named by a link as well', () => {
+  it('accepts a mount that is named by a link', () => {
     symlinkSync(mount, join(top, 'link'));
     expect(among(join(mount, 'x'), join(top, 'link'))).toBe(true);
   });
 
-  it('everything is, where the mount is the root of all', () => {
+  it('is true for every path if the mount is /', () => {
     expect(among(join(top, 'lib'), '/')).toBe(true);
   });
 
-  it('makes nothing', () => {
+  it('creates no directory', () => {
     among(join(mount, 'new/nodeqos'));
     expect(readdirSync(mount)).toEqual(['there']);
   });
@@ -89,6 +93,6 @@ const CGROUPS = ['/sys/fs/cgroup', '/sys/fs/cgroup/memory', '/sys/fs/cgroup/unif
 );
 if (CGROUPS.length === 0) console.warn('skipped: a cgroup filesystem that is not the mount (there is none)');
 
-it.skipIf(CGROUPS.length === 0)('another cgroup filesystem than the mount is as bad', () => {
+it.skipIf(CGROUPS.length === 0)('is true on a cgroup filesystem other than the mount', () => {
   for (const path of CGROUPS) expect(among(`${path}/nodeqos-never-made/state`), path).toBe(true);
 });

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
 import type { CgroupHandle } from '#cgroup/tree/control-port.ts';
 
@@ -24,7 +24,7 @@ const POD = 'kubepods/pod1';
 
 let top: string;
 let mountPath: string;
-let mounts: Mount[];
+let mounts: CgroupMount[];
 let inode: bigint;
 
 beforeEach(() => {
@@ -54,14 +54,14 @@ function makePod(cgroup: string): bigint {
   return statSync(folder, { bigint: true }).ino;
 }
 
-function mountWith(calls: Partial<SystemCalls> = {}): Mount {
+function mountWith(calls: Partial<SystemCalls> = {}): CgroupMount {
   const mount = openMount(mountPath, true, { ...SYSTEM_CALLS, ...calls });
   if (!mount.ok) throw new Error(mount.message);
   mounts.push(mount.value);
   return mount.value;
 }
 
-function hold(mount: Mount = mountWith()): CgroupHandle {
+function hold(mount: CgroupMount = mountWith()): CgroupHandle {
   const opened = controlFiles(mount).hold(POD, inode);
   if (opened.kind !== 'opened') throw new Error(opened.error);
   return opened.handle;
@@ -81,8 +81,8 @@ function openDescriptors(): number {
   return readdirSync('/proc/self/fd').length;
 }
 
-describe('a held cgroup', () => {
-  it('is the one with its inode, and tells what it is', () => {
+describe('an open cgroup handle', () => {
+  it('exposes the path and inode of its cgroup', () => {
     const mount = mountWith();
     const held = hold(mount);
     expect([held.cgroup, held.inode]).toEqual([POD, inode]);
@@ -90,14 +90,14 @@ describe('a held cgroup', () => {
     held.release();
   });
 
-  it('has its files read and its directories listed, bytewise', () => {
+  it('reads its files, and lists its children in bytewise order', () => {
     const held = hold();
     expect(held.read('cgroup.events')).toEqual({ kind: 'read', text: 'populated 1\nfrozen 0\n' });
     expect(held.children()).toEqual({ kind: 'read', names: ['Sandbox', 'app'] });
     held.release();
   });
 
-  it('has a file read to its end, however much the kernel hands out at a time', () => {
+  it('reads a file to its end, even if the kernel returns one page at a time', () => {
     const pids = Array.from({ length: 40_000 }, (_, index) => `${index + 1}\n`).join('');
     writeFileSync(name(`${POD}/cgroup.procs`), pids);
     const pages = mountWith({
@@ -109,7 +109,7 @@ describe('a held cgroup', () => {
     }
   });
 
-  it('has values written, and nothing of what was there before', async () => {
+  it('writes a value, leaving none of the old content', async () => {
     const held = hold();
     writeFileSync(name(`${POD}/cgroup.kill`), '1\nolder\n');
     expect(await held.write('cgroup.kill', '1')).toEqual({ kind: 'written' });
@@ -119,7 +119,7 @@ describe('a held cgroup', () => {
     held.release();
   });
 
-  it('opens those inside it, which are held by themselves', async () => {
+  it('opens child handles, which stay open after the parent is released', async () => {
     const held = hold();
     const child = held.child('app');
     if (child.kind !== 'opened') throw new Error(child.error);
@@ -148,7 +148,7 @@ describe('a held cgroup', () => {
     held.release();
   });
 
-  it('is not another one that takes its place', async () => {
+  it('keeps writing to the original cgroup after another one has taken its path', async () => {
     const held = hold();
     renameSync(name(POD), join(top, 'moved'));
     makePod(POD);
@@ -158,7 +158,7 @@ describe('a held cgroup', () => {
     held.release();
   });
 
-  it('leaves nothing open, whatever happens', async () => {
+  it('leaks no descriptor, even after failures', async () => {
     const mount = mountWith();
     const before = openDescriptors();
     const held = hold(mount);
@@ -175,15 +175,15 @@ describe('a held cgroup', () => {
   });
 });
 
-describe('a cgroup is not held', () => {
+describe('a cgroup is not opened', () => {
   it.each<[string, () => [cgroup: string, inode: bigint], object]>([
     [
-      'when there is none',
+      'when it does not exist',
       () => ['kubepods/pod2', 1n],
       { kind: 'vanished', remade: false, error: 'MOUNT/kubepods/pod2 is gone' },
     ],
     [
-      'when it is another one by now',
+      'when it has been recreated',
       () => [POD, inode + 1n],
       { kind: 'vanished', remade: true, error: `MOUNT/${POD} was removed and recreated` },
     ],
@@ -217,13 +217,13 @@ describe('a cgroup is not held', () => {
     expect(JSON.parse(JSON.stringify(found).replaceAll(mountPath, 'MOUNT'))).toEqual(expected);
   });
 
-  it.each(['..', 'a/b', '.', ''])('inside another by the name %j', (inside) => {
+  it.each(['..', 'a/b', '.', ''])('as a child with the name %j', (inside) => {
     const held = hold();
     expect(held.child(inside)).toMatchObject({ kind: 'failed', code: 'EXDEV' });
     held.release();
   });
 
-  it('inside another where there is none', () => {
+  it('as a child that does not exist', () => {
     const held = hold();
     expect(held.child('nobody')).toEqual({
       kind: 'vanished',
@@ -234,8 +234,8 @@ describe('a cgroup is not held', () => {
   });
 });
 
-describe('a control file is left alone', () => {
-  it('when it is a link, by either kind', async () => {
+describe('access to a control file', () => {
+  it('is refused if the file is a symbolic or hard link', async () => {
     writeFileSync(join(top, 'precious'), '0\n');
     rmSync(name(`${POD}/cgroup.kill`));
     symlinkSync(join(top, 'precious'), name(`${POD}/cgroup.kill`));
@@ -253,13 +253,13 @@ describe('a control file is left alone', () => {
     held.release();
   });
 
-  it('is killed although no worker thread is free to write', async () => {
+  it('writes cgroup.kill although no worker thread is free', async () => {
     const held = hold(mountWith({ write: () => new Promise(() => undefined) }));
     expect(await held.write('cgroup.kill', '1')).toEqual({ kind: 'written' });
     held.release();
   });
 
-  it('when the system does not let it be read, written, or listed', async () => {
+  it('returns a failure if a read, write or listing fails', async () => {
     const failing = mountWith({
       readNext: throwing('EIO'),
       writeNow: throwing('EACCES'),
@@ -284,7 +284,7 @@ describe('a control file is left alone', () => {
     held.release();
   });
 
-  it('when it has no end', () => {
+  it('fails with EFBIG if the file never ends', () => {
     const held = hold(mountWith({ readNext: (_, buffer) => buffer.length }));
     expect(held.read('cgroup.procs')).toEqual({
       kind: 'failed',
@@ -294,7 +294,7 @@ describe('a control file is left alone', () => {
     held.release();
   });
 
-  it('when the cgroup went away under it', () => {
+  it('reports the cgroup as vanished if it was removed meanwhile', () => {
     const held = hold(
       mountWith({ readNext: throwing('ENODEV'), stat: (fd) => ({ ...SYSTEM_CALLS.stat(fd), links: 0n }) }),
     );

@@ -18,18 +18,18 @@ function modeOf(path: string): number {
   return statSync(path).mode & 0o777;
 }
 
-describe('making directories', () => {
-  it('makes all that are lacking, with the mode that was asked for, and gives the topmost', () => {
+describe('makeDirectories', () => {
+  it('creates all missing directories with the given mode, and returns the topmost', () => {
     const folder = join(top, 'a', 'b', 'c');
     expect(makeDirectories(folder, 0o700)).toBe(join(top, 'a'));
     expect(['a', 'a/b', 'a/b/c'].map((name) => modeOf(join(top, name)))).toEqual([0o700, 0o700, 0o700]);
   });
 
-  it('gives the only one that was lacking', () => {
+  it('returns the directory itself if only that was missing', () => {
     expect(makeDirectories(join(top, 'a'))).toBe(join(top, 'a'));
   });
 
-  it('leaves what is there as it is, and gives nothing', () => {
+  it('leaves an existing directory unchanged, and returns undefined', () => {
     mkdirSync(join(top, 'a'), { mode: 0o750 });
     expect(makeDirectories(join(top, 'a'), 0o700)).toBeUndefined();
     expect(modeOf(join(top, 'a'))).toBe(0o750);
@@ -55,7 +55,7 @@ describe('making directories', () => {
   });
 
   it.each(['/proc/nope', '/proc/nope/x', '/proc/nope/x/y/z', '/proc/self/nope/x'])(
-    'is refused at once where the system takes no folder: %s',
+    'throws ENOENT at once where no directory can be created: %s',
     (folder) => {
       expect(() => makeDirectories(folder)).toThrow(expect.objectContaining({ code: 'ENOENT' }) as Error);
     },

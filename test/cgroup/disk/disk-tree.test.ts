@@ -26,20 +26,23 @@ describe('diskTree reading files', () => {
     ['one line', '4096\n'],
     ['the default of memory.min', '0\n'],
     ['the default of memory.high', 'max\n'],
-    ['as long as a default and something else', '1\n'],
+    ['another value of the same length as the default 0', '1\n'],
     ['a default without its line feed', '00'],
-    ['as long as max and something else', 'mix\n'],
+    ['another value of the same length as max', 'mix\n'],
     ['characters of several bytes', 'zażółć – 🐧\n'],
-    ['just below what one read is taken for', 'x'.repeat(1023)],
-    ['just what makes a second read', 'x'.repeat(1024)],
-    ['as large as the buffer', 'y'.repeat(65536)],
-    ['larger than the buffer, a character across its end', `${'z'.repeat(65535)}🐧${'z'.repeat(70000)}`],
-  ])('%s', (_name, text) => {
+    ['a file one byte too short to need a second read', 'x'.repeat(1023)],
+    ['a file just long enough to need a second read', 'x'.repeat(1024)],
+    ['a file as large as the buffer', 'y'.repeat(65536)],
+    [
+      'a file larger than the buffer, with a character across the boundary',
+      `${'z'.repeat(65535)}🐧${'z'.repeat(70000)}`,
+    ],
+  ])('returns the exact text of %s', (_name, text) => {
     write('file', text);
     expect(diskTree(folder).readFile('file')).toEqual({ kind: 'read', text });
   });
 
-  it('reads after another read of a larger file', () => {
+  it('reads a file correctly after reading a larger one', () => {
     write('large', 'a'.repeat(200_000));
     write('small', 'b');
     const tree = diskTree(folder);
@@ -52,7 +55,7 @@ describe('diskTree reading files', () => {
     expect(read.kind === 'read' && read.text.startsWith('Name:')).toBe(true);
   });
 
-  it('missing is missing, below a file as well', () => {
+  it('reports a missing file as missing, also on a path through a file', () => {
     write('file', 'x');
     expect(diskTree(folder).readFile('none')).toEqual({ kind: 'missing' });
     expect(diskTree(folder).readFile('file/below')).toEqual({ kind: 'missing' });
@@ -68,7 +71,7 @@ describe('diskTree reading files', () => {
     expect(tree.readFile('x\0y')).toEqual({ kind: 'failed', code: 'ERR_INVALID_ARG_VALUE' });
   });
 
-  it('a named pipe does not hold the reader', () => {
+  it('does not block on a named pipe', () => {
     execFileSync('mkfifo', [join(folder, 'pipe')]);
     expect(diskTree(folder).readFile('pipe')).toEqual({ kind: 'read', text: '' });
   });
@@ -79,7 +82,7 @@ describe('diskTree reading files', () => {
     expect(diskTree(folder).readFile('link')).toEqual({ kind: 'read', text: 'x' });
   });
 
-  it('a path with a parent step is refused, names with two dots are not', () => {
+  it('refuses a path with a .. component, but not a name that contains two dots', () => {
     write('a..b', 'x');
     const tree = diskTree(folder);
     const outside = { kind: 'failed', code: 'EINVAL' };
@@ -91,7 +94,7 @@ describe('diskTree reading files', () => {
     expect(tree.readFile('a..b')).toEqual({ kind: 'read', text: 'x' });
   });
 
-  it('the directory itself may be named with a parent step', () => {
+  it('accepts a base directory whose own path contains ..', () => {
     mkdirSync(join(folder, 'inner'));
     write('file', 'x');
     expect(diskTree(`${folder}/inner/..`).readFile('file')).toEqual({ kind: 'read', text: 'x' });
@@ -105,7 +108,7 @@ describe('diskTree reading files', () => {
 });
 
 describe('diskTree listing directories', () => {
-  it('a symlink in a cgroup tree is not followed: it would lead into files of others', () => {
+  it('does not follow a symlink in a cgroup tree, which could expose the files of other users', () => {
     writeFileSync(join(folder, 'secret'), 'theirs');
     symlinkSync('secret', join(folder, 'memory.low'));
     const tree = diskTree(folder, 'cgroups');
@@ -128,14 +131,14 @@ describe('diskTree listing directories', () => {
     });
   });
 
-  it('missing directories and files are missing', () => {
+  it('reports a missing directory, or a file in its place, as missing', () => {
     write('file', '');
     expect(diskTree(folder).readDirectory('none')).toEqual({ kind: 'missing' });
     expect(diskTree(folder).readDirectory('file')).toEqual({ kind: 'missing' });
     expect(diskTree(join(folder, 'none')).readDirectory('')).toEqual({ kind: 'missing' });
   });
 
-  it('knows a directory without directories in it', () => {
+  it('recognises a directory without subdirectories as a leaf', () => {
     mkdirSync(join(folder, 'outer/inner'), { recursive: true });
     write('outer/inner/file', '');
     const tree = diskTree(folder);
@@ -149,7 +152,7 @@ describe('diskTree listing directories', () => {
 });
 
 describe('diskTree naming', () => {
-  it('returns the inode of what is there', () => {
+  it('returns the inode of an existing path', () => {
     write('file', '');
     const tree = diskTree(folder);
     expect(tree.inodeOf('file')).toBe(statSync(join(folder, 'file'), { bigint: true }).ino);
@@ -165,13 +168,13 @@ describe('diskTree naming', () => {
     ['/', 'a', '/a'],
     ['/', '', '/'],
     ['here', 'a', 'here/a'],
-  ])('in %s, %j is %s', (base, path, name) => {
+  ])('in %s, names %j as %s', (base, path, name) => {
     expect(diskTree(base).nameOf(path)).toBe(name);
   });
 });
 
 describe('subtree', () => {
-  it('is the part below a directory, in every question', () => {
+  it('resolves paths below its directory in every method', () => {
     mkdirSync(join(folder, 'a/b'), { recursive: true });
     write('a/file', 'x');
     const tree = subtree(diskTree(folder), 'a');

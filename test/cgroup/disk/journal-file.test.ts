@@ -56,7 +56,7 @@ function printed(...records: JournalRecord[]): string {
 }
 
 describe('the journal on disk', () => {
-  it('is made with its directory, for its owner alone', async () => {
+  it('is created along with its directory, accessible only to its owner', async () => {
     expect(readJournalFile(state, LIVE)).toEqual({ kind: 'missing' });
     expect(await open().record([A])).toBeUndefined();
     expect(text()).toBe(printed(A));
@@ -65,7 +65,7 @@ describe('the journal on disk', () => {
     expect(readdirSync(state)).toEqual(['journal.jsonl']);
   });
 
-  it('grows at its end as long as nothing in it is out of date', async () => {
+  it('is appended to as long as it has no stale record', async () => {
     const journal = open();
     await journal.record([A]);
     const inode = statSync(journalPath(state)).ino;
@@ -89,7 +89,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed({ ...B, written: '4096' }));
   });
 
-  it('starts afresh after a boot', async () => {
+  it('starts empty after a reboot', async () => {
     await open().record([A, B]);
     const journal = open('next');
     expect(journal.stale).toBe(2);
@@ -98,14 +98,14 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A).replace('"boot"', '"next"'));
   });
 
-  it('is written whole again after a crash cut its last line', async () => {
+  it('is rewritten after a crash truncated its last line', async () => {
     await open().record([A]);
     appendFileSync(journalPath(state), '{"cgroup":"k/b"');
     await open().record([B]);
     expect(text()).toBe(printed(A, B));
   });
 
-  it('removes the given records, and what is out of date with it', async () => {
+  it('removes the given records, and the stale ones with them', async () => {
     await open().record([A, B]);
     const journal = open('boot', { 'k/a': 1n });
     expect(await journal.forget(new Set())).toBeUndefined();
@@ -115,7 +115,7 @@ describe('the journal on disk', () => {
     expect(journal.journal.records.size).toBe(0);
   });
 
-  it('is rewritten when it has grown by saying the same files over and over', async () => {
+  it('is compacted when it has grown by repeated records of the same files', async () => {
     const journal = open();
     await journal.record([A, B]);
     const written = (count: number): JournalRecord[] => Array.from({ length: count }, () => A);
@@ -127,7 +127,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A, B) + printRecords([A]));
   });
 
-  it('drops the records of cgroups that are gone when it has grown by new ones', async () => {
+  it('drops the records of removed cgroups once it has grown by records of new ones', async () => {
     const inodes: Record<string, bigint> = { 'k/a': 1n };
     const journal = open('boot', inodes);
     await journal.record([A]);
@@ -144,7 +144,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A, ...pods(1, 'z')));
   });
 
-  it('makes changes that come at once one after the other', async () => {
+  it('serialises concurrent changes', async () => {
     const journal = open();
     const again = { ...A, before: '4096\n', written: '8192' };
     const done = await Promise.all([
@@ -157,7 +157,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A, again));
   });
 
-  it('continues after a change that the disk refused', async () => {
+  it('keeps working after a change failed on the disk', async () => {
     const journal = open();
     await journal.record([A]);
     rmSync(journalPath(state));
@@ -169,7 +169,7 @@ describe('the journal on disk', () => {
     expect(readdirSync(state)).toEqual(['journal.jsonl']);
   });
 
-  it('is not touched when there is nothing to forget', async () => {
+  it('is not touched when there is no record to remove', async () => {
     await open().record([A]);
     const inode = statSync(journalPath(state)).ino;
     expect(await open().forget(new Set(['k/b/memory.min']))).toBeUndefined();
@@ -177,7 +177,7 @@ describe('the journal on disk', () => {
     expect(text()).toBe(printed(A));
   });
 
-  it('is not made only to forget', async () => {
+  it('is not created just to remove a record', async () => {
     expect(await open().forget(new Set(['k/a/memory.high']))).toBeUndefined();
     expect(readJournalFile(state, LIVE)).toEqual({ kind: 'missing' });
   });
@@ -186,7 +186,7 @@ describe('the journal on disk', () => {
 describe('opening the journal of a state directory', () => {
   const opened = () => openJournalFile(state, LIVE);
 
-  it('gives an empty one where there is none, and what is restorable where there is', async () => {
+  it('returns an empty journal if there is no file, and otherwise the restorable records', async () => {
     expect(opened()).toMatchObject({ kind: 'open', journal: { stale: 0, journal: emptyJournal('boot') } });
     await open().record([A, { ...B, inode: 9n }]);
     const opening = opened();
@@ -194,7 +194,7 @@ describe('opening the journal of a state directory', () => {
     expect(opening).toMatchObject({ journal: { stale: 1 } });
   });
 
-  it('gives the reason where it is damaged or cannot be read', () => {
+  it('returns the reason if the file is damaged or cannot be read', () => {
     mkdirSync(state, { recursive: true });
     writeFileSync(journalPath(state), 'junk\n');
     expect(opened()).toEqual(readJournalFile(state, LIVE));
@@ -204,7 +204,7 @@ describe('opening the journal of a state directory', () => {
   });
 });
 
-describe('a journal that does not work', () => {
+describe('an unusable journal', () => {
   it('is refused when it is damaged, and stays as it is', () => {
     mkdirSync(state, { recursive: true });
     writeFileSync(journalPath(state), 'junk\n');
@@ -225,7 +225,7 @@ describe('a journal that does not work', () => {
     expect(text()).toBe('junk\n');
   });
 
-  it('is as good as damaged when it is a directory, with the same remedy', () => {
+  it('counts as damaged if it is a directory, with the same remedy', () => {
     mkdirSync(journalPath(state), { recursive: true });
     expect(readJournalFile(state, LIVE)).toEqual({
       kind: 'damaged',
@@ -233,7 +233,7 @@ describe('a journal that does not work', () => {
     });
   });
 
-  it('says why it was not kept when its directory cannot be made', async () => {
+  it('returns the reason for a failed write if its directory cannot be created', async () => {
     mkdirSync(join(top, 'var'));
     writeFileSync(join(top, 'var', 'lib'), '');
     const journal = journalFile(state, undefined, LIVE);
@@ -244,7 +244,7 @@ describe('a journal that does not work', () => {
     expect(journal.journal.records.size).toBe(0);
   });
 
-  it('says what is in the way of a new file, even where that cannot be removed', async () => {
+  it('names the obstacle to creating the new file, even if it cannot be removed', async () => {
     mkdirSync(`${journalPath(state)}.new`, { recursive: true });
     expect(await open().record([A])).toEqual({
       code: 'EISDIR',
@@ -252,7 +252,7 @@ describe('a journal that does not work', () => {
     });
   });
 
-  it('does not write through a link that somebody put in its place', async () => {
+  it('is not written through a symbolic link in its place', async () => {
     await open().record([A]);
     const journal = open();
     const outside = join(top, 'outside');

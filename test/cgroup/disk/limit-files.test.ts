@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { limitFiles, readLimit, writeLimit } from '#cgroup/disk/limit-files.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { SYSTEM_CALLS, type SystemCalls } from '#cgroup/disk/system-calls.ts';
 import type { PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';
@@ -25,7 +25,7 @@ const DENIED = `permission denied${process.geteuid?.() === 0 ? ', although nodeq
 
 let top: string;
 let mountPath: string;
-let mounts: Mount[];
+let mounts: CgroupMount[];
 
 beforeEach(() => {
   top = mkdtempSync(join(tmpdir(), 'nodeqos-writer-'));
@@ -41,7 +41,7 @@ afterEach(() => {
   rmSync(top, { recursive: true, force: true });
 });
 
-function mountWith(calls: Partial<SystemCalls> = {}): Mount {
+function mountWith(calls: Partial<SystemCalls> = {}): CgroupMount {
   const mount = openMount(mountPath, true, { ...SYSTEM_CALLS, ...calls });
   if (!mount.ok) {
     throw new Error(mount.message);
@@ -73,7 +73,7 @@ function openDescriptors(): number {
 }
 
 describe('writing a limit', () => {
-  it('makes the file read the text, and nothing of what was there before', async () => {
+  it('replaces the whole content of the file with the text', async () => {
     const mount = mountWith();
     const at = target('kubepods/pod1');
     expect(await writeLimit(mount, at, '993210368\n')).toEqual({ kind: 'written' });
@@ -84,7 +84,7 @@ describe('writing a limit', () => {
     expect(text('kubepods/pod1')).toBe('');
   });
 
-  it('gives bytes back as they were, whatever they are', async () => {
+  it('restores arbitrary bytes exactly as they were read', async () => {
     const odd = Buffer.from([0x6d, 0xff, 0x00, 0xc3, 0x0a]);
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), odd);
     const files = limitFiles(mountWith());
@@ -96,7 +96,7 @@ describe('writing a limit', () => {
     expect(readFileSync(join(mountPath, 'kubepods', 'memory.min'))).toEqual(odd);
   });
 
-  it('counts a value as written that reads back the same but for its line break', async () => {
+  it('counts a value as written if it reads back the same apart from its line break', async () => {
     const read = (_: number, buffer: Uint8Array): number =>
       Buffer.from(buffer.buffer, buffer.byteOffset, buffer.length).write('4096');
     expect(await writeLimit(mountWith({ read }), target('kubepods/pod1'), '4096\n')).toEqual({
@@ -127,7 +127,7 @@ describe('writing a limit', () => {
     ['memory.low', '4096', '0', 'failed'],
     ['memory.high', '9223372036854767616', 'max', 'failed'],
   ] as const)(
-    'tells another writer from rounding: %s of %s that reads back as %s is %s',
+    'tells another writer from page rounding: %s of %s that reads back as %s is %s',
     async (file, bytes, found, kind) => {
       writeFileSync(`${mountPath}/kubepods/pod1/${file}`, '0\n');
       const read = (_: number, buffer: Uint8Array): number =>
@@ -137,7 +137,7 @@ describe('writing a limit', () => {
     },
   );
 
-  it('closes every descriptor, whatever happens', async () => {
+  it('closes every descriptor, even after failures', async () => {
     const mount = mountWith();
     const before = openDescriptors();
     await writeLimit(mount, target('kubepods/pod1'), '4096\n');
@@ -146,26 +146,29 @@ describe('writing a limit', () => {
     await writeLimit(mount, { cgroup: 'kubepods/gone/x', file: 'memory.low', inode: 1n }, '4096\n');
     await readLimit(mount, target('kubepods/pod1'));
     for (const name of ['read', 'write', 'truncate'] as const) {
-      const failing: Mount = { ...mount, calls: { ...SYSTEM_CALLS, [name]: throwing('EIO') } };
+      const failing: CgroupMount = { ...mount, calls: { ...SYSTEM_CALLS, [name]: throwing('EIO') } };
       await writeLimit(failing, target('kubepods/pod1'), '4096\n');
     }
     expect(openDescriptors()).toBe(before);
   });
 });
 
-describe('writing to a kernel', () => {
+describe('writing a limit on a real cgroup2 mount', () => {
   /** Takes the plain files for the kernel's, which are never cut: what is longer than the new text stays. */
-  const asKernel = (): Mount => ({ ...mountWith(), isCgroup2: true });
+  const asKernel = (): CgroupMount => ({ ...mountWith(), isCgroup2: true });
 
-  it.each(['max\n', 'max', '0\n', '4096\n', '9999999999999999999\n'])('hands over %j', async (limit) => {
-    writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '');
-    expect(await writeLimit(asKernel(), target('kubepods', 'memory.min'), limit)).toEqual({
-      kind: 'written',
-    });
-    expect(text('kubepods', 'memory.min')).toBe(limit);
-  });
+  it.each(['max\n', 'max', '0\n', '4096\n', '9999999999999999999\n'])(
+    'passes %j to the kernel',
+    async (limit) => {
+      writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '');
+      expect(await writeLimit(asKernel(), target('kubepods', 'memory.min'), limit)).toEqual({
+        kind: 'written',
+      });
+      expect(text('kubepods', 'memory.min')).toBe(limit);
+    },
+  );
 
-  it('does not cut the file', async () => {
+  it('does not truncate the file', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '4096\nrest');
     await writeLimit(asKernel(), target('kubepods', 'memory.min'), '8192\n');
     expect(text('kubepods', 'memory.min')).toBe('8192\nrest');
@@ -182,7 +185,7 @@ describe('writing to a kernel', () => {
     ' 4096\n',
     'MAX\n',
     '10000000000000000000\n',
-  ])('keeps back %j, which a kernel refuses or takes for something else', async (limit) => {
+  ])('refuses to write %j, which the kernel would reject or misread', async (limit) => {
     expect(await writeLimit(asKernel(), target('kubepods/pod1'), limit)).toEqual({
       kind: 'failed',
       code: 'EINVAL',
@@ -192,8 +195,8 @@ describe('writing to a kernel', () => {
   });
 });
 
-describe('what has vanished', () => {
-  it('is a cgroup that is not there, or lacks the file', async () => {
+describe('a limit file is reported as vanished', () => {
+  it('if its cgroup does not exist, or lacks the file', async () => {
     const mount = mountWith();
     expect(await readLimit(mount, { cgroup: 'kubepods/gone', file: 'memory.low' })).toEqual({
       kind: 'vanished',
@@ -206,7 +209,7 @@ describe('what has vanished', () => {
     expect(readdirSync(join(mountPath, 'kubepods', 'pod1'))).toEqual(['memory.high']);
   });
 
-  it('is a cgroup that was recreated under its name', async () => {
+  it('if its cgroup was recreated under the same name', async () => {
     const mount = mountWith();
     const old = target('kubepods/pod1');
     renameSync(join(mountPath, 'kubepods', 'pod1'), join(mountPath, 'aside'));
@@ -221,7 +224,7 @@ describe('what has vanished', () => {
     expect(text('kubepods/pod1')).toBe('max\n');
   });
 
-  it.each(['read', 'write'] as const)('is a cgroup whose open file says ENODEV at the %s', async (name) => {
+  it.each(['read', 'write'] as const)('if the open file returns ENODEV at the %s', async (name) => {
     const mount = mountWith({ [name]: throwing('ENODEV') });
     expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'vanished',
@@ -230,7 +233,7 @@ describe('what has vanished', () => {
   });
 });
 
-it('a cgroup that is removed while its file is open has vanished, although a plain file takes what is written', async () => {
+it('if its cgroup is removed while it is open, although a plain file would accept the write', async () => {
   const removing = <T>(act: T): T => {
     rmSync(join(mountPath, 'kubepods', 'pod1'), { recursive: true });
     return act;
@@ -246,10 +249,10 @@ it('a cgroup that is removed while its file is open has vanished, although a pla
   expect(await readLimit(reading, target('kubepods/pod1'))).toEqual(gone);
 });
 
-describe('what is left alone', () => {
+describe('a limit write is refused', () => {
   const left = 'this is not a plain file of the mount; it is left alone';
 
-  it('is everything but the three files, even if the types were bypassed', async () => {
+  it('for any file that nodeqos does not manage, even if the types were bypassed', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.max'), 'max\n');
     const at = { ...target('kubepods'), file: 'memory.max' as MemoryFile };
     expect(await writeLimit(mountWith(), at, '4096\n')).toEqual({
@@ -261,7 +264,7 @@ describe('what is left alone', () => {
   });
 
   it.each(['..', '../outside', 'kubepods/../../outside', '/etc', '', 'kubepods//pod1', './kubepods', 'a\0b'])(
-    'is a path that is no cgroup below the mount: %j',
+    'for a path that is not a cgroup below the mount: %j',
     async (cgroup) => {
       mkdirSync(join(top, 'outside'));
       writeFileSync(join(top, 'outside', 'memory.high'), 'max\n');
@@ -271,7 +274,7 @@ describe('what is left alone', () => {
     },
   );
 
-  it('is a directory behind a symbolic link', async () => {
+  it('for a directory behind a symbolic link', async () => {
     mkdirSync(join(top, 'outside'));
     writeFileSync(join(top, 'outside', 'memory.high'), 'max\n');
     symlinkSync(join(top, 'outside'), join(mountPath, 'kubepods', 'link'));
@@ -308,7 +311,7 @@ describe('what is left alone', () => {
         execFileSync('sh', ['-c', 'mkfifo "$0"', at]);
       },
     ],
-  ])('is %s in the place of a limit file', async (_, make) => {
+  ])('for %s in place of a limit file', async (_, make) => {
     const outside = join(top, 'passwd');
     writeFileSync(outside, 'root\n');
     make(join(mountPath, 'kubepods', 'pod1', 'memory.low'), outside);
@@ -328,7 +331,7 @@ describe('what is left alone', () => {
     [1, 'the cgroup leads to another filesystem; it is left alone'],
     [2, 'the cgroup leads to another filesystem; it is left alone'],
     [3, left],
-  ])('is what lies on another filesystem (component %i)', async (which, why) => {
+  ])('for a path that crosses to another filesystem (component %i)', async (which, why) => {
     let seen = -1;
     const stat: SystemCalls['stat'] = (fd) => {
       seen += 1;
@@ -345,7 +348,7 @@ describe('what is left alone', () => {
     expect(text('kubepods/pod1')).toBe('max\n');
   });
 
-  it('is a file that is too long for a limit', async () => {
+  it('for a file that is too long to be a limit file', async () => {
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '1'.repeat(1024));
     expect(await readLimit(mountWith(), target('kubepods', 'memory.min'))).toMatchObject({ kind: 'read' });
     writeFileSync(join(mountPath, 'kubepods', 'memory.min'), '1'.repeat(1025));
@@ -357,7 +360,7 @@ describe('what is left alone', () => {
   });
 });
 
-describe('what the system refuses', () => {
+describe('an error while accessing a limit file', () => {
   it.each([
     ['EACCES', DENIED],
     ['EPERM', DENIED],
@@ -367,7 +370,7 @@ describe('what the system refuses', () => {
     ['EBUSY', 'the kernel says that it is busy (EBUSY)'],
     ['EINVAL', 'the kernel refused the value (EINVAL)'],
     ['EIO', 'EIO'],
-  ])('is a failure with a sentence: %s', async (code, why) => {
+  ])('is returned as a failure with a message: %s', async (code, why) => {
     const mount = mountWith({ write: () => Promise.reject(systemError(code)) });
     expect(await writeLimit(mount, target('kubepods/pod1'), '4096\n')).toEqual({
       kind: 'failed',
@@ -376,7 +379,7 @@ describe('what the system refuses', () => {
     });
   });
 
-  it('is not an error without a code: that is a bug and is rethrown', async () => {
+  it('is rethrown as a bug if it has no code', async () => {
     const mount = mountWith({ write: () => Promise.reject(new TypeError('bug')) });
     await expect(writeLimit(mount, target('kubepods/pod1'), '4096\n')).rejects.toThrow('bug');
   });
@@ -393,7 +396,7 @@ describe('opening a mount', () => {
     expect(mountWith().isCgroup2).toBe(false);
   });
 
-  it('says what is wrong with a path', () => {
+  it('returns the reason if the path cannot be opened', () => {
     expect(openMount(join(top, 'gone'), true)).toEqual({
       ok: false,
       message: `${join(top, 'gone')}: no such file or directory`,
@@ -401,7 +404,7 @@ describe('opening a mount', () => {
   });
 
   const isCgroup2 = statfsSync('/sys/fs/cgroup').type === 0x63677270;
-  it.skipIf(!isCgroup2)('takes a real cgroup2 mount (skipped where /sys/fs/cgroup is none)', () => {
+  it.skipIf(!isCgroup2)('accepts a real cgroup2 mount (skipped if /sys/fs/cgroup is not one)', () => {
     const mount = openMount('/sys/fs/cgroup', false);
     expect(mount).toMatchObject({ ok: true, value: { isCgroup2: true } });
     if (mount.ok) {
@@ -409,7 +412,7 @@ describe('opening a mount', () => {
     }
   });
 
-  it('holds on to the directory that it opened, whatever its path leads to later', async () => {
+  it('keeps using the directory that it opened, even if its path later leads elsewhere', async () => {
     const mount = mountWith();
     const at = target('kubepods/pod1');
     renameSync(mountPath, `${mountPath}.moved`);

@@ -50,7 +50,7 @@ function holder(): Record<string, unknown> {
 }
 
 describe('the lock', () => {
-  it('is ours until somebody removes the directory, or takes what is then free', () => {
+  it('is no longer ours once the state directory is removed, even if another process then acquires it', () => {
     const lock = held(acquireLock(state, 'run', NOW));
     expect(lock.isOurs()).toBe(true);
     rmSync(state, { recursive: true });
@@ -76,7 +76,7 @@ describe('the lock', () => {
     held(acquireLock(state, 'reset', NOW)).release();
   });
 
-  it('keeps a second one out, with a sentence that names the holder', () => {
+  it('refuses a second process, with a message that names the holder', () => {
     held(acquireLock(state, 'apply', NOW));
     expect(acquireLock(state, 'reset', NOW + 1)).toEqual({
       kind: 'busy',
@@ -93,13 +93,13 @@ describe('the lock', () => {
     expect(readdirSync(state)).toEqual(['lock']);
   });
 
-  it('is taken over where the PID is by now of a process that started at another time', () => {
+  it('is taken over if its PID now belongs to a process with another start time', () => {
     lockedBy({ startTime: `${ownIdentity().startTime}1` });
     held(acquireLock(state, 'apply', NOW));
     expect(holder()['token']).not.toBe('other');
   });
 
-  it('is taken over after a boot', () => {
+  it('is taken over after a reboot', () => {
     lockedBy({ bootId: 'earlier' });
     held(acquireLock(state, 'apply', NOW));
   });
@@ -125,7 +125,7 @@ describe('the lock', () => {
     held(acquireLock(state, 'apply', NOW));
   });
 
-  it('is taken over from a process that is dead and only waited for', async () => {
+  it('is taken over from a zombie process', async () => {
     // The shell becomes sleep, which never waits for the child that it inherited.
     const parent = spawn('sh', ['-c', 'sh -c "echo \\$\\$" & exec sleep 60'], {
       stdio: ['ignore', 'pipe', 'ignore'],
@@ -145,7 +145,7 @@ describe('the lock', () => {
   });
 
   it.each(['', 'junk', '{}', 'null', '{"pid":0}', '{"pid":"1"}', '{"pid":1.5}'])(
-    'that cannot be read keeps everybody out, with a remedy: %j',
+    'refuses every process, with a remedy, if it is unreadable: %j',
     (text) => {
       mkdirSync(state);
       writeFileSync(lockPath(state), text);
@@ -156,7 +156,7 @@ describe('the lock', () => {
     },
   );
 
-  it('leaves the lock of another one alone at the release', () => {
+  it('is not removed on release if another process now owns it', () => {
     const lock = held(acquireLock(state, 'apply', NOW));
     lockedBy({});
     lock.release();
@@ -166,7 +166,7 @@ describe('the lock', () => {
     expect(readdirSync(state)).toEqual([]);
   });
 
-  it('says why it could not be taken', () => {
+  it('returns the reason if it cannot be acquired', () => {
     writeFileSync(state, '');
     expect(acquireLock(state, 'apply', NOW)).toEqual({
       kind: 'failed',
@@ -176,8 +176,8 @@ describe('the lock', () => {
   });
 });
 
-describe('taking over', () => {
-  it('waits for another one that is taking over', async () => {
+describe('taking over a stale lock', () => {
+  it('yields to another process that is already taking over', async () => {
     lockedBy({ pid: await deadPid(), startTime: '1' });
     const taker = { ...ownIdentity(), command: 'reset', since: SINCE, token: 'taker' };
     writeFileSync(`${lockPath(state)}.takeover`, JSON.stringify(taker));
@@ -188,7 +188,7 @@ describe('taking over', () => {
     expect(holder()['token']).toBe('other');
   });
 
-  it('continues where another one died taking over', async () => {
+  it('succeeds if another process died while taking over', async () => {
     const pid = await deadPid();
     lockedBy({ pid, startTime: '1' });
     const taker = { ...ownIdentity(), pid, startTime: '1', command: 'reset', since: SINCE, token: 'taker' };
@@ -198,7 +198,7 @@ describe('taking over', () => {
     expect(readdirSync(state)).toEqual(['lock']);
   });
 
-  it('clears away what takers left that died while they took it, and nothing of anybody else', async () => {
+  it('removes the leftover files of dead contenders, and no other files', async () => {
     lockedBy({ pid: await deadPid() });
     const dead = JSON.stringify(holder());
     const alive = JSON.stringify({ ...holder(), ...ownIdentity() });
@@ -219,7 +219,7 @@ describe('taking over', () => {
     expect(readdirSync(state).toSorted()).toEqual(left.filter((name) => name !== 'lock'));
   });
 
-  it('ends somewhere where takers died over and over', async () => {
+  it('gives up if too many contenders have died during nested takeovers', async () => {
     const pid = await deadPid();
     lockedBy({ pid, startTime: '1' });
     for (let path = lockPath(state), depth = 0; depth < 6; depth += 1, path += '.takeover') {
@@ -262,21 +262,21 @@ describe('taking over', () => {
 });
 
 describe('reading the lock status', () => {
-  it('names the holder and takes nothing', () => {
+  it('names the holder without acquiring the lock', () => {
     const lock = held(acquireLock(state, 'run', NOW));
     expect(readLockStatus(state)).toEqual({ kind: 'taken', pid: process.pid, command: 'run', since: SINCE });
     lock.release();
     expect(readLockStatus(state)).toEqual({ kind: 'free' });
   });
-  it('takes one whose holder is gone for free', () => {
+  it('reports the lock as free if its holder is gone', () => {
     lockedBy({ startTime: '1' });
     expect(readLockStatus(state)).toEqual({ kind: 'free' });
   });
-  it('counts a holder that cannot be seen from here', () => {
+  it('reports the lock as taken if its holder is in another PID namespace', () => {
     lockedBy({ pid: 7, pidNamespace: 'pid:[1]' });
     expect(readLockStatus(state)).toEqual({ kind: 'taken', pid: 7, command: 'run', since: SINCE });
   });
-  it('knows nothing of one that cannot be read', () => {
+  it('reports unknown if the lock cannot be read', () => {
     mkdirSync(state);
     writeFileSync(lockPath(state), 'torn');
     expect(readLockStatus(state)).toEqual({ kind: 'unknown' });

@@ -45,7 +45,7 @@ describe('writeReclaim', () => {
     ['EAGAIN', 'partial'],
     ['ENODEV', 'vanished'],
     ['EACCES', 'failed'],
-  ])('takes %s as %s', async (code, kind) => {
+  ])('reports %s as %s', async (code, kind) => {
     const { reclaim } = pod({
       ...SYSTEM_CALLS,
       write: () => Promise.reject(Object.assign(new Error(code), { code })),
@@ -53,7 +53,7 @@ describe('writeReclaim', () => {
     expect(await reclaim()).toMatchObject({ kind });
   });
 
-  it('takes a cgroup that is removed just after it was opened as vanished', async () => {
+  it('reports a cgroup that is removed just after it was opened as vanished', async () => {
     const { file, reclaim } = pod({
       ...SYSTEM_CALLS,
       open: (path, flags) => {

@@ -22,7 +22,7 @@ function rootWith(links: (outside: string, root: string) => Record<string, strin
   return { root, tree: rootTree(root) };
 }
 
-describe('a symbolic link in a root', () => {
+describe('a symbolic link in a rootTree', () => {
   it.each<[string, Parameters<typeof rootWith>[0]]>([
     ['an absolute one to a file', () => ({ 'opt/app/note': '/srv/note' })],
     ['an absolute one to a directory', () => ({ 'opt/app': '/srv/' })],
@@ -31,7 +31,7 @@ describe('a symbolic link in a root', () => {
     ['an absolute one that climbs above the root', () => ({ 'opt/app': '/../srv' })],
     ["one that spells out the root's directory", (_, root) => ({ 'opt/app': `${root}/srv` })],
     ['one that does so and then climbs', (_, root) => ({ 'opt/app': `${root}/../srv` })],
-  ])('leads to the file in the root: %s', (_, links) => {
+  ])('resolves to the file inside the root: %s', (_, links) => {
     const { tree } = rootWith(links);
 
     expect(tree.readFile('opt/app/note')).toEqual({ kind: 'read', text: 'inside' });
@@ -41,7 +41,7 @@ describe('a symbolic link in a root', () => {
     expect(readFileSync(tree.nameOf('opt/app/note'), 'utf8')).toBe('inside');
   });
 
-  it('leads nowhere if only this machine has its target', () => {
+  it('is dangling if its target exists only outside the root', () => {
     const { tree } = rootWith((outside) => ({ app: `${outside}/srv` }));
 
     expect(tree.readFile('app/note')).toEqual({ kind: 'missing' });
@@ -55,13 +55,13 @@ describe('a symbolic link in a root', () => {
     expect(() => readFileSync(tree.nameOf('app/note'))).toThrow('ENOENT');
   });
 
-  it('keeps its own name if it is relative, so that the name outlasts a new target', () => {
+  it('keeps its own path in nameOf if it is relative, so that the name survives a new target', () => {
     const { root, tree } = rootWith(() => ({ 'opt/app': '../srv' }));
 
     expect(tree.nameOf('opt/app/note')).toBe(`${root}/opt/app/note`);
   });
 
-  it('is known as a link, and what lies behind it is not', () => {
+  it('is reported by isLink, unlike a file behind it', () => {
     const { tree } = rootWith(() => ({ opt: '/mnt', 'mnt/app': '/srv' }));
 
     expect(['opt', 'opt/app', 'opt/app/note'].map((path) => tree.isLink?.(path))).toEqual([

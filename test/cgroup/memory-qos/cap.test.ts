@@ -34,7 +34,7 @@ describe("the cap on the parents' memory.low", () => {
     expect(caps.filter((cap, at) => at > 0 && cap !== caps[at - 1]).length).toBeLessThanOrEqual(1);
   });
 
-  it('follows a real change, and ends well above where it began', () => {
+  it('tracks a real change, and is removed only well above the level at which it began', () => {
     expect(capsOver([600, 560, 620, 680, 700])).toEqual([936, 896, 956, 1000, undefined]);
   });
 
@@ -43,20 +43,20 @@ describe("the cap on the parents' memory.low", () => {
     expect(memoryLeft(new Map([['memory.available', reading]]), []).cacheBudget).toEqual(budget(600));
   });
 
-  it('takes slab that is in use off only once', () => {
+  it('subtracts slab that is in use only once', () => {
     const claims = { ...DATABASE, rootLow: claim(1000, 400, 600) };
     expect(nextCap(undefined, claims, budget(500, 600), 4096)).toBeUndefined();
     expect(nextCap(undefined, claims, budget(500), 4096)?.rootLow).toBe(mi(836));
   });
 
-  it('cuts the Burstable tier itself where all page cache is there, and otherwise only its room to grow', () => {
+  it('cuts the protected usage of the Burstable tier if all page cache is there, and otherwise only its margin for growth', () => {
     const capsWith = (burstableLow: ReturnType<typeof claim>) =>
       nextCap(undefined, { rootLow: claim(2000, 1400), burstableLow }, budget(600), 4096);
     expect(capsWith(claim(1000, 400))).toEqual({ rootLow: mi(1936), burstableLow: mi(936) });
     expect(capsWith(claim(1000, 1000))).toEqual({ rootLow: mi(1936), burstableLow: mi(1000) });
   });
 
-  it('costs no reading of the pods on a node with room', () => {
+  it('needs no reading of the pods on a node with enough free memory', () => {
     const kubepods = { cacheBytes: mi(600), slabBytes: 0n } as Parameters<typeof mayNeedCap>[0];
     expect([2000, 696].map((amountMi) => mayNeedCap(kubepods, budget(amountMi)))).toEqual([false, true]);
   });

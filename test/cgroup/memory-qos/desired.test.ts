@@ -81,7 +81,7 @@ describe('the formula for memory.high, with a limit of 1000Mi, a factor of 0.9 a
     expect(bytes === undefined ? undefined : bytes / MI).toBe(high);
   });
 
-  it('gives a request of 256Mi under a limit of 1Gi 993211187 bytes, rounded down to whole pages', () => {
+  it('gives 993211187 bytes, rounded down to whole pages, for a request of 256Mi and a limit of 1Gi', () => {
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 1)).toBe(993211187n);
     expect(memoryHighBytes(256n * MI, 1024n * MI, 0.9, 4096)).toBe(993210368n);
   });
@@ -99,11 +99,21 @@ const MIXED_PODS = [pod('Guaranteed', 128n), withLimit('Burstable', 128n, 256n),
 
 describe('the protection of kubepods and the Burstable tier', () => {
   it.each([
-    ['Guaranteed and Burstable', MIXED_PODS, 'TieredReservation', [536870912n, 402653184n, 402653184n]],
-    ['BestEffort alone', [pod('BestEffort', 0n)], 'TieredReservation', [0n, 0n, 0n]],
-    ['Burstable by cpu alone', [pod('Burstable', 0n)], 'TieredReservation', [0n, 0n, 0n]],
-    ['no pods', [], 'TieredReservation', [0n, 0n, 0n]],
-    ['policy None', MIXED_PODS, 'None', [0n, 0n, 0n]],
+    [
+      'covers Guaranteed and Burstable pods',
+      MIXED_PODS,
+      'TieredReservation',
+      [536870912n, 402653184n, 402653184n],
+    ],
+    ['is 0 with only a BestEffort pod', [pod('BestEffort', 0n)], 'TieredReservation', [0n, 0n, 0n]],
+    [
+      'is 0 with only a pod that is Burstable because of its cpu',
+      [pod('Burstable', 0n)],
+      'TieredReservation',
+      [0n, 0n, 0n],
+    ],
+    ['is 0 without pods', [], 'TieredReservation', [0n, 0n, 0n]],
+    ['is 0 under the reservation policy None', MIXED_PODS, 'None', [0n, 0n, 0n]],
     [
       'the RuntimeClass overhead of a BestEffort pod adds nothing',
       [pod('BestEffort', 9n)],
@@ -140,7 +150,7 @@ describe('the protection of kubepods and the Burstable tier', () => {
     expect(lines([], given)[2]).toBe('kube.slice memory.min 536870912: the 512Mi of kube-reserved');
   });
 
-  it('a sum beyond what a kernel can hold is max', () => {
+  it('a sum beyond the greatest limit of the kernel becomes max', () => {
     const huge = { requestBytes: 9223372036854775807n };
     expect(
       values([pod('Burstable', 0n, huge), pod('Burstable', 0n, huge)], inputs(), 'kubepods.slice'),

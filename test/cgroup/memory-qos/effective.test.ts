@@ -99,7 +99,7 @@ describe('effectiveOfChildren', () => {
     });
   });
 
-  it('overcommitted claims are cut in proportion, to the byte', () => {
+  it('overcommitted protection is cut in proportion, to the byte', () => {
     const children = [
       { usage: 61n * MI, value: 60n * MI },
       { usage: 31n * MI, value: 60n * MI },
@@ -111,7 +111,7 @@ describe('effectiveOfChildren', () => {
     expect(expected.map((bytes) => bytes / MI)).toEqual([39n, 20n]);
   });
 
-  it("claims that add up to the parent's protection are not cut", () => {
+  it("nothing is cut if the children's protected usage equals the parent's protection", () => {
     const children = [
       { usage: 5n, value: 5n },
       { usage: 9n, value: 2n },
@@ -119,7 +119,7 @@ describe('effectiveOfChildren', () => {
     expect(effectiveOfChildren({ usage: 14n, effective: 7n }, children, true)).toEqual([5n, 2n]);
   });
 
-  it('no surplus is shared out if the parent uses no more than its children claim', () => {
+  it('no surplus is shared out if the parent uses no more than the protected usage of its children', () => {
     const children = [
       { usage: 5n, value: 5n },
       { usage: 3n, value: 0n },
@@ -128,7 +128,7 @@ describe('effectiveOfChildren', () => {
     expect(effectiveOfChildren({ usage: 6n, effective: 7n }, children, true)).toEqual([5n, 6n]);
   });
 
-  it('a child that uses no more than it claims gets none of the surplus', () => {
+  it('a child that uses no more than its own protection gets none of the surplus', () => {
     const children = [
       { usage: 4n, value: 4n },
       { usage: 4n, value: 0n },
@@ -226,7 +226,7 @@ describe('effectiveProtection', () => {
     expect(effective({ 'system.slice': { min: 9n } }, '/', true)).toEqual([]);
   });
 
-  it('takes planned values where there are some', () => {
+  it('uses planned values in place of current ones', () => {
     const layout = cgroupLayout('cgroupfs', '/');
     const tree = cgroupTree({
       kubepods: { min: 1n, low: 2n, current: 9n },

@@ -48,8 +48,13 @@ describe('swap of a pod with pod-level resources', () => {
     ['is off where its request equals its limit', { resources: of('4Gi', '4Gi') }, V38, NONE],
     ['is off for a critical pod', { ...SHARED, priority: 2_000_000_000 }, V38, NONE],
     ['is off under NoSwap', SHARED, { ...V38, swap: 'NoSwap' }, NONE],
-    ['is by container before 1.38', SHARED, {}, { none: 0, some: 256, fixed: 0 }],
-    ['is by container without them', {}, V38, { none: 0, some: 256, fixed: 0 }],
+    ['is limited per container before 1.38', SHARED, {}, { none: 0, some: 256, fixed: 0 }],
+    [
+      'is limited per container if the pod has no pod-level resources',
+      {},
+      V38,
+      { none: 0, some: 256, fixed: 0 },
+    ],
   ])('%s', (_, spec, policy, expected) => {
     expect(swapMib(spec, policy)).toEqual(expected);
   });

@@ -68,7 +68,7 @@ describe('protection safe', () => {
     expect(minOf([guaranteed({ containers })], 'pod/app')).toBe('409600: request 400Ki');
   });
 
-  it('the memory.min of kubepods follows the working sets of Guaranteed pods, up to their own memory.min', () => {
+  it('the memory.min of kubepods tracks the working sets of Guaranteed pods, up to their own memory.min', () => {
     const pods = [
       guaranteed({ workingSetBytes: 10n * PAGE + 7n }),
       guaranteed({ workingSetBytes: 300n * PAGE }),
@@ -77,7 +77,7 @@ describe('protection safe', () => {
     expect(minOf(pods, 'kubepods')).toBe('430080: Guaranteed pods use 420Ki of their memory.min');
   });
 
-  it('a working set that is not known counts in full', () => {
+  it('a pod whose working set is unknown counts with its full protection', () => {
     expect(minOf([guaranteed()], 'kubepods')).toBe('389120: Guaranteed pods use 380Ki of their memory.min');
   });
 
@@ -90,9 +90,12 @@ describe('protection safe', () => {
     [368640n, `389120: ${target}`],
     [0n, `389120: ${target}`],
     ['max', `389120: ${target}`],
-  ] as const)('a root of %s is left alone within 5%% and moved beyond', (current, expected) => {
-    expect(minOf([guaranteed()], 'kubepods', current)).toBe(expected);
-  });
+  ] as const)(
+    'a current memory.min of %s on kubepods is kept if it is within 5%% of the target, and changed otherwise',
+    (current, expected) => {
+      expect(minOf([guaranteed()], 'kubepods', current)).toBe(expected);
+    },
+  );
 
   it('the reservation policy None clears the protection of kubepods', () => {
     const value = requestedValues([guaranteed()], {

@@ -15,21 +15,33 @@ const SYSTEM = { name: 'system-reserved', cgroup: 'system.slice', bytes: 1n };
 
 describe('reservedCgroups', () => {
   it.each([
-    ['both, by base name, rounded up to bytes', SETTINGS, [KUBE, SYSTEM]],
-    ['kube-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['pods', 'kube-reserved'] }, [KUBE]],
-    ['system-reserved alone', { ...SETTINGS, enforceNodeAllocatable: ['system-reserved'] }, [SYSTEM]],
+    [
+      'returns both reserved cgroups by base name, with amounts rounded up to bytes',
+      SETTINGS,
+      [KUBE, SYSTEM],
+    ],
+    [
+      'returns only kube-reserved if system-reserved is not enforced',
+      { ...SETTINGS, enforceNodeAllocatable: ['pods', 'kube-reserved'] },
+      [KUBE],
+    ],
+    [
+      'returns only system-reserved if kube-reserved is not enforced',
+      { ...SETTINGS, enforceNodeAllocatable: ['system-reserved'] },
+      [SYSTEM],
+    ],
     [
       'enforcing only the compressible reservations protects no memory',
       { ...SETTINGS, enforceNodeAllocatable: ['kube-reserved-compressible', 'system-reserved-compressible'] },
       [],
     ],
-    ['without enforcement', { ...SETTINGS, enforceNodeAllocatable: ['pods'] }, []],
+    ['returns nothing if no reservation is enforced', { ...SETTINGS, enforceNodeAllocatable: ['pods'] }, []],
     [
-      'a reservation without memory',
+      'leaves out a reservation without memory',
       { ...SETTINGS, kubeReserved: new Map([['cpu', quantity('1')]]) },
       [SYSTEM],
     ],
-    ['a name of no folder', { ...SETTINGS, kubeReservedCgroup: '/' }, [SYSTEM]],
+    ['leaves out a reservation whose cgroup is the root', { ...SETTINGS, kubeReservedCgroup: '/' }, [SYSTEM]],
   ])('%s', (_name, settings, cgroups) => {
     expect(reservedCgroups(settings, cgroupLayout('systemd', '/'))).toEqual(cgroups);
   });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { planServices, type ServiceUsage } from '#cgroup/memory-qos/services.ts';
-import { floorClaim } from '#cgroup/write/service-floors.ts';
+import { floorUsage } from '#cgroup/write/service-floors.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 
 /** In Mi. */
@@ -43,14 +43,14 @@ it.each([
   expect(await parentLowMib([service, STREAMING])).toBe(expectedMib);
 });
 
-it("does not take its own earlier value for another writer's", async () => {
+it("does not mistake its own earlier memory.low of a service for another writer's", async () => {
   expect(await parentLowMib([{ ...STREAMING, anon: 900 }], [STREAMING])).toBe(138 + 32);
 });
 
 it.each([
   ['three times a small step', 40, 120],
   ['at most 256Mi after a large step', 6000, 256],
-])("a service's room to grow is %s, however large the node is", (_what, stepMib, roomMib) => {
+])("a service's margin for growth is %s, however large the node is", (_what, stepMib, roomMib) => {
   const usage = (anonMib: number): ServiceUsage => ({
     cgroup: 'system.slice',
     low: '0',
@@ -61,7 +61,7 @@ it.each([
     services: [],
   });
   const node = { allocatableBytes: undefined, capacityBytes: 2n ** 38n, pageSizeBytes: 4096, reserved: [] };
-  const previous = planServices([usage(200)], { node, floorClaimOf: floorClaim() }).byCgroup;
-  const [value] = planServices([usage(200 + stepMib)], { node, previous, floorClaimOf: floorClaim() }).values;
+  const previous = planServices([usage(200)], { node, floorUsageOf: floorUsage() }).byCgroup;
+  const [value] = planServices([usage(200 + stepMib)], { node, previous, floorUsageOf: floorUsage() }).values;
   expect(value?.desired).toBe(BigInt((300 + stepMib + roomMib) * MI));
 });

@@ -51,7 +51,7 @@ describe('planEntries', () => {
     ]);
   });
 
-  it('offline everything is to be written, over the defaults of the kernel', () => {
+  it('offline, plans a write for every value, assuming the defaults of the kernel', () => {
     expect(lines(undefined)).toEqual([
       'kubepods/gone memory.min null -> 1 write',
       'kubepods/podx memory.min null -> 4096 write',
@@ -61,7 +61,7 @@ describe('planEntries', () => {
     ]);
   });
 
-  it('a file that is not readable is written, one that is gone is missing', () => {
+  it('plans a write for an unreadable file, and marks an absent one as missing', () => {
     const tree = cgroupTree(TREE)
       .write('kubepods/podx/memory.min', { failed: 'EACCES' })
       .write('kubepods/podx/memory.low', '')
@@ -75,7 +75,7 @@ describe('planEntries', () => {
     ]);
   });
 
-  it('an entry says all of what was desired', () => {
+  it('copies every field of the desired value into the entry', () => {
     expect(planEntries([desired('x', 'memory.low', 5n)], undefined)).toEqual([
       {
         level: 'pod',

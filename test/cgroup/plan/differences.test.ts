@@ -45,7 +45,7 @@ describe('reading differences', () => {
     desired(null, 'memory.min', 0n),
   ];
 
-  it('gives what is to be written in write order, counts the rest, and names each unreadable file once', () => {
+  it('returns the pending writes in write order, counts the rest, and names each unreadable file once', () => {
     const found = readDifferences(tree, values);
     expect(
       found.differing.map(({ cgroup, file, current, desired: to, action, reason }) =>
@@ -77,7 +77,7 @@ describe('reading differences', () => {
     ]);
   });
 
-  it('says the same as a plan from a snapshot of the whole tree', () => {
+  it('agrees with a plan from a snapshot of the whole tree', () => {
     const layout = cgroupLayout('cgroupfs', '/');
     const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
     const entries = planEntries(values, snapshot);
@@ -86,7 +86,7 @@ describe('reading differences', () => {
     expect(found.summary).toEqual(summarize(entries));
   });
 
-  it('reads each file of what is desired once, and lists no directory', () => {
+  it('reads the file of each desired value once, and lists no directory', () => {
     const before = tree.reads.length;
     readDifferences(tree, values);
     expect(tree.reads.slice(before)).toEqual(
@@ -94,7 +94,7 @@ describe('reading differences', () => {
     );
   });
 
-  it('has nothing to say of a tree that is as it should be', () => {
+  it('finds no differences in a tree that has all desired values', () => {
     expect(readDifferences(tree, values.slice(3, 4))).toEqual({
       differing: [],
       summary: { write: 0, keep: 1, missing: 0 },

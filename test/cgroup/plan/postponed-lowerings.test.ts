@@ -25,7 +25,7 @@ const differences = (min: string, low: string, tierLow: string) =>
     WANTED,
   );
 
-it('holds up lowerings of sums, and nothing else', () => {
+it('postpones lowerings of the sums, and no other write', () => {
   const found = differences('8192\n', '4096\n', 'max\n');
   const { differences: left, postponed } = postponeLowerings(found, SUMS);
   expect(left.differing.map(({ cgroup, file }) => `${cgroup}/${file}`)).toEqual([
@@ -41,14 +41,14 @@ it('holds up lowerings of sums, and nothing else', () => {
   );
 });
 
-it('holds up what cannot be read', () => {
+it('postpones the write to a sum that cannot be read', () => {
   const { differences: left } = postponeLowerings(differences('!EIO', 'junk', '8192\n'), SUMS);
   expect(left.differing.map(({ cgroup }) => cgroup)).toEqual(['pods/a']);
   expect(left.summary).toEqual({ write: 1, keep: 3, missing: 1 });
   expect(left.warnings).toHaveLength(2);
 });
 
-it('leaves differences as they are where nothing is postponed', () => {
+it('returns the differences unchanged if nothing is postponed', () => {
   const found = differences('8192\n', '4096\n', 'max\n');
   expect(postponeLowerings(found)).toEqual({ differences: found, postponed: new Set() });
   const raises = differences('0\n', '0\n', '0\n');

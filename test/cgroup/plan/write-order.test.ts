@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type Change, inWriteOrder } from '#cgroup/plan/write-order.ts';
+import { inWriteOrder, type LimitChange } from '#cgroup/plan/write-order.ts';
 
-function change(text: string): Change {
+function change(text: string): LimitChange {
   const [cgroup = '', file = '', from = '', to = ''] = text.split(' ');
   const limit = (word: string) => (word === 'max' ? 'max' : BigInt(word));
   const name = `memory.${file}`;
@@ -14,7 +14,7 @@ function change(text: string): Change {
 describe('inWriteOrder', () => {
   it.each([
     [
-      'raises go parents first, whatever the path says, then memory.high, then lowerings children first',
+      'orders raises parents first regardless of path, then memory.high, then lowerings children first',
       [
         'k/a low 9 1',
         'k min 9 1',
@@ -39,24 +39,32 @@ describe('inWriteOrder', () => {
       ],
     ],
     [
-      'the same depth goes by path bytewise, in both directions',
+      'orders cgroups of the same depth bytewise by path, for raises and for lowerings',
       ['k/b min 0 1', 'k/a min 0 1', 'k/Z min 0 1', 'k/b low 1 0', 'k/a low 1 0', 'k/Z low 1 0'],
       ['k/Z min 0 1', 'k/a min 0 1', 'k/b min 0 1', 'k/Z low 1 0', 'k/a low 1 0', 'k/b low 1 0'],
     ],
     [
-      'one cgroup goes min, low, high',
+      'orders the files of one cgroup as min, low, high',
       ['k high max 1', 'k low 0 1', 'k min 0 1'],
       ['k min 0 1', 'k low 0 1', 'k high max 1'],
     ],
-    ['what stays sorts as if it were raised', ['k/a min 5 4', 'k/a low 5 5'], ['k/a low 5 5', 'k/a min 5 4']],
-    ['max is above every number', ['k/a min max 1', 'k/a low 1 max'], ['k/a low 1 max', 'k/a min max 1']],
     [
-      'memory.high goes by path and not by depth',
+      'orders an unchanged value like a raise',
+      ['k/a min 5 4', 'k/a low 5 5'],
+      ['k/a low 5 5', 'k/a min 5 4'],
+    ],
+    [
+      'treats max as larger than every number',
+      ['k/a min max 1', 'k/a low 1 max'],
+      ['k/a low 1 max', 'k/a min max 1'],
+    ],
+    [
+      'orders memory.high by path, not by depth',
       ['k/b high max 1', 'k/a/c high max 1', 'k/a high 1 max'],
       ['k/a high 1 max', 'k/a/c high max 1', 'k/b high max 1'],
     ],
     [
-      'an unknown cgroup is last in its phase',
+      'puts an unknown cgroup last in its phase',
       ['- min 1 0', 'k min 1 0', '- high max 1', 'k/a/b/c high max 1', '- min 0 1', 'k/a/b/c min 0 1'],
       ['k/a/b/c min 0 1', '- min 0 1', 'k/a/b/c high max 1', '- high max 1', 'k min 1 0', '- min 1 0'],
     ],
@@ -66,7 +74,7 @@ describe('inWriteOrder', () => {
     expect(inWriteOrder([...given].reverse(), change)).toEqual(ordered);
   });
 
-  it('keeps the order of what is equal', () => {
+  it('keeps the order of equal changes', () => {
     const items = [
       { id: 1, change: change('- min 0 1') },
       { id: 2, change: change('- min 0 1') },

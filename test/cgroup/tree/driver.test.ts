@@ -4,19 +4,29 @@ import { FakeTree } from '#test/fakes/files/tree.ts';
 
 describe('detectDriver', () => {
   it.each([
-    ['a slice is systemd', ['kubepods.slice/'], '/', 'systemd'],
-    ['a plain folder is cgroupfs', ['kubepods/'], '/', 'cgroupfs'],
-    ['neither says nothing', ['system.slice/'], '/', undefined],
-    ['both say nothing', ['kubepods/', 'kubepods.slice/'], '/', undefined],
-    ['nested under systemd', ['kubelet.slice/kubelet-kubepods.slice/'], '/kubelet', 'systemd'],
-    ['nested under cgroupfs', ['kubelet/kubepods/'], '/kubelet', 'cgroupfs'],
-    ['elsewhere than cgroupRoot says nothing', ['kubepods.slice/'], '/kubelet', undefined],
+    ['detects systemd from kubepods.slice', ['kubepods.slice/'], '/', 'systemd'],
+    ['detects cgroupfs from a plain kubepods folder', ['kubepods/'], '/', 'cgroupfs'],
+    ['detects no driver if neither kubepods nor kubepods.slice exists', ['system.slice/'], '/', undefined],
+    [
+      'detects no driver if both kubepods and kubepods.slice exist',
+      ['kubepods/', 'kubepods.slice/'],
+      '/',
+      undefined,
+    ],
+    [
+      'detects systemd below a nested cgroupRoot',
+      ['kubelet.slice/kubelet-kubepods.slice/'],
+      '/kubelet',
+      'systemd',
+    ],
+    ['detects cgroupfs below a nested cgroupRoot', ['kubelet/kubepods/'], '/kubelet', 'cgroupfs'],
+    ['detects no driver if kubepods is outside cgroupRoot', ['kubepods.slice/'], '/kubelet', undefined],
   ])('%s', (_name, folders, root, driver) => {
     const tree = new FakeTree(Object.fromEntries(folders.map((folder) => [folder, ''])));
     expect(detectDriver(tree, root)).toBe(driver);
   });
 
-  it('a directory that cannot be listed is not seen', () => {
+  it('ignores a kubepods directory that cannot be listed', () => {
     const tree = new FakeTree({ 'kubepods/': '', 'kubepods.slice/': '' }).failFolder('kubepods', 'EACCES');
     expect(detectDriver(tree, '/')).toBe('systemd');
   });
@@ -27,7 +37,7 @@ describe('chooseDriver', () => {
     asked: undefined,
     found: undefined,
     configured: 'cgroupfs',
-    configuredIsStated: false,
+    isConfiguredExplicitly: false,
   } as const;
   const said = (message: string) => [
     { code: 'cgroup-driver-disagreement', message, cgroup: null, pod: null },
@@ -35,11 +45,11 @@ describe('chooseDriver', () => {
 
   it.each([
     ['nothing said: the default of the configuration', base, 'cgroupfs', []],
-    ['the configuration', { ...base, configured: 'systemd', configuredIsStated: true }, 'systemd', []],
+    ['the configuration', { ...base, configured: 'systemd', isConfiguredExplicitly: true }, 'systemd', []],
     ['the tree wins over an unstated default without a word', { ...base, found: 'systemd' }, 'systemd', []],
     [
       'the tree wins over what is stated',
-      { ...base, found: 'systemd', configuredIsStated: true },
+      { ...base, found: 'systemd', isConfiguredExplicitly: true },
       'systemd',
       said('cgroup driver systemd is used, but KubeletConfiguration says cgroupfs'),
     ],
@@ -51,7 +61,7 @@ describe('chooseDriver', () => {
     ],
     [
       'what is asked wins over both',
-      { ...base, asked: 'systemd', found: 'cgroupfs', configuredIsStated: true },
+      { ...base, asked: 'systemd', found: 'cgroupfs', isConfiguredExplicitly: true },
       'systemd',
       said(
         'cgroup driver systemd is used, but the cgroup tree is laid out by cgroupfs and KubeletConfiguration says cgroupfs',
@@ -59,7 +69,7 @@ describe('chooseDriver', () => {
     ],
     [
       'all agree',
-      { asked: 'systemd', found: 'systemd', configured: 'systemd', configuredIsStated: true },
+      { asked: 'systemd', found: 'systemd', configured: 'systemd', isConfiguredExplicitly: true },
       'systemd',
       [],
     ],

@@ -91,11 +91,11 @@ describe('cgroupLayout', () => {
   });
 
   it.each([
-    ['7.5 containerd under systemd', 'systemd', 'containerd', [`cri-containerd-${ID}.scope`]],
+    ['containerd under systemd', 'systemd', 'containerd', [`cri-containerd-${ID}.scope`]],
     ['CRI-O under systemd', 'systemd', 'cri-o', [`crio-${ID}.scope`]],
     ['cri-dockerd under systemd', 'systemd', 'docker', [`docker-${ID}.scope`]],
-    ['7.5 containerd under cgroupfs', 'cgroupfs', 'containerd', [ID]],
-    ['CRI-O under cgroupfs has been both', 'cgroupfs', 'cri-o', [`crio-${ID}`, ID]],
+    ['containerd under cgroupfs', 'cgroupfs', 'containerd', [ID]],
+    ['CRI-O under cgroupfs, which has used two forms', 'cgroupfs', 'cri-o', [`crio-${ID}`, ID]],
     ['cri-dockerd under cgroupfs', 'cgroupfs', 'docker', [ID]],
     ['an unknown runtime', 'systemd', 'other', []],
     ['an unknown runtime under cgroupfs', 'cgroupfs', 'other', []],
@@ -152,7 +152,7 @@ describe('parsePodCgroup', () => {
     expect(parsePodCgroup(cgroup)).toEqual(pod);
   });
 
-  it('gives back what the layout named, under both drivers', () => {
+  it('parses the pod cgroup paths that the layout builds, under both drivers', () => {
     for (const driver of ['systemd', 'cgroupfs'] as const) {
       for (const qosClass of ['Guaranteed', 'Burstable', 'BestEffort'] as const) {
         const cgroup = cgroupLayout(driver, '/kubelet').podCgroup(qosClass, UID) ?? '';

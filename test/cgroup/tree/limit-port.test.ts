@@ -1,30 +1,30 @@
 import { describe, expect, it } from 'vitest';
 import { isCgroupPath, isMemoryFile } from '#cgroup/tree/limit-port.ts';
 
-describe('what may be written', () => {
+describe('the check of write targets', () => {
   it.each(['kubepods', 'kubepods.slice/kubepods-pod1.slice/a.scope', 'a/..b', 'a/.b', 'a/b..', ' '])(
-    'is a cgroup below the mount: %j',
+    'accepts the cgroup path %j',
     (cgroup) => {
       expect(isCgroupPath(cgroup)).toBe(true);
     },
   );
 
   it.each(['', '/', '/a', 'a/', 'a//b', '.', './a', 'a/.', '..', 'a/..', 'a/../b', '../a', 'a\0', '\0/a'])(
-    'is not: %j',
+    'rejects the cgroup path %j',
     (cgroup) => {
       expect(isCgroupPath(cgroup)).toBe(false);
     },
   );
 
   it.each(['memory.min', 'memory.low', 'memory.high', 'memory.swap.max', 'memory.oom.group'])(
-    'is its file %s',
+    'accepts the file %s',
     (file) => {
       expect(isMemoryFile(file)).toBe(true);
     },
   );
 
   it.each(['memory.max', 'memory.swap.high', 'cgroup.procs', 'memory.min\n', '', undefined, null, 1])(
-    'is no other file: %j',
+    'rejects the file %j',
     (file) => {
       expect(isMemoryFile(file)).toBe(false);
     },

@@ -50,7 +50,7 @@ describe('parseLimit', () => {
     '1234567890123456\n\n',
     '-234567890123456789',
     'x234567890123456789',
-  ])('%j is not known', (text) => {
+  ])('%j is undefined', (text) => {
     expect(parseLimit(text)).toBeUndefined();
   });
 });
@@ -61,12 +61,12 @@ describe('formatLimit', () => {
     [4096n, '4096'],
     ['max', 'max'],
     [9223372036854771712n, '9223372036854771712'],
-  ] as const)('%s is written %s', (limit, text) => {
+  ] as const)('%s is formatted as %s', (limit, text) => {
     expect(formatLimit(limit)).toBe(text);
   });
 });
 
-describe('whole pages', () => {
+describe('rounding to whole pages', () => {
   it.each([
     [0n, 4096, 0n],
     [4095n, 4096, 0n],
@@ -78,7 +78,7 @@ describe('whole pages', () => {
     expect(floorToPage(bytes, page)).toBe(floored);
   });
 
-  it('the greatest limit below max depends on the page', () => {
+  it('the greatest limit below max depends on the page size', () => {
     expect(greatestLimitBytes(4096)).toBe(9223372036854771712n);
     expect(greatestLimitBytes(65536)).toBe(9223372036854710272n);
   });
@@ -107,12 +107,12 @@ describe('compareLimits', () => {
   });
 });
 
-describe('the files', () => {
+describe('the memory files', () => {
   it('are the three that Memory QoS owns, in the order of writing', () => {
     expect(MEMORY_FILES).toEqual(['memory.min', 'memory.low', 'memory.high']);
   });
 
-  it('have the defaults of a new cgroup', () => {
+  it('have the kernel defaults of a new cgroup', () => {
     expect(MEMORY_FILES.map(kernelDefault)).toEqual([0n, 0n, 'max']);
   });
 });

@@ -2,30 +2,22 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
-import {
-  flatKeyedValue,
-  parseCounter,
-  parseFlatKeyed,
-  parsePressure,
-  workingSetInText,
-} from '#cgroup/tree/parse.ts';
+import { MemoryStat } from '#cgroup/tree/memory-stat.ts';
+import { flatKeyedValue, parseCounter, parseFlatKeyed, parsePressure } from '#cgroup/tree/parse.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 
-const data = process.env['NODEQOS_FIXTURES'];
-const folder = data === undefined ? undefined : join(data, 'memory-stat');
-if (folder === undefined) {
-  console.log('skipped: kernel files as captured (NODEQOS_FIXTURES is not set)');
-}
+const { folder, isMissing } = dataSetForTests('memory-stat');
 
 function text(name: string): string {
-  return readFileSync(join(folder ?? '', name), 'utf8');
+  return readFileSync(join(folder, name), 'utf8');
 }
 
 function names(ending: string): readonly string[] {
-  return folder === undefined ? [] : readdirSync(folder).filter((name) => name.endsWith(ending));
+  return readdirSync(folder).filter((name) => name.endsWith(ending));
 }
 
-describe.skipIf(folder === undefined)('kernel files as captured', () => {
-  it('every line of every memory.stat of cgroup v2 is read, and the working set needs are there', () => {
+describe.skipIf(isMissing)('parsing captured kernel files', () => {
+  it('parses every line of each cgroup v2 memory.stat, and finds the keys for the working set', () => {
     const files = names('.stat');
     expect(files.length).toBeGreaterThanOrEqual(8);
     for (const name of files) {
@@ -40,7 +32,7 @@ describe.skipIf(folder === undefined)('kernel files as captured', () => {
     }
   });
 
-  it('the oldest has 29 keys, the newest 65', () => {
+  it('the oldest memory.stat has 29 keys, and the newest 65', () => {
     expect(parseFlatKeyed(text('01-k4.19-5.x-oomd-system.slice.stat')).size).toBe(29);
     expect(parseFlatKeyed(text('12-k6.12.67-user.slice-all-fields-nonzero.stat')).size).toBe(65);
   });
@@ -51,11 +43,11 @@ describe.skipIf(folder === undefined)('kernel files as captured', () => {
     const stat = text(`${base}.stat`);
     expect(current).toBe(110198784n);
     expect(flatKeyedValue(stat, 'inactive_file')).toBe(47038464n);
-    expect(workingSetInText(current, stat)).toBe(63160320n);
+    expect(new MemoryStat(stat).workingSetBytes(current)).toBe(63160320n);
     expect(parseLimit(text(`${base}.memory.max`))).toBe('max');
   });
 
-  it('a container with a limit that is no whole number of megabytes', () => {
+  it('reads a container whose limit is not a whole number of megabytes', () => {
     const stat = text('04-k5.4-checkmk-docker-limit9MB.stat');
     expect(parseLimit(text('04-k5.4-checkmk-docker-limit9MB.memory.max'))).toBe(8998912n);
     expect([flatKeyedValue(stat, 'anon'), flatKeyedValue(stat, 'active_anon')]).toEqual([1757184n, 1892352n]);
@@ -64,17 +56,17 @@ describe.skipIf(folder === undefined)('kernel files as captured', () => {
   it('a whole cgroup directory: usage 13071106048, working set 10135646208', () => {
     const base = '07-k6.1-telegraf-docker.d';
     const current = parseCounter(text(`${base}/memory.current`));
-    expect(workingSetInText(current, text(`${base}/memory.stat`))).toBe(10135646208n);
+    expect(new MemoryStat(text(`${base}/memory.stat`)).workingSetBytes(current)).toBe(10135646208n);
     expect(parseLimit(text(`${base}/memory.swap.max`))).toBe(0n);
     expect(parseFlatKeyed(text(`${base}/memory.events`)).has('oom_kill')).toBe(true);
     expect(parseFlatKeyed(text(`${base}/memory.swap.events`)).has('max')).toBe(true);
   });
 
-  it('memory.numa_stat is no flat keyed file: none of its lines is taken for a counter', () => {
+  it('takes no line of memory.numa_stat for a counter, since it is not a flat keyed file', () => {
     expect(parseFlatKeyed(text('06-k5.14-koordinator.numa_stat')).size).toBe(0);
   });
 
-  it('pressure files without a line feed at the end', () => {
+  it('parses pressure files that lack a final line feed', () => {
     expect(parsePressure(text('18-cadvisor3052-cpu.pressure-no-final-newline'))?.some).toBeDefined();
     expect(parsePressure(text('16-k6.18-local-vm.proc-pressure-memory'))?.full).toBeDefined();
   });

@@ -5,11 +5,10 @@ import {
   parseCounter,
   parseFlatKeyed,
   parseProcs,
-  workingSetInText,
 } from '#cgroup/tree/parse.ts';
 
 describe('parseFlatKeyed', () => {
-  it('takes keys in any order and leaves out what it does not understand', () => {
+  it('accepts keys in any order, and skips lines that it cannot parse', () => {
     const text = 'anon 12\nfile 34\nodd\n key 5\nbad x\nnuma N0=3 N1=4\nnegative -7\nempty \nlast 9';
     expect([...parseFlatKeyed(text)]).toEqual([
       ['anon', 12n],
@@ -81,18 +80,5 @@ describe('parseProcs', () => {
     ['99999999999999999999\n8', [8]],
   ])('%j', (text, pids) => {
     expect(parseProcs(text)).toEqual(pids);
-  });
-});
-
-describe('workingSetBytes', () => {
-  it.each([
-    [100n, 'inactive_file 30\n', 70n],
-    [100n, 'inactive_file 100\n', 0n],
-    [100n, 'inactive_file 101\n', 0n],
-    [100n, 'anon 3\n', undefined],
-    [100n, undefined, undefined],
-    [undefined, 'inactive_file 30\n', undefined],
-  ])('%s bytes with %j is %s', (current, stat, bytes) => {
-    expect(workingSetInText(current, stat)).toBe(bytes);
   });
 });

@@ -19,7 +19,7 @@ describe('parsePressure', () => {
   });
 
   it.each(['', '\n', 'junk', `x${SOME}`, 'some avg10=1 avg60=0 avg300=0 total=0'])(
-    '%j is no pressure information, which is not no pressure',
+    'returns undefined for %j, and not zero pressure',
     (text) => {
       expect(parsePressure(text)).toBeUndefined();
     },

@@ -22,7 +22,7 @@ function smallTree(): FakeTree {
 }
 
 describe('readCgroupSnapshot', () => {
-  it('reads kubepods and everything below, children bytewise', () => {
+  it('reads kubepods and all its descendants, with children in bytewise order', () => {
     const tree = cgroupTree({
       kubepods: { min: 5n, low: 6n, high: 7n, current: 8n },
       'kubepods/podb': { current: 2n },
@@ -60,7 +60,7 @@ describe('readCgroupSnapshot', () => {
     });
   });
 
-  it('opens no file twice, and memory.stat only where working sets are wanted', () => {
+  it('opens no file twice, and opens memory.stat only if working sets are requested', () => {
     const tree = smallTree();
     readCgroupSnapshot(tree, REQUEST);
     expect(tree.reads).toEqual([
@@ -75,7 +75,7 @@ describe('readCgroupSnapshot', () => {
     ]);
   });
 
-  it('without kubepods there is nothing and no warning', () => {
+  it('returns an empty snapshot and no warning if kubepods does not exist', () => {
     expect(readCgroupSnapshot(cgroupTree({}), REQUEST)).toEqual({
       kubepods: undefined,
       byCgroup: new Map(),
@@ -84,7 +84,7 @@ describe('readCgroupSnapshot', () => {
     });
   });
 
-  it('a kubepods that cannot be listed is named, and its own files are read', () => {
+  it('warns if kubepods cannot be listed, and still reads its own files', () => {
     const tree = smallTree().failFolder('kubepods', 'EACCES');
     const snapshot = readCgroupSnapshot(tree, REQUEST);
     expect(snapshot.kubepods).toStrictEqual(reading('kubepods', { currentBytes: 9n }));
@@ -100,7 +100,7 @@ describe('readCgroupSnapshot', () => {
     ['EISDIR', 'it is a directory (EISDIR)'],
     ['ELOOP', 'a symbolic link is in its place (ELOOP)'],
     ['EWEIRD', 'EWEIRD'],
-  ])('a file that fails with %s is not known and named once', (code, words) => {
+  ])('treats a file that fails with %s as unknown, and warns once', (code, words) => {
     const tree = smallTree().write('kubepods/podx/memory.low', { failed: code });
     const snapshot = readCgroupSnapshot(tree, REQUEST);
     expect(snapshot.byCgroup.get('kubepods/podx')).toStrictEqual(
@@ -115,7 +115,7 @@ describe('readCgroupSnapshot', () => {
     ['', 'is empty'],
     ['\n', 'is empty'],
     ['junk\n', 'is not a number of bytes'],
-  ])('a file of %j is not known, which is not 0', (text, words) => {
+  ])('treats a file that contains %j as unknown, not as 0', (text, words) => {
     const tree = smallTree().write('kubepods/podx/memory.min', text);
     const snapshot = readCgroupSnapshot(tree, REQUEST);
     expect(snapshot.byCgroup.get('kubepods/podx')?.min).toBeUndefined();
@@ -124,13 +124,13 @@ describe('readCgroupSnapshot', () => {
     ]);
   });
 
-  it('a usage that is no number is not known', () => {
+  it('treats a usage that is not a number as unknown', () => {
     const tree = smallTree().write('kubepods/podx/memory.current', 'max\n');
     expect(readCgroupSnapshot(tree, REQUEST).byCgroup.get('kubepods/podx')?.currentBytes).toBeUndefined();
   });
 
   it.each(['missing', 'ENODEV'])(
-    'a cgroup that goes away between list and read (%s) is said without a warning',
+    'marks a cgroup that is removed between listing and reading (%s) as missing, without a warning',
     (how) => {
       const tree = smallTree();
       for (const file of ['memory.min', 'memory.low', 'memory.high', 'memory.current']) {
@@ -153,7 +153,7 @@ describe('readCgroupSnapshot', () => {
     },
   );
 
-  it('a directory below that cannot be listed is named, one that went away is not', () => {
+  it('warns of a descendant that cannot be listed, but not of one that was removed', () => {
     const tree = cgroupTree({ kubepods: {}, 'kubepods/poda': {}, 'kubepods/podb': {} });
     tree.failFolder('kubepods/poda', 'EACCES').failFolder('kubepods/podb', 'ENODEV');
     expect(readCgroupSnapshot(tree, REQUEST).warnings).toEqual([
@@ -161,7 +161,7 @@ describe('readCgroupSnapshot', () => {
     ]);
   });
 
-  it('working sets are of pods alone, and only where they are known', () => {
+  it('reports a working set for pods only, and omits it if memory.stat lacks inactive_file', () => {
     const tree = cgroupTree({
       kubepods: { current: 100n, inactiveFile: 1n },
       'kubepods/podx': { current: 100n, inactiveFile: 30n },
@@ -181,14 +181,14 @@ describe('readCgroupSnapshot', () => {
     ]);
   });
 
-  it('a memory.stat that cannot be read is named', () => {
+  it('warns of a memory.stat that cannot be read', () => {
     const tree = smallTree().write('kubepods/podx/memory.stat', { failed: 'EIO' });
     expect(readCgroupSnapshot(tree, { ...REQUEST, workingSets: true }).warnings).toEqual([
       unreadable('kubepods/podx', '/node/kubepods/podx/memory.stat cannot be read: input/output error (EIO)'),
     ]);
   });
 
-  it('reserved cgroups are read where they are there', () => {
+  it('reads the reserved cgroups that exist', () => {
     const tree = smallTree();
     addCgroup(tree, 'kube.slice', { min: 8192n });
     const { byCgroup } = readCgroupSnapshot(tree, {
@@ -200,7 +200,7 @@ describe('readCgroupSnapshot', () => {
     expect(byCgroup.get('kubepods')?.children).toHaveLength(1);
   });
 
-  it('directories above a nested kubepods come with their other children', () => {
+  it('reads the ancestors of a nested kubepods together with their other children', () => {
     const tree = cgroupTree({
       a: { min: 1n },
       'a/z': { min: 2n },
@@ -219,7 +219,7 @@ describe('readCgroupSnapshot', () => {
     expect([...byCgroup.keys()]).toEqual(['a/b/kubepods']);
   });
 
-  it('asks a tree that can tell whether a container has anything inside, and lists the rest', () => {
+  it('does not list a container that the tree reports as a leaf, and lists all other cgroups', () => {
     const tree = cgroupTree({
       kubepods: {},
       'kubepods/burstable': {},

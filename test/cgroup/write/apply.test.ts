@@ -41,7 +41,7 @@ describe('applying a plan', () => {
     ]);
   });
 
-  it('writes nothing when the old values could not be kept', async () => {
+  it('writes nothing if the old values could not be journalled', async () => {
     const ports = node();
     ports.journal.failure = { code: 'ENOSPC', message: 'no space left' };
     expect(await applyWrites([write('k', 'memory.min', '4096')], ports)).toEqual({
@@ -60,7 +60,7 @@ describe('applying a plan', () => {
     expect(ports.files.calls).toEqual(['read k/gone/memory.min']);
   });
 
-  it('keeps the content of an empty file as it is', async () => {
+  it('journals the content of an empty file as it is', async () => {
     const ports = node();
     await applyWrites([write('k', 'memory.low', '4096')], ports);
     expect(ports.journal.journal.records.get('k/memory.low')?.before).toBe('');
@@ -82,7 +82,7 @@ describe('applying a plan', () => {
     expect([...ports.journal.journal.records.keys()]).toEqual(['k/memory.min']);
   });
 
-  it('writes to the very cgroup whose old value was journalled', async () => {
+  it('does not write to a cgroup that was recreated after its old value was journalled', async () => {
     const ports = node();
     const record = ports.journal.record.bind(ports.journal);
     ports.journal.record = async (records) => {
@@ -97,7 +97,7 @@ describe('applying a plan', () => {
     expect(ports.files.contents()['k/p/memory.high']).toBe('max\n');
   });
 
-  it('does not write what it could not read, and continues after a write that failed', async () => {
+  it('skips a file that it could not read, and continues after a failed write', async () => {
     const ports = node();
     ports.files.unreadable.set('k/memory.min', { kind: 'failed', code: 'EACCES', error: 'no reading' });
     ports.files.failures.set('k/memory.high', { kind: 'failed', code: 'EBUSY', error: 'busy' });
@@ -119,7 +119,7 @@ describe('applying a plan', () => {
     });
   });
 
-  it('stops writing when interrupted, and says what was not written', async () => {
+  it('stops writing when interrupted, and reports the remaining writes as not written', async () => {
     const ports = node();
     const writes = [write('k', 'memory.min', '4096'), write('k/p', 'memory.min', '4096')] as const;
     const stopAfterFirst = () => ports.files.calls.some((call) => call.startsWith('write'));
@@ -138,8 +138,8 @@ describe('applying a plan', () => {
   });
 });
 
-describe('writing what is prepared', () => {
-  it('writes the text byte for byte and passes on what was over before', async () => {
+describe('running prepared writes', () => {
+  it('writes the text byte for byte, and passes on the results of writes that had already ended', async () => {
     const ports = node();
     const result = { write: 'a', outcome: 'failed', error: 'no' } as const;
     const target = { cgroup: 'k', file: 'memory.low', inode: 1n } as const;

@@ -44,8 +44,8 @@ function after(...steps: readonly Step[]): {
 const NO_SPACE: JournalFailure = { code: 'ENOSPC', message: 'no space left' };
 const NOT_KEPT = 'nothing is written, since the old values cannot be journalled: no space left';
 
-describe('a place that could not be written', () => {
-  it('waits five seconds, then twice as long each time, up to five minutes', () => {
+describe('a file whose write has failed', () => {
+  it('backs off for five seconds, then twice as long each time, up to five minutes', () => {
     const waits: number[] = [];
     let backoff = NO_WRITE_BACKOFF;
     let nowMs = 1000;
@@ -60,7 +60,7 @@ describe('a place that could not be written', () => {
     expect(waits).toEqual([5000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000]);
   });
 
-  it('is reported once, and again when it is another failure or another value', () => {
+  it('is reported once, and again if the error or the value changes', () => {
     const { toReport } = after(
       [0, [failed('k', 'EBUSY')]],
       [9000, [failed('k', 'EBUSY')]],
@@ -71,19 +71,22 @@ describe('a place that could not be written', () => {
     expect(toReport).toEqual([1, 0, 1, 1, 0]);
   });
 
-  it.each(['written', 'vanished'] as const)('waits no more once it is %s, which is news', (outcome) => {
-    const { backoff, toReport } = after([0, [failed('k', 'EBUSY')]], [9000, [ended('k', outcome)]]);
-    expect(backoff).toEqual(NO_WRITE_BACKOFF);
-    expect(toReport).toEqual([1, 1]);
-  });
+  it.each(['written', 'vanished'] as const)(
+    'leaves backoff once its outcome is %s, which is reported',
+    (outcome) => {
+      const { backoff, toReport } = after([0, [failed('k', 'EBUSY')]], [9000, [ended('k', outcome)]]);
+      expect(backoff).toEqual(NO_WRITE_BACKOFF);
+      expect(toReport).toEqual([1, 1]);
+    },
+  );
 
-  it('is forgotten when its wait ended five minutes ago and it was not tried again', () => {
+  it('is forgotten five minutes after its backoff ended, if it was not retried', () => {
     const start: Step = [0, [failed('k', 'EBUSY')]];
     expect(after(start, [304_999, []]).backoff.targets.size).toBe(1);
     expect(after(start, [305_000, []]).backoff.targets.size).toBe(0);
   });
 
-  it('does not keep others from being written when the value was what the system did not like', () => {
+  it('does not block other writes if the error was not a refusal', () => {
     const codes = ['EINVAL', 'EBUSY', 'EREADBACK', 'EIO'];
     const { backoff } = after([0, codes.map((code, index) => failed(`k${index}`, code))]);
     expect(backoff.blocker).toBeUndefined();
@@ -92,11 +95,11 @@ describe('a place that could not be written', () => {
   });
 });
 
-describe('a tree that cannot be written', () => {
+describe('an unwritable tree', () => {
   const refused = (count: number, from = 0): readonly WriteResult<LimitWrite>[] =>
     Array.from({ length: count }, (_, index) => failed(`k${from + index}`, 'EROFS'));
 
-  it('is what three refusals in a row mean, in one batch or in several', () => {
+  it('is assumed after three refusals in a row, in one batch or in several', () => {
     const blocker = { part: 'cgroups', message: 'k2 says EROFS', untilMs: 5007, forMs: 5000 };
     expect(after([7, refused(2)]).backoff.blocker).toBeUndefined();
     expect(after([7, refused(3)]).backoff.blocker).toEqual(blocker);
@@ -110,12 +113,12 @@ describe('a tree that cannot be written', () => {
     expect(after([0, ['a', 'b', 'c'].map((cgroup) => failed(cgroup, code))]).backoff.blocker).toBeDefined();
   });
 
-  it('is no refusal that a write went well, or failed otherwise', () => {
+  it('does not count a vanished cgroup or another error as a refusal', () => {
     expect(isRefusal(failed('k', 'EBUSY'))).toBe(false);
     expect(isRefusal({ ...ended('k', 'vanished'), code: 'EROFS' })).toBe(false);
   });
 
-  it('does not mean it when one was written in between; a cgroup that is gone says nothing', () => {
+  it('is not assumed if a write succeeded between the refusals, whereas a vanished cgroup does not reset the count', () => {
     const [first, second, third] = refused(3);
     const rows = (between: WriteResult<LimitWrite>) =>
       after([0, [first, second, between, third].filter((result) => result !== undefined)]).backoff;
@@ -126,7 +129,7 @@ describe('a tree that cannot be written', () => {
     });
   });
 
-  it('is tried with one write after the wait, waits twice as long, and says the same', () => {
+  it('is probed with one write after the backoff, then backs off twice as long with the same message', () => {
     const first = after([0, refused(3)]);
     expect(allowance(first.backoff, 64, 4999)).toBe(0);
     expect(allowance(first.backoff, 64, 5000)).toBe(1);
@@ -141,12 +144,12 @@ describe('a tree that cannot be written', () => {
     });
   });
 
-  it('does not wait longer for refusals that come while it waits', () => {
+  it('does not extend its backoff for refusals that arrive during it', () => {
     const { backoff } = after([0, refused(9)], [4999, refused(2, 9)]);
     expect(backoff.blocker).toMatchObject({ message: 'k2 says EROFS', untilMs: 5000, forMs: 5000 });
   });
 
-  it('can be written again with the first write that works', () => {
+  it('is unblocked by the first successful write', () => {
     const { backoff, toReport } = after([0, refused(3)], [5000, [ended('k0', 'written')]]);
     expect(backoff).toMatchObject({ blocker: undefined, consecutiveRefusals: 0 });
     expect(allowance(backoff, 64, 5000)).toBe(64);
@@ -154,15 +157,15 @@ describe('a tree that cannot be written', () => {
   });
 });
 
-describe('a journal that cannot be kept', () => {
-  it('waits, and says why', () => {
+describe('a journal that cannot be written', () => {
+  it('blocks writes during a backoff, with the reason', () => {
     const { backoff } = after([0, [], NO_SPACE]);
     expect(backoff.blocker).toEqual({ part: 'journal', message: NOT_KEPT, untilMs: 5000, forMs: 5000 });
     expect(allowance(backoff, 64, 4999)).toBe(0);
     expect(allowance(backoff, 64, 5000)).toBe(1);
   });
 
-  it('waits twice as long the next time, with what it says then', () => {
+  it('backs off twice as long after the next failure, with the new message', () => {
     const readOnly = { code: 'EROFS', message: 'read-only' };
     expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backoff.blocker).toEqual({
       part: 'journal',
@@ -172,12 +175,12 @@ describe('a journal that cannot be kept', () => {
     });
   });
 
-  it('is a blocker until it is kept, whatever else is known by then', () => {
+  it('blocks writes until it is written again, regardless of other results', () => {
     expect(after([0, [], NO_SPACE], [1, []]).backoff.blocker).toBeDefined();
     expect(after([0, [], NO_SPACE], [5000, [failed('k', 'EBUSY')], 'kept']).backoff.blocker).toBeUndefined();
   });
 
-  it('is a different blocker from an unwritable tree, which a journal that is kept does not take away', () => {
+  it('is a separate blocker from an unwritable tree, which a successful journal write does not clear', () => {
     const refusals = ['a', 'b', 'c'].map((cgroup) => failed(cgroup, 'EROFS'));
     const both = after([0, refusals], [5000, [], NO_SPACE]).backoff.blocker;
     expect(both).toEqual({ part: 'journal', message: NOT_KEPT, untilMs: 10_000, forMs: 5000 });

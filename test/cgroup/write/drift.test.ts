@@ -66,44 +66,64 @@ function result(outcome: Outcome, file: MemoryFile = 'memory.low'): WriteResult<
   return { write: { cgroup: CGROUP, file }, outcome, error: null };
 }
 
-describe('what is drift', () => {
+describe('drift', () => {
   it.each<[string, DriftState, DriftObservation, readonly Drift[]]>([
-    ['a file that reads other than nodeqos wrote', NOTHING, tick('8192'), [DRIFT]],
+    ['is reported for a file whose value differs from what nodeqos wrote', NOTHING, tick('8192'), [DRIFT]],
     [
-      'a file that somebody put back to what it was',
+      'is reported for a file that somebody reset to its original value',
       NOTHING,
       tick('0'),
       [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}` } }],
     ],
-    ['not a file that reads what nodeqos wrote', NOTHING, tick('4096'), []],
-    ['not a file that nodeqos never wrote', NOTHING, tick('8192', { records: new Map() }), []],
+    ['is not reported for a file that has the value that nodeqos wrote', NOTHING, tick('4096'), []],
     [
-      'not a file of which something else is wanted by now',
+      'is not reported for a file that nodeqos never wrote',
+      NOTHING,
+      tick('8192', { records: new Map() }),
+      [],
+    ],
+    [
+      'is not reported for a file whose desired value has changed since the write',
       NOTHING,
       tick('8192', { record: record({ written: '12288' }) }),
       [],
     ],
-    ['not a cgroup that was made anew', NOTHING, tick('8192', { inodeOf: () => 8n }), []],
-    ['not a cgroup that is gone', NOTHING, tick('8192', { inodeOf: () => undefined }), []],
-    ['not a file that is being written', NOTHING, tick('8192', { inFlight: new Set([KEY]) }), []],
-    ['not a file that cannot be read', NOTHING, tick(null), []],
-    ['not a place without a cgroup', NOTHING, tick('4096', { differing: [entry('8192', '4096', null)] }), []],
-    ['not what reads as before a first write that may not have happened', UNSURE, tick('0'), []],
-    ['what reads neither so nor as written after such a write', UNSURE, tick('8192'), [DRIFT]],
+    ['is not reported for a cgroup that was recreated', NOTHING, tick('8192', { inodeOf: () => 8n }), []],
+    ['is not reported for a cgroup that is gone', NOTHING, tick('8192', { inodeOf: () => undefined }), []],
     [
-      'not what reads as before a later write that may not have happened',
+      'is not reported for a file that is being written',
+      NOTHING,
+      tick('8192', { inFlight: new Set([KEY]) }),
+      [],
+    ],
+    ['is not reported for a file that cannot be read', NOTHING, tick(null), []],
+    [
+      'is not reported for a planned value without a cgroup',
+      NOTHING,
+      tick('4096', { differing: [entry('8192', '4096', null)] }),
+      [],
+    ],
+    ['is not reported for the original value after an unconfirmed first write', UNSURE, tick('0'), []],
+    [
+      'is reported for a value that is neither the original nor the written one after an unconfirmed first write',
+      UNSURE,
+      tick('8192'),
+      [DRIFT],
+    ],
+    [
+      'is not reported for the previous value after an unconfirmed later write',
       UNSURE,
       tick('8192', { record: record({ previous: '8192\n' }) }),
       [],
     ],
     [
-      'what reads as before the first write when the later one may not have happened',
+      'is reported for the original value after an unconfirmed later write',
       UNSURE,
       tick('0', { record: record({ previous: '8192\n' }) }),
       [{ ...DRIFT, found: '0', reset: { likelyWriter: `the writer of ${CGROUP}` } }],
     ],
     [
-      'anything after a write that may not have happened to a file that was no limit',
+      'is reported after an unconfirmed write to a file whose original content was not a valid limit',
       UNSURE,
       tick('8192', { record: record({ before: 'junk' }) }),
       [DRIFT],
@@ -114,7 +134,7 @@ describe('what is drift', () => {
     expect(found.paused).toEqual(new Set());
   });
 
-  it('is reported once while it lasts, and again when it is another value', () => {
+  it('is reported once while it lasts, and again if the value changes', () => {
     let { state, drifts } = observeDrift(NOTHING, tick('8192'), 0);
     ({ state, drifts } = observeDrift(state, tick('8192'), 1000));
     expect(drifts).toEqual([]);
@@ -124,7 +144,7 @@ describe('what is drift', () => {
 
   it.each([
     ['it was written', (state: DriftState) => updateDrift(state, [result('written')], [])],
-    ['the file read as it should', (state: DriftState) => observeDrift(state, tick('4096'), 500).state],
+    ['the file had the desired value', (state: DriftState) => observeDrift(state, tick('4096'), 500).state],
   ])('is reported again when the same value comes back after %s', (_, repaired) => {
     const first = observeDrift(NOTHING, tick('8192'), 0).state;
     expect(observeDrift(repaired(first), tick('8192'), 1000).drifts).toEqual([DRIFT]);
@@ -145,15 +165,15 @@ describe('what is drift', () => {
     expect(observeDrift(notRepaired(first), tick('8192'), 1000).drifts).toEqual([]);
   });
 
-  it('is reported for a cgroup that was recreated as of any other', () => {
+  it('is reported afresh for a recreated cgroup', () => {
     const first = observeDrift(NOTHING, tick('8192'), 0).state;
     const anew = tick('8192', { inodeOf: () => 8n, record: record({ inode: 8n }) });
     expect(observeDrift(first, anew, 1000).drifts).toEqual([DRIFT]);
   });
 });
 
-describe('writes that may not have happened', () => {
-  it('are all of the journal at the start', () => {
+describe('unconfirmed writes', () => {
+  it('include every journal record at startup', () => {
     const journal = recordWrites(emptyJournal(null), [record(), record({ file: 'memory.high' })]);
     expect(driftAtStart(journal)).toEqual({
       unconfirmed: new Set([KEY, `${CGROUP}/memory.high`]),
@@ -166,14 +186,18 @@ describe('writes that may not have happened', () => {
     ['the file reads otherwise', tick('0'), true],
     ['the file cannot be read', tick(null), true],
     ['it is being written', tick('4096', { inFlight: new Set([KEY]) }), true],
-    ['something else is wanted that the file reads', tick('4096', { desiredAt: () => '0' }), true],
     [
-      'something else is wanted, and the file reads as written',
+      'the desired value has changed, and the file already has it',
+      tick('4096', { desiredAt: () => '0' }),
+      true,
+    ],
+    [
+      'the desired value has changed, and the file has the written one',
       tick('4096', { differing: [entry('4096', '0')], desiredAt: () => '0' }),
       false,
     ],
-    ['the journal has it no more', tick('0', { records: new Map() }), false],
-  ])('stay so or not when %s', (_, seen, stays) => {
+    ['the journal no longer has the record', tick('0', { records: new Map() }), false],
+  ])('are kept or confirmed as expected when %s', (_, seen, stays) => {
     expect(observeDrift(UNSURE, seen, 0).state.unconfirmed.has(KEY)).toBe(stays);
   });
 
@@ -181,19 +205,19 @@ describe('writes that may not have happened', () => {
     ['failed', true],
     ['written', false],
     ['vanished', false],
-  ])('a write that has %s', (outcome, isUnsure) => {
+  ])('are updated for a write that has %s', (outcome, isUnsure) => {
     for (const state of [NOTHING, UNSURE]) {
       expect(updateDrift(state, [result(outcome)], []).unconfirmed.has(KEY)).toBe(isUnsure);
     }
   });
 
-  it('and one that was journalled and not begun', () => {
+  it('include a write that was journalled but never started', () => {
     expect(updateDrift(NOTHING, [], [{ cgroup: CGROUP, file: 'memory.low' }]).unconfirmed).toEqual(
       new Set([KEY]),
     );
   });
 
-  it('changes nothing when nothing has ended', () => {
+  it('are unchanged if no write has ended', () => {
     expect(updateDrift(UNSURE, [], [])).toBe(UNSURE);
   });
 });
@@ -211,7 +235,7 @@ function fight(minutes: readonly number[]): { truces: readonly (number | undefin
 }
 
 describe('a conflict with another writer', () => {
-  it('ends with leaving the value alone, said once with the likely writer', () => {
+  it('pauses the repair of the value, and is reported once with the likely writer', () => {
     const { state } = fight([0, 1, 2]);
     const seen = observeDrift(state, tick('8192'), 3 * MINUTE);
     const likelyWriter = `the writer of ${CGROUP}`;
@@ -228,11 +252,11 @@ describe('a conflict with another writer', () => {
   });
 
   it.each<[string, readonly number[], readonly (number | undefined)[]]>([
-    ['three repairs within five minutes and one more wanted', [0, 2, 4, 4.9], [0, 0, 0, 10]],
-    ['the first of three was five minutes ago: no fight', [0, 2, 4, 5], [0, 0, 0, 0]],
-    ['repairs two minutes apart are none', [0, 2, 4, 6, 8, 10], [0, 0, 0, 0, 0, 0]],
+    ['pauses repairs when a fourth is needed within five minutes', [0, 2, 4, 4.9], [0, 0, 0, 10]],
+    ['does not pause repairs if the first of three was five minutes ago', [0, 2, 4, 5], [0, 0, 0, 0]],
+    ['does not pause repairs that are two minutes apart', [0, 2, 4, 6, 8, 10], [0, 0, 0, 0, 0, 0]],
     [
-      'twice as long after each next one, an hour at most',
+      'doubles the pause with each further conflict, up to an hour',
       [
         ...[0, 1, 2, 3],
         ...[20, 21, 22, 23, 24],
@@ -249,12 +273,12 @@ describe('a conflict with another writer', () => {
       ],
     ],
     [
-      'as long as a first one when the last has been over for an hour',
+      'gets the initial pause again if the last pause ended an hour ago',
       [0, 1, 2, 3, 14, 73, 74, 75, 76],
       [0, 0, 0, 10, undefined, 0, 0, 0, 10],
     ],
     [
-      'twice as long when it has been over for less',
+      'doubles the pause if the last one ended less than an hour ago',
       [0, 1, 2, 3, 14, 69, 70, 71, 72],
       [0, 0, 0, 10, undefined, 0, 0, 0, 20],
     ],
@@ -262,7 +286,7 @@ describe('a conflict with another writer', () => {
     expect(fight(minutes).truces).toEqual(truces);
   });
 
-  it('remains a conflict when something else is wanted, and not when the cgroup is another one', () => {
+  it('continues if the desired value changes, but not if the cgroup is recreated', () => {
     const { state } = fight([0, 1, 2, 3]);
     const wanted = tick('8192', { differing: [entry('8192', '12288')], desiredAt: () => '12288' });
     expect(observeDrift(state, wanted, 4 * MINUTE).paused).toEqual(new Set([KEY]));
@@ -275,7 +299,7 @@ describe('a conflict with another writer', () => {
     });
   });
 
-  it('is forgotten, all of it, when it is long over', () => {
+  it('is forgotten completely once it is long over', () => {
     const { state } = fight([0, 1, 2, 3]);
     expect(observeDrift(state, tick('4096'), 73 * MINUTE - 1).state.histories.size).toBe(1);
     expect(observeDrift(state, tick('4096'), 73 * MINUTE).state).toEqual(NOTHING);
@@ -284,7 +308,7 @@ describe('a conflict with another writer', () => {
     expect(observeDrift(one, tick('4096'), 5 * MINUTE).state).toEqual(NOTHING);
   });
 
-  it('about one value leaves the others of a cgroup alone', () => {
+  it('over one file does not affect the other files of the cgroup', () => {
     const { state } = fight([0, 1, 2, 3]);
     const other = { ...entry('8192', '4096'), file: 'memory.high' } as const;
     const ours = record({ file: 'memory.high' });

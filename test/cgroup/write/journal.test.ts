@@ -49,11 +49,11 @@ const REMEDY =
 const CANNOT = 'the journal of old values cannot be used';
 
 describe('printing and reading a journal', () => {
-  it('prints a line that says what the file is, and a line for each record', () => {
+  it('prints a header line, and one line for each record', () => {
     expect(printJournal(journalOf(HIGH, MIN))).toBe(WHOLE);
   });
 
-  it('prints a journal without records as its first line alone, with a boot that is not known as null', () => {
+  it('prints only the header for an empty journal, with null for an unknown boot ID', () => {
     expect(printJournal(emptyJournal(null))).toBe('{"kind":"NodeQosJournal","version":1,"bootId":null}\n');
   });
 
@@ -71,7 +71,7 @@ describe('printing and reading a journal', () => {
     });
   });
 
-  it('keeps the first old value and the last written one of several lines for one file', () => {
+  it('merges several lines for one file into the first previous value and the last written value', () => {
     const again = record('kubepods/pod1', 'memory.min', 7n, ['4096\n', '8192']);
     expect(parseJournalText(WHOLE + printRecords([again]), LIVE)).toEqual({
       ok: true,
@@ -84,7 +84,7 @@ describe('printing and reading a journal', () => {
     });
   });
 
-  it('says what a file read right before the last write where that is not what it read before the first', () => {
+  it('prints the content before the last write if it differs from the content before the first', () => {
     const again = { ...MIN, written: '8192', previous: '4096\n' };
     const text = WHOLE.replace('"written":"4096"}', '"written":"8192","previous":"4096\\n"}');
     expect(printJournal(journalOf(HIGH, again))).toBe(text);
@@ -94,7 +94,7 @@ describe('printing and reading a journal', () => {
     });
   });
 
-  it('leaves out half a line at the end, which a crash left', () => {
+  it('drops a partial last line that a crash left', () => {
     const [first, second] = WHOLE.split('\n');
     expect(parseJournalText(`${first}\n${second}\n{"cgroup":"kubepods/p`, LIVE)).toEqual({
       ok: true,
@@ -113,7 +113,7 @@ describe('printing and reading a journal', () => {
   const line = (changes: object): string =>
     `${JSON.stringify({ cgroup: 'a/b', file: 'memory.low', inode: '1', before: '0\n', written: '0', ...changes })}\n`;
 
-  it('takes the record that the refusals below are made from', () => {
+  it('accepts the valid record from which the refused cases are derived', () => {
     expect(parseJournalText(header + line({}), LIVE)).toEqual({
       ok: true,
       value: {
@@ -201,15 +201,15 @@ describe('printing and reading a journal', () => {
   });
 });
 
-describe('what a journal holds', () => {
-  it('never replaces the value before the first write while the cgroup is the same', () => {
+describe('the records of a journal', () => {
+  it('keep the value from before the first write as long as the cgroup is the same', () => {
     const again = record('kubepods/pod1', 'memory.min', 7n, ['4096\n', '8192']);
     expect([...recordWrites(journalOf(MIN), [again]).records.values()]).toEqual([
       { ...MIN, before: '0\n', written: '8192', previous: '4096\n' },
     ]);
   });
 
-  it('remembers what the file read right before the last write', () => {
+  it('remember the content of the file right before the last write', () => {
     const first = record('k', 'memory.min', 7n, ['0\n', '4096']);
     const second = record('k', 'memory.min', 7n, ['4096\n', '8192']);
     const back = record('k', 'memory.min', 7n, ['0\n', '4096']);
@@ -224,18 +224,18 @@ describe('what a journal holds', () => {
     });
   });
 
-  it('starts afresh for a cgroup that was recreated under its name', () => {
+  it('start afresh for a cgroup that was recreated under the same name', () => {
     const anew = record('kubepods/pod1', 'memory.min', 8n, ['12288\n', '8192']);
     expect([...recordWrites(journalOf(MIN), [anew]).records.values()]).toEqual([anew]);
   });
 
-  it('does not change the journal that it adds to', () => {
+  it('are added without mutating the original journal', () => {
     const journal = journalOf(MIN);
     recordWrites(journal, [HIGH]);
     expect([...journal.records.values()]).toEqual([MIN]);
   });
 
-  it('keeps the files of a cgroup apart', () => {
+  it('are separate for each file of a cgroup', () => {
     const high = { ...HIGH, cgroup: MIN.cgroup };
     expect(targetKey(high)).toBe('kubepods/pod1/memory.high');
     expect([...journalOf(high, MIN).records.keys()]).toEqual([
@@ -244,12 +244,12 @@ describe('what a journal holds', () => {
     ]);
   });
 
-  it('removes the given records, and the boot stays', () => {
+  it('can be removed without changing the boot ID', () => {
     const left = removeRecords(journalOf(HIGH, MIN), new Set([targetKey(HIGH), 'other/memory.min']));
     expect(left).toEqual(journalOf(MIN));
   });
 
-  it('keeps what is of this boot and of cgroups that are still the same', () => {
+  it('are kept only if they are from this boot and their cgroups are still the same', () => {
     const gone = record('kubepods/gone', 'memory.low', 9n, ['0\n', '4096']);
     const anew = record('kubepods/anew', 'memory.low', 10n, ['0\n', '4096']);
     const inodes: Readonly<Record<string, bigint>> = { 'kubepods/pod1': 7n, 'kubepods/anew': 11n };
@@ -259,14 +259,14 @@ describe('what a journal holds', () => {
   it.each([
     ['another boot', 'other'],
     ['a boot that is not known', null],
-  ])('drops everything, damaged lines too, at %s', (_, bootId) => {
+  ])('are all dropped, even damaged lines, at %s', (_, bootId) => {
     expect(parseJournalText(`${WHOLE}\0\0\0"}\n`, { ...LIVE, bootId })).toEqual({
       ok: true,
       value: { journal: emptyJournal(bootId), stale: 2, lineCount: 3, isCurrent: false },
     });
   });
 
-  it('counts a stale file once, however often it was written', () => {
+  it('count a stale file once, however often it was written', () => {
     const gone = { ...MIN, cgroup: 'kubepods/gone' };
     expect(parseJournalText(WHOLE + printRecords([gone, gone]), LIVE)).toEqual({
       ok: true,
@@ -274,7 +274,7 @@ describe('what a journal holds', () => {
     });
   });
 
-  it('keeps its own original when another run has started a new journal', () => {
+  it('keep their original values when another run has started a new journal', () => {
     const ofOther = { ...MIN, before: '4096\n', written: '8192' };
     expect([...mergeJournals(journalOf(MIN), journalOf(ofOther, HIGH)).records.values()]).toEqual([
       { ...MIN, written: '8192', previous: '4096\n' },
@@ -283,7 +283,7 @@ describe('what a journal holds', () => {
   });
 });
 
-it('reads and prints the sizes of a stored journal', () => {
+it('keep their stored sizes when they are read and printed', () => {
   const text = `{"kind":"NodeQosJournal","version":1,"bootId":null}
 {"cgroup":"a","file":"memory.high","inode":"1","before":"4096\\n","written":"max","memoryMax":"16384","ofKubelet":"8192","afterResize":"8192"}
 {"cgroup":"b","file":"memory.high","inode":"2","before":"4096\\n","written":"8192","memoryMax":"max","afterResize":null}

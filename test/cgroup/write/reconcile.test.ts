@@ -37,43 +37,47 @@ function chosen(limits: Partial<ReconcileLimits>): readonly string[] {
 
 const ALL = ['k min', 'k/a min', 'k/a high', 'k/b high', 'k/b low', 'k low'];
 
-describe('what is written in one tick', () => {
+describe('the writes chosen for one tick', () => {
   it.each<[string, Partial<ReconcileLimits>, readonly string[]]>([
-    ['all that differ, as they come, but for those whose cgroup is not known', {}, ALL],
-    ['no more than there may be', { budget: 3 }, ALL.slice(0, 3)],
-    ['nothing with nothing allowed', { budget: 0 }, []],
-    ['all of them at once where nothing bounds it', { budget: Number.POSITIVE_INFINITY }, ALL],
+    ['are all values that differ, in order, except those whose cgroup is unknown', {}, ALL],
+    ['are limited to the write budget', { budget: 3 }, ALL.slice(0, 3)],
+    ['are none with a budget of 0', { budget: 0 }, []],
+    ['are all writes with an unlimited budget', { budget: Number.POSITIVE_INFINITY }, ALL],
     [
-      'not what is left alone',
+      'exclude values whose repair is paused',
       { paused: new Set(['k/a/memory.min', 'k/memory.low']) },
       ['k min', ...ALL.slice(2, 5)],
     ],
     [
-      'not what failed a while ago',
+      'exclude values in backoff after a failure',
       { inBackoff: new Set(['k/b/memory.high']) },
       [...ALL.slice(0, 3), 'k/b low', 'k low'],
     ],
     [
-      'not what is being written',
+      'exclude values with a write in flight',
       { inFlight: new Set(['k/a/memory.high']) },
       [...ALL.slice(0, 2), ...ALL.slice(3)],
     ],
     [
-      'no min or low after one that is being written, while memory.high goes on',
+      'exclude memory.min and memory.low behind one that is in flight, but include memory.high',
       { inFlight: new Set(['k/memory.min']) },
       ['k/a high', 'k/b high'],
     ],
     [
-      'what is passed over does not count as written',
+      'do not spend the budget on skipped values',
       { budget: 1, paused: new Set(['k/memory.min']), inBackoff: new Set(['k/a/memory.min']) },
       ['k/a high'],
     ],
-    ['a lowering waits for the one before it', { inFlight: new Set(['k/b/memory.low']) }, ALL.slice(0, 4)],
+    [
+      'exclude a lowering while the one before it is in flight',
+      { inFlight: new Set(['k/b/memory.low']) },
+      ALL.slice(0, 4),
+    ],
   ])('%s', (_, limits, expected) => {
     expect(chosen(limits)).toEqual(expected);
   });
 
-  it('gives the entries themselves', () => {
+  it('returns the same entry objects that it was given', () => {
     const [first] = writesOfTick(DIFFERING, { paused: NONE, inBackoff: NONE, inFlight: NONE, budget: 1 });
     expect(first).toBe(DIFFERING[0]);
   });

@@ -22,8 +22,8 @@ function restored(records: readonly JournalRecord[], looks: Readonly<Record<stri
   return restorations(recordWrites(emptyJournal(null), records), new Map(Object.entries(looks)), {});
 }
 
-describe('what reset puts back', () => {
-  it('puts back the value before the first write, byte for byte, where the file reads what nodeqos wrote', () => {
+describe('reset', () => {
+  it('restores the value from before the first write, byte for byte, if the file still has the value of nodeqos', () => {
     const high = record('k/p', 'memory.high', 'max\n', '4096');
     const { inode, cgroup, file } = high;
     expect(restored([high], { 'k/p/memory.high': read('4096\n') })).toEqual({
@@ -42,20 +42,20 @@ describe('what reset puts back', () => {
     });
   });
 
-  it('puts it back where somebody else wrote since, and says so', () => {
+  it('restores the value even if another writer has changed the file since, and reports that', () => {
     const high = record('k/p', 'memory.high', 'max\n', '4096');
     const found = restored([high], { 'k/p/memory.high': read('8192\n') });
     expect(found.writes.map((write) => write.kind)).toEqual(['ready']);
     expect(found.changedByOthers).toEqual([high]);
   });
 
-  it('blames no other writer for the earlier value of nodeqos, where the last write never happened', () => {
+  it('does not blame another writer for an earlier value of nodeqos if the last write never happened', () => {
     const high = { ...record('k/p', 'memory.high', 'max\n', '8192'), previous: '4096\n' };
     const found = restored([high], { 'k/p/memory.high': read('4096\n') });
     expect(found).toMatchObject({ writes: [{ text: 'max\n' }], changedByOthers: [] });
   });
 
-  it('writes nothing where the file reads as before: the write never happened, or was undone', () => {
+  it('writes nothing if the file has its original content, because the write never happened or was undone', () => {
     const high = record('k/p', 'memory.high', 'max\n', '4096');
     expect(restored([high], { 'k/p/memory.high': read('max\n') })).toEqual({
       writes: [],
@@ -66,7 +66,7 @@ describe('what reset puts back', () => {
     });
   });
 
-  it('puts a value back through systemd where systemd may keep it, also where the file reads as before', () => {
+  it('restores a value through systemd if systemd may have stored it, even if the file has its original content', () => {
     const high: JournalRecord = { ...record('k/p', 'memory.high', 'max\n', '4096'), writer: 'systemd' };
     const { inode, cgroup, file } = high;
     const write = { inode, cgroup, file, desired: 'max', reason: REASON };
@@ -83,7 +83,7 @@ describe('what reset puts back', () => {
 
   it.each([
     ['is gone', { kind: 'vanished', error: 'gone' } as const],
-    ['was made anew', read('4096\n', 2n)],
+    ['was recreated', read('4096\n', 2n)],
   ])('drops the record of a cgroup that %s', (_, look) => {
     const high = record('k/p', 'memory.high', 'max\n', '4096');
     expect(restored([high], { 'k/p/memory.high': look })).toEqual({
@@ -123,7 +123,7 @@ describe('what reset puts back', () => {
     });
   });
 
-  it('restores a file that was empty or held no limit to the very bytes', () => {
+  it('restores the exact bytes of a file that was empty or held no valid limit', () => {
     const empty = record('k', 'memory.low', '', '4096');
     const odd = record('k', 'memory.min', 'none \n', '4096');
     const found = restored([empty, odd], { 'k/memory.low': read('4096\n'), 'k/memory.min': read('odd\n') });
@@ -143,7 +143,7 @@ describe('what reset puts back', () => {
     ]);
   });
 
-  it('is ordered so that parents cover their children at every moment', () => {
+  it('orders its writes so that parents cover their children at every moment', () => {
     const records = [
       record('k', 'memory.min', '0\n', '8192'),
       record('k/p', 'memory.min', '0\n', '8192'),
@@ -171,8 +171,8 @@ describe('what reset puts back', () => {
   });
 });
 
-describe('what a neutral reset writes', () => {
-  it('is min and low 0 and high max wherever a file is there and reads anything else, in write order', () => {
+describe('a neutral reset', () => {
+  it('writes 0 to min and low, and max to high, in write order, wherever an existing file differs', () => {
     const looks = new Map<string, LimitRead>([
       ['k/memory.min', read('8192\n', 5n)],
       ['k/memory.low', read('0\n', 5n)],
@@ -191,7 +191,7 @@ describe('what a neutral reset writes', () => {
   });
 });
 
-describe('the cgroups at and below one', () => {
+describe('listing a cgroup and its descendants', () => {
   function tree(folders: Readonly<Record<string, DirectoryRead>>): FileTree {
     return {
       readFile: () => ({ kind: 'missing' }),
@@ -202,7 +202,7 @@ describe('the cgroups at and below one', () => {
   }
   const listed = (...directories: string[]): DirectoryRead => ({ kind: 'read', directories, files: ['x'] });
 
-  it('are found to any depth, in bytewise order, and nothing beside them', () => {
+  it('finds them at any depth, in bytewise order, and none of its siblings', () => {
     const folders = {
       '': listed('k', 'system.slice'),
       'system.slice': listed(),
@@ -218,11 +218,11 @@ describe('the cgroups at and below one', () => {
     });
   });
 
-  it('are none where there is no such cgroup', () => {
+  it('finds none if the cgroup does not exist', () => {
     expect(cgroupsAtAndBelow(tree({}), 'k')).toEqual({ cgroups: [], unlisted: [] });
   });
 
-  it('name those that cannot be listed, and leave out those that went away meanwhile', () => {
+  it('reports those that cannot be listed, and omits those that were removed meanwhile', () => {
     const folders: Record<string, DirectoryRead> = {
       k: listed('a', 'b', 'c', 'd'),
       'k/a': { kind: 'failed', code: 'EACCES' },
@@ -236,11 +236,11 @@ describe('the cgroups at and below one', () => {
   });
 });
 
-describe('a write of reset as an entry of a plan', () => {
+describe('the plan entry for a write of reset', () => {
   const uid = '0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0';
   const slice = `kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod${uid.replaceAll('-', '_')}.slice`;
 
-  it('has all fields of one, with what is not known as null', () => {
+  it('has all fields of a plan entry, with null for unknown ones', () => {
     const write = {
       cgroup: 'kubepods',
       file: 'memory.min',
@@ -277,7 +277,7 @@ describe('a write of reset as an entry of a plan', () => {
     [slice, 'pod', 'Burstable'],
     [`${slice}/cri-containerd-1.scope`, 'container', 'Burstable'],
     [`kubepods/besteffort/pod${uid}/c/inner`, 'container', 'BestEffort'],
-  ])('knows the level and class of %s', (cgroup, level, qosClass) => {
+  ])('derives the level and QoS class from the path %s', (cgroup, level, qosClass) => {
     const write = { cgroup, file: 'memory.min', current: null, desired: '0', reason: 'r' } as const;
     expect(resetEntry(write)).toMatchObject({ level, qosClass });
   });

@@ -14,7 +14,7 @@ it.each([
   ['a swap', 'system.slice/a.swap', 'a.swap'],
   ['a name with an underscore that keeps it from being a file of cgroupfs', '_memory.slice', 'memory.slice'],
   ['a name of 255 characters', `${'a'.repeat(249)}.slice`, `${'a'.repeat(249)}.slice`],
-])('%s is a unit', (_, cgroup, unit) => {
+])('%s is the cgroup of a unit', (_, cgroup, unit) => {
   expect(unitNameOf(cgroup)).toBe(unit);
 });
 
@@ -27,6 +27,6 @@ it.each([
   ['a name with a blank', 'a b.slice'],
   ['a name of 256 characters', `${'a'.repeat(250)}.slice`],
   ['the root', ''],
-])('%s is none', (_, cgroup) => {
+])('%s is not the cgroup of a unit', (_, cgroup) => {
   expect(unitNameOf(cgroup)).toBeUndefined();
 });

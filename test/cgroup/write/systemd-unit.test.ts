@@ -32,7 +32,7 @@ function keeping(...kept: readonly (readonly [string, bigint | string])[]): Stor
   return new Map([...NOTHING_SET, ...kept]);
 }
 
-it('asks for the properties of the files that systemd writes together', () => {
+it('reads the properties of all files that systemd rewrites together', () => {
   expect(PROPERTIES_OF_INTEREST).toEqual([
     'MemoryMin',
     'MemoryLow',
@@ -45,14 +45,14 @@ it('asks for the properties of the files that systemd writes together', () => {
   ]);
 });
 
-describe('what one call has to set', () => {
+describe('the call that sets a unit property', () => {
   it.each([
     ['memory.min', 4096n, { name: 'MemoryMin', value: 4096n }],
     ['memory.low', 0n, { name: 'MemoryLow', value: 0n }],
     ['memory.high', 'max', { name: 'MemoryHigh', value: INFINITY }],
     ['memory.min', 'max', { name: 'MemoryMin', value: INFINITY }],
   ] as const)(
-    'is the property of %s alone where the files read what systemd keeps (%s)',
+    'sets only the property of %s if the files match the stored properties (%s)',
     (file, limit, set) => {
       expect(unitChange({ file, limit, pageSizeBytes: 4096 }, NEW_CGROUP, NOTHING_SET)).toEqual({
         kind: 'set',
@@ -61,7 +61,7 @@ describe('what one call has to set', () => {
     },
   );
 
-  it('is also what somebody wrote to min, low and high directly, which the call would undo', () => {
+  it('also sets the min, low and high that were written directly, which it would otherwise undo', () => {
     const files = { ...NEW_CGROUP, 'memory.min': '8388608\n', 'memory.low': '16777216\n' };
     expect(unitChange(HIGH, files, NOTHING_SET)).toEqual({
       kind: 'set',
@@ -77,7 +77,7 @@ describe('what one call has to set', () => {
     });
   });
 
-  it('leaves alone what systemd keeps to the byte and the kernel to the page', () => {
+  it('omits a property that differs from its file only by page rounding', () => {
     const files = { ...NEW_CGROUP, 'memory.min': '8388608\n', 'memory.max': '128999424\n' };
     const kept = keeping(['MemoryMin', 8n * MIB + 4095n], ['MemoryMax', 129_000_000n]);
     expect(unitChange(HIGH, files, kept)).toEqual({ kind: 'set', properties: [SET_HIGH] });
@@ -89,12 +89,12 @@ describe('what one call has to set', () => {
     });
   });
 
-  it('leaves alone a file that is not there or is no limit', () => {
+  it('omits a file that is missing or holds no valid limit', () => {
     const files = { 'memory.min': 'nothing\n', 'memory.high': 'max\n' };
     expect(unitChange(HIGH, files, NOTHING_SET)).toEqual({ kind: 'set', properties: [SET_HIGH] });
   });
 
-  it('sets a property that systemd does not tell, since the call would write it', () => {
+  it('sets a property that systemd does not report, since the call would overwrite its file', () => {
     const files = { ...NEW_CGROUP, 'memory.min': '4096\n' };
     expect(unitChange(HIGH, files, new Map())).toEqual({
       kind: 'set',
@@ -103,12 +103,12 @@ describe('what one call has to set', () => {
   });
 });
 
-describe('no call does it where systemd would change', () => {
+describe('a write through systemd is refused if it would change', () => {
   it.each([
     { file: 'memory.max', reads: '157286400', kept: 'max' },
     { file: 'memory.swap.max', reads: '0', kept: 'max' },
     { file: 'memory.oom.group', reads: '1', kept: '0' },
-  ] as const)('$file that reads $reads', ({ file, reads, kept }) => {
+  ] as const)('$file, which contains $reads', ({ file, reads, kept }) => {
     expect(unitChange(HIGH, { ...NEW_CGROUP, [file]: `${reads}\n` }, NOTHING_SET)).toEqual({
       kind: 'would-change',
       file,
@@ -117,7 +117,7 @@ describe('no call does it where systemd would change', () => {
     });
   });
 
-  it('memory.max that systemd keeps, by a page', () => {
+  it('memory.max, even by one page', () => {
     const kept = keeping(['MemoryMax', 8192n]);
     const files = (text: string) => ({ ...NEW_CGROUP, 'memory.max': text });
     const change = { kind: 'would-change', file: 'memory.max', kept: '8192' };
@@ -127,7 +127,7 @@ describe('no call does it where systemd would change', () => {
     expect(unitChange(HIGH, files('odd\n'), kept)).toEqual({ ...change, reads: 'odd' });
   });
 
-  it('memory.zswap.max of a systemd that has it', () => {
+  it('memory.zswap.max, on a systemd that supports it', () => {
     const files = { ...NEW_CGROUP, 'memory.zswap.max': '4096\n' };
     expect(unitChange(HIGH, files, NOTHING_SET).kind).toBe('set');
     expect(unitChange(HIGH, files, keeping(['MemoryZSwapMax', 4096n])).kind).toBe('set');
@@ -139,7 +139,7 @@ describe('no call does it where systemd would change', () => {
     });
   });
 
-  it('memory.oom.group, which is 1 for units that end as a whole', () => {
+  it('memory.oom.group, which systemd sets to 1 for OOMPolicy=kill', () => {
     const kept = keeping(['OOMPolicy', 'kill']);
     const files = (text: string) => ({ ...NEW_CGROUP, 'memory.oom.group': text });
     expect(unitChange(HIGH, files('1\n'), kept).kind).toBe('set');
@@ -152,7 +152,7 @@ describe('no call does it where systemd would change', () => {
   });
 });
 
-it('knows what systemd keeps already', () => {
+it('isKept recognises a value that systemd already stores, allowing for page rounding', () => {
   const kept = keeping(['MemoryHigh', 64n * MIB]);
   expect(isKept(HIGH, kept)).toBe(true);
   expect(isKept({ ...HIGH, limit: 99_999_744n }, keeping(['MemoryHigh', 100_000_000n]))).toBe(true);

@@ -39,7 +39,7 @@ const DIRECT: JournalRecord = {
 const RECORD: JournalRecord = { ...DIRECT, writer: 'systemd' };
 
 describe('the writer of a limit', () => {
-  it('is asked before, journalled where it is systemd, and told of what is written', async () => {
+  it('is determined before the write, journalled if it is systemd, and included in the result', async () => {
     const files = new TwoWays()
       .with('k.slice', 1n, { 'memory.min': '0\n' })
       .with('k', 2n, { 'memory.min': '0\n' });
@@ -62,7 +62,7 @@ describe('the writer of a limit', () => {
     expect([...journal.journal.records.values()]).toEqual([RECORD, { ...DIRECT, cgroup: 'k', inode: 2n }]);
   });
 
-  it('stays in the journal once it was systemd, whatever comes after', () => {
+  it('stays systemd in the journal, even after later direct writes', () => {
     const later = recordWrites(emptyJournal(null), [
       RECORD,
       { ...DIRECT, before: '4096\n', written: '8192' },
@@ -73,7 +73,7 @@ describe('the writer of a limit', () => {
     expect([...recordWrites(emptyJournal(null), [DIRECT, now]).records.values()]).toEqual([merged]);
   });
 
-  it('is printed and read back; nothing but systemd can stand there', () => {
+  it('is printed and read back, and no value other than systemd is accepted', () => {
     const text = printJournal(recordWrites(emptyJournal(null), [RECORD]));
     expect(text.split('\n')[1]).toBe(
       '{"cgroup":"k.slice","file":"memory.min","inode":"1","before":"0\\n","written":"4096","writer":"systemd"}',

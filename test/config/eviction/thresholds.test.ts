@@ -49,7 +49,7 @@ function told(faults: ThresholdReading['errors']): readonly string[] {
 }
 
 describe('readThresholds', () => {
-  it('hard and soft with grace and reclaim, and the copy', () => {
+  it('reads hard and soft thresholds with their grace period and minimum reclaim, and the allocatable copy', () => {
     const { thresholds, errors, warnings } = read({
       hard: { 'memory.available': '150Mi' },
       soft: { 'memory.available': '300Mi' },
@@ -90,7 +90,7 @@ describe('readThresholds', () => {
 
   it.each<[string, Maps, readonly string[]]>([
     [
-      'percentages with a reclaim in percent',
+      'reads percentages, with a minimum reclaim in percent',
       {
         hard: { 'memory.available': '10%' },
         soft: { 'memory.available': '30%' },
@@ -100,7 +100,7 @@ describe('readThresholds', () => {
       ['memory.available hard 0.1000 0 0.0500', 'memory.available soft 0.3000 30000 0.0500'],
     ],
     [
-      'disks',
+      'reads disk thresholds',
       {
         hard: { 'imagefs.available': '15%', 'nodefs.available': '10.5%' },
         soft: { 'imagefs.available': '30%', 'nodefs.available': '20.5%' },
@@ -114,18 +114,22 @@ describe('readThresholds', () => {
       ],
     ],
     [
-      '0% turns off, without a grace too',
+      'treats 0% as disabled, even without a grace period',
       { hard: { 'memory.available': '0%' }, soft: { 'memory.available': '0%' } },
       [],
     ],
-    ['100% turns off', { hard: { 'memory.available': '100%' }, soft: { 'memory.available': '100%' } }, []],
+    [
+      'treats 100% as disabled',
+      { hard: { 'memory.available': '100%' }, soft: { 'memory.available': '100%' } },
+      [],
+    ],
     [
       'fractions are rounded up',
       { hard: { 'memory.available': '1.1Gi' } },
       ['memory.available hard 1181116007 0 -'],
     ],
     [
-      'a reclaim above 100%',
+      'accepts a minimum reclaim above 100%',
       { hard: { 'pid.available': '1k' }, minimumReclaim: { 'pid.available': '150%' } },
       ['pid.available hard 1000 0 1.5000'],
     ],
@@ -136,12 +140,12 @@ describe('readThresholds', () => {
     ],
     ['nothing', {}, []],
     [
-      'maps of wrong types, which are told of elsewhere',
+      'skips maps of the wrong type, which are reported elsewhere',
       { hard: 'nil', soft: [1], softGracePeriod: 3, minimumReclaim: null },
       [],
     ],
     [
-      'values of wrong types, which are told of elsewhere',
+      'skips values of the wrong type, which are reported elsewhere',
       { hard: { 'memory.available': 5, 'nodefs.available': true } },
       [],
     ],
@@ -185,7 +189,7 @@ describe('readThresholds', () => {
       ['soft.memory.available: a soft threshold needs a grace period; add memory.available to grace'],
     ],
     [
-      'a negative grace, told once',
+      'a negative grace period, with a single error',
       { soft: { 'memory.available': '300Mi' }, softGracePeriod: { 'memory.available': '-30s' } },
       ['grace.memory.available: the grace period -30s is negative; write one such as 30s'],
     ],
@@ -347,7 +351,7 @@ describe('the copies on allocatableMemory.available', () => {
     expect(allocatableCopies(none)).toEqual([]);
   });
 
-  it('are made of every one, with its reclaim', () => {
+  it('are made of every hard memory threshold, and keep its minimum reclaim', () => {
     const two: readonly Threshold[] = [
       threshold('memory.available', 'hard', { quantity: 150n * MI }),
       {
@@ -363,7 +367,7 @@ describe('the copies on allocatableMemory.available', () => {
 });
 
 describe('the order of thresholds', () => {
-  it('is by signal, hard before soft, amounts before percentages, size, grace, copies last', () => {
+  it('is by signal, hard before soft, quantities before percentages, size and grace period, with copies last', () => {
     const sorted: readonly Threshold[] = [
       threshold('allocatableMemory.available', 'hard', { quantity: 1n }),
       { ...threshold('allocatableMemory.available', 'hard', { quantity: 1n }), derived: true },

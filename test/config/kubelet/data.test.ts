@@ -11,15 +11,9 @@ import {
   quantityToMilli,
 } from '#config/numbers/quantity.ts';
 import type { Amount, Threshold } from '#config/signal.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 
-const data = process.env['NODEQOS_FIXTURES'];
-const folder = `${data ?? ''}/kubelet-configurations`;
-const skipped = data === undefined;
-if (skipped) {
-  console.info(
-    'The collected KubeletConfigurations are skipped: NODEQOS_FIXTURES does not name their folder.',
-  );
-}
+const { folder, isMissing } = dataSetForTests('kubelet-configurations');
 
 /** What the index says of one file: its verdict and its facts, one a line. */
 interface Section {
@@ -29,7 +23,7 @@ interface Section {
 }
 
 function sections(): readonly Section[] {
-  if (skipped) {
+  if (isMissing) {
     return [];
   }
   return readFileSync(`${folder}/INDEX.md`, 'utf8')
@@ -158,12 +152,12 @@ function derivedOf(settings: KubeletSettings): Record<string, unknown> {
   };
 }
 
-describe.skipIf(skipped)('the collected KubeletConfigurations', () => {
+describe.skipIf(isMissing)('the collected KubeletConfigurations', () => {
   const all = sections();
   const mains = all.filter(({ file }) => !file.endsWith('.conf'));
 
   it('are all in the index', () => {
-    const files = skipped ? [] : readdirSync(folder).filter((name) => name !== 'INDEX.md');
+    const files = isMissing ? [] : readdirSync(folder).filter((name) => name !== 'INDEX.md');
     expect(all.map(({ file }) => file).sort()).toEqual(files.sort());
   });
 
@@ -181,7 +175,7 @@ describe.skipIf(skipped)('the collected KubeletConfigurations', () => {
     expect(derivedOf(settings)).toEqual(expectedOf(facts));
   });
 
-  it('25 has minimum reclaims of 5%', () => {
+  it('file 25 has minimum reclaims of 5%', () => {
     const reclaims = read('25-k8s-e2e-node-default.yaml').settings?.evictionThresholds.map(
       ({ signal, minReclaim }) => [signal, minReclaim],
     );
@@ -193,12 +187,12 @@ describe.skipIf(skipped)('the collected KubeletConfigurations', () => {
     ]);
   });
 
-  it('29 has 1.80G of memory exactly', () => {
+  it('file 29 reserves exactly 1.80G of memory', () => {
     const memory = read('29-kosmos-fractional-kubereserved.yaml').settings?.kubeReserved.get('memory');
     expect(memory && [formatQuantity(memory), quantityToInteger(memory)]).toEqual(['1800M', 1800000000n]);
   });
 
-  it('01 with its drop-in keeps its thresholds and reserved amounts', () => {
+  it('file 01 with its drop-in keeps its thresholds and reserved amounts', () => {
     const merged = readKubeletConfiguration(fileOf('01-eks-al2023.json'), [
       fileOf('01-eks-al2023.d-40-nodeadm.conf'),
     ]);
@@ -206,14 +200,14 @@ describe.skipIf(skipped)('the collected KubeletConfigurations', () => {
     expect(merged.settings).toEqual(read('01-eks-al2023.json').settings);
   });
 
-  it('01 with the drop-in 04 reserves cpu for the system', () => {
+  it('file 01 with the drop-in 04 reserves cpu for the system', () => {
     const { settings } = readKubeletConfiguration(fileOf('01-eks-al2023.json'), [
       fileOf('04-eks-mime-merge.d-40-nodeadm.conf'),
     ]);
     expect(settings && reserved(settings.systemReserved)).toBe('cpu=150m');
   });
 
-  it('05 with the drop-in 06 names the reserved cgroups', () => {
+  it('file 05 with the drop-in 06 names the reserved cgroups', () => {
     const { settings } = readKubeletConfiguration(fileOf('05-aks-full.json'), [
       fileOf('06-aks-hardening-dropin.conf'),
     ]);

@@ -8,13 +8,13 @@ import { lines } from '../text/documents.ts';
 const text = readFileSync(new URL('../../fixtures/config/every-field.yaml', import.meta.url), 'utf8');
 
 describe('a KubeletConfiguration with every field', () => {
-  it('is taken without a word', () => {
+  it('is accepted without errors or warnings', () => {
     const reading = readKubeletConfiguration({ file: 'f', text }, []);
     expect(lines([...reading.errors, ...reading.warnings])).toEqual([]);
     expect(reading.settings).toBeDefined();
   });
 
-  it('has every field', () => {
+  it('really lists every field of the default release', () => {
     const named = [...text.matchAll(/^(\w+):/gm)].map(([, name]) => name);
     expect(named.toSorted()).toEqual(
       Object.keys(KUBELET_FIELDS)
@@ -24,7 +24,7 @@ describe('a KubeletConfiguration with every field', () => {
   });
 
   it.each(Object.entries(KUBELET_FIELDS).filter(([name]) => name !== 'kind' && name !== 'apiVersion'))(
-    'refuses a wrong type of %s',
+    'is rejected if %s has the wrong type',
     (name, type) => {
       const wrong = type.kind === 'list' ? 'x' : '[[]]';
       const head = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';

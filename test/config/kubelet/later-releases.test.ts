@@ -26,7 +26,7 @@ function verdict({ errors, warnings }: KubeletReading): string {
   return warnings.length > 0 ? 'warning' : 'ok';
 }
 
-describe('a configuration in check of 1.37 and 1.38, and in the agent of 1.38, 1.39, an unknown release and a node without a kubelet', () => {
+describe('the severity of a setting for check on 1.37 and 1.38, and for the agent on 1.38, 1.39, an unknown release and without a kubelet', () => {
   it.each([
     [SOFT, 'error ok ok ok warning warning'],
     [OWN_SWAP, 'error ok ok ok warning warning'],
@@ -70,7 +70,7 @@ describe('a configuration in check of 1.37 and 1.38, and in the agent of 1.38, 1
 });
 
 describe('a release newer than the tables', () => {
-  it('keeps the settings that are understood, and has the defaults for the rest', () => {
+  it('keeps the settings that nodeqos understands, and uses the defaults for the rest', () => {
     const known = `${MERGED}evictionHard: {memory.available: 1Gi}\nkubeReserved: {memory: 1Gi}\nenforceNodeAllocatable: [pods]`;
     const changed = `${MERGED}evictionHard: {memory.available: 1Gi, swap.available: 5%}\nkubeReserved: {memory: 1Gi, gpu: "1"}
 enforceNodeAllocatable: [new, pods]\nmemoryThrottlingFactor: 7\ncgroupDriver: auto\nevictionPressureTransitionPeriod: {}`;
@@ -92,12 +92,12 @@ enforceNodeAllocatable: [new, pods]\nmemoryThrottlingFactor: 7\ncgroupDriver: au
   });
 });
 
-it('Soft counts where the release cannot be told, and not for one that drops the field', () => {
+it('Soft applies if the release is unknown, but not for a release that ignores memoryReservationPolicy', () => {
   expect(read(SOFT, { isLenient: true }).settings?.memoryReservationPolicy).toBe('Soft');
   expect(read('memoryReservationPolicy: Soft', agentOf(35)).settings?.memoryReservationPolicy).toBe('None');
 });
 
-it('a capture keeps the swap behaviour, and an earlier one without it has no unknown one', () => {
+it('a capture keeps swapBehavior, and the redacted value in an older capture is not treated as an unknown behaviour', () => {
   const captured = (text: string): unknown => {
     const { settings, warnings } = read(text, { ...agentOf(38), isRedacted: true }, '');
     return [settings?.unmodelled, warnings];

@@ -31,8 +31,11 @@ it.each([
     read({ file: 'f', text: `kubeletconfig: {${PARTIAL}}` }, []),
     "add them to the kubelet's file or flag that sets it",
   ],
-])('default thresholds that are lost to %s get a remedy that works there', (_, { warnings }, remedy) => {
-  expect(warnings.map(({ message }) => message.split('; '))).toEqual([
-    [expect.stringContaining('memory.available (100Mi)'), remedy],
-  ]);
-});
+])(
+  'the warning for default thresholds that are lost to %s suggests a remedy that works in that case',
+  (_, { warnings }, remedy) => {
+    expect(warnings.map(({ message }) => message.split('; '))).toEqual([
+      [expect.stringContaining('memory.available (100Mi)'), remedy],
+    ]);
+  },
+);

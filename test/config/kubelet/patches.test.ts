@@ -38,7 +38,7 @@ describe.each(Object.entries(PLATFORMS))('a patch for %s', (_, wrapped) => {
   it.each([
     { shutdownGracePeriod: '5s', shutdownGracePeriodCriticalPods: '10s' },
     { evictionHard: { 'memory.available': 'plenty' } },
-  ])('with %j is wrong on any platform', (fields) => {
+  ])('with %j is an error on any platform', (fields) => {
     expect(read(wrapped(fields)).errors).toHaveLength(1);
   });
 });
@@ -52,17 +52,17 @@ it("an EKS patch adds to the platform's hard thresholds", () => {
   ]);
 });
 
-describe('what 1.38 is expected to refuse', () => {
+describe('settings that 1.38 is expected to reject', () => {
   it.each([
     [{ cgroupDriver: 'systemd' }, ['cgroupDriver']],
     [{ cgroupDriver: 'systemd', featureGates: { LegacyCgroupDriverFallback: true } }, []],
     [{ featureGates: { NodeSwap: true, ConditionalAuthorization: false } }, ['featureGates.NodeSwap']],
-  ])('in %j gets warnings at %j', (fields, paths) => {
+  ])('%j gets warnings at %j', (fields, paths) => {
     const { errors, warnings } = read({ ...KUBELET, ...fields }, 38);
     expect([errors, warnings.map(({ path }) => path)]).toEqual([[], paths]);
   });
 
-  it('is fine in 1.37', () => {
+  it('get no warning in 1.37', () => {
     const fields = { cgroupDriver: 'systemd', featureGates: { NodeSwap: true } };
     expect(read({ ...KUBELET, ...fields })).toMatchObject({ errors: [], warnings: [] });
   });

@@ -35,14 +35,14 @@ describe('the drop-in directory', () => {
     [['-d', '/srv/k3s'], { K3S_DATA_DIR: '/other' }, '/srv/k3s'],
     [[], { K3S_DATA_DIR: '/srv/k3s' }, '/srv/k3s'],
     [[], { K3S_DATA_DIR: `/srv/k3s/data/${'0a'.repeat(32)}` }, '/srv/k3s'],
-  ])('with the options %j and the variables %j lies in %s', (words, variables, dataDir) => {
+  ])('with the options %j and the variables %j is %s', (words, variables, dataDir) => {
     const node = nodeWith(words, { 'k3s.io/node-env': JSON.stringify(variables) });
     expect(dropInDirectory(node)).toBe(`${dataDir}/agent/etc/kubelet.conf.d`);
   });
 });
 
 it.each([{}, { 'k3s.io/node-args': 'server' }, { 'k3s.io/node-args': '{}' }])(
-  'takes a Node with the annotations %j for neither k3s nor RKE2',
+  'a Node with the annotations %j is recognised as neither k3s nor RKE2',
   (annotations) => {
     expect(rancherNodeOf(annotations)).toBeUndefined();
   },

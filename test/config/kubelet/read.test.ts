@@ -25,10 +25,10 @@ const DEFAULTS = [
   'nodefs.inodesFree hard 5%',
 ];
 
-describe('defaults', () => {
+describe("the kubelet's defaults", () => {
   it.each([
     ['no file at all', read(undefined)],
-    ['a file that says nothing', read('')],
+    ['a file without settings', read('')],
     ['evictionHard null', read('evictionHard: ~')],
   ])('are complete with %s', (_name, reading) => {
     expect(lines([...reading.errors, ...reading.warnings])).toEqual([]);
@@ -40,9 +40,9 @@ describe('defaults', () => {
       memoryThrottlingFactor: null,
       memoryReservationPolicy: 'None',
       memoryQosGate: true,
-      memoryQosGateStatedFalse: false,
+      isMemoryQosExplicitlyOff: false,
       cgroupDriver: 'cgroupfs',
-      cgroupDriverStated: false,
+      isCgroupDriverExplicit: false,
       cgroupRoot: '/',
       kubeReserved: new Map(),
       systemReserved: new Map(),
@@ -51,7 +51,7 @@ describe('defaults', () => {
     });
   });
 
-  it('give way to everything that is said', () => {
+  it('are overridden by every explicit setting', () => {
     const { settings, errors } = read(
       [
         'evictionHard: {memory.available: 1Gi}',
@@ -91,10 +91,10 @@ describe('defaults', () => {
       memoryThrottlingFactor: 0.8,
       memoryReservationPolicy: 'TieredReservation',
       memoryQosGate: true,
-      memoryQosGateStatedFalse: false,
-      memoryQosGateStatedTrue: true,
+      isMemoryQosExplicitlyOff: false,
+      isMemoryQosExplicitlyOn: true,
       cgroupDriver: 'systemd',
-      cgroupDriverStated: true,
+      isCgroupDriverExplicit: true,
       cgroupRoot: '/a/b',
       kubeReserved: undefined,
       systemReserved: undefined,
@@ -116,21 +116,21 @@ describe('defaults', () => {
     expect([...(settings?.systemReserved.keys() ?? [])]).toEqual(['memory']);
   });
 
-  it('in 1.37 an absent factor is none, and the gate is on unless stated false', () => {
+  it('in 1.37 have no throttling factor, and turn MemoryQoS on unless it is set to false', () => {
     expect(read('featureGates: {MemoryQoS: false}').settings).toMatchObject({
       memoryThrottlingFactor: null,
       memoryQosGate: false,
-      memoryQosGateStatedFalse: true,
+      isMemoryQosExplicitlyOff: true,
     });
     expect(read('featureGates: {EventedPLEG: false}').settings).toMatchObject({ memoryQosGate: true });
   });
 
-  it('one key of evictionHard turns the others off, an empty map all of them', () => {
+  it('for evictionHard are all lost if it has a single key or is an empty map', () => {
     expect(thresholds(read('evictionHard: {nodefs.available: 1%}'))).toEqual(['nodefs.available hard 1%']);
     expect(thresholds(read('evictionHard: {}'))).toEqual([]);
   });
 
-  it('mergeDefaultEvictionSettings adds the missing ones, and the user wins', () => {
+  it('are merged into evictionHard by mergeDefaultEvictionSettings, and explicit values win', () => {
     expect(
       thresholds(
         read('evictionHard: {memory.available: 1Gi, pid.available: 5%}\nmergeDefaultEvictionSettings: true'),
@@ -149,7 +149,7 @@ describe('defaults', () => {
     ).toEqual(['pid.available hard 5%']);
   });
 
-  it('copies are made only where pods are enforced', () => {
+  it('include the allocatableMemory.available copies only if allocatable is enforced on pods', () => {
     expect(thresholds(read('enforceNodeAllocatable: []'))).toEqual(DEFAULTS.slice(1));
     expect(thresholds(read('enforceNodeAllocatable: ~'))).toEqual(DEFAULTS);
   });
@@ -159,7 +159,7 @@ const NO_HARD =
   'no hard threshold is set, because there is no main file or a drop-in deletes the defaults with null; set the thresholds explicitly';
 
 describe('drop-ins', () => {
-  it('merge into defaults that are there already', () => {
+  it('are merged into the main file after its defaults were applied', () => {
     expect(thresholds(read('', 'evictionHard: {memory.available: 500Mi}'))).toEqual([
       'allocatableMemory.available hard 500Mi (copy)',
       ...DEFAULTS.slice(1, 3),
@@ -168,13 +168,13 @@ describe('drop-ins', () => {
     ]);
   });
 
-  it('null deletes all of evictionHard', () => {
+  it('delete all of evictionHard with null', () => {
     const reading = read('', 'evictionHard: ~');
     expect(thresholds(reading)).toEqual([]);
     expect(lines(reading.warnings)).toEqual([`0.conf:3:1: evictionHard: ${NO_HARD}`]);
   });
 
-  it('without a main file evictionHard has no defaults, all else has', () => {
+  it('without a main file get every default except evictionHard', () => {
     const { settings } = read(undefined, 'evictionHard: {memory.available: 500Mi}');
     expect(settings?.evictionThresholds.map(({ id }) => id)).toEqual([
       'allocatableMemory.available hard 500Mi',
@@ -185,7 +185,7 @@ describe('drop-ins', () => {
     expect(lines(read(undefined, 'maxPods: 5').warnings)).toEqual([`0.conf:2:1: evictionHard: ${NO_HARD}`]);
   });
 
-  it('go in order, lists whole, maps by key', () => {
+  it('are applied in order, replacing lists and merging maps by key', () => {
     const { settings } = read(
       'enforceNodeAllocatable: [pods, kube-reserved]\nkubeReservedCgroup: /a\nkubeReserved: {cpu: 1, memory: 1Gi}'.replace(
         'cpu: 1',
@@ -206,11 +206,11 @@ describe('drop-ins', () => {
     'evictionPressureTransitionPeriod: ~',
     'enforceNodeAllocatable: ~',
     'nodeLeaseDurationSeconds: 0',
-  ])('are defaulted again: %s', (text) => {
+  ])('get the defaults again after the merge: %s', (text) => {
     expect(read('', text)).toEqual(read(''));
   });
 
-  it("lose the main file's empty list, and keep their own", () => {
+  it('reset an empty list of the main file to its default, but keep an empty list of their own', () => {
     expect(read('enforceNodeAllocatable: []', 'maxPods: 5').settings?.enforceNodeAllocatable).toEqual([
       'pods',
     ]);
@@ -238,12 +238,12 @@ describe('drop-ins', () => {
     ]);
   });
 
-  it('must give an absolute podLogsDir, which the main file need not', () => {
+  it('must give an absolute podLogsDir, although the main file may give a relative one', () => {
     expect(read('', 'podLogsDir: logs').errors).toMatchObject([{ path: 'podLogsDir' }]);
     expect(read('podLogsDir: logs')).toMatchObject({ errors: [], warnings: [{ path: 'podLogsDir' }] });
   });
 
-  it('come too late for mergeDefaultEvictionSettings', () => {
+  it('are applied too late for mergeDefaultEvictionSettings to have an effect', () => {
     const reading = read('evictionHard: {pid.available: 5%}', 'mergeDefaultEvictionSettings: true');
     expect(thresholds(reading)).toEqual(['pid.available hard 5%']);
     expect(lines(reading.warnings)[1]).toBe(
@@ -252,13 +252,13 @@ describe('drop-ins', () => {
     expect(lines(read('', 'mergeDefaultEvictionSettings: ~').warnings)).toEqual([]);
   });
 
-  it('are refused with a doubled key, where the main file is not', () => {
+  it('are rejected for a duplicate key, unlike the main file', () => {
     expect(lines(read('', 'address: a\naddress: b').errors)).toEqual([
       '0.conf:4:1: address: appears twice, which is not allowed in a drop-in; remove one',
     ]);
   });
 
-  it('are blamed for what they say, the main file for what it says', () => {
+  it("have their errors reported in their own file, and the main file's errors in the main file", () => {
     const reading = read(
       'maxPods: x\nkubeReserved:\n  memory: q',
       'kubeReserved:\n  cpu: z\nfoo: 1',
@@ -275,14 +275,14 @@ describe('drop-ins', () => {
     ]);
   });
 
-  it('count where the driver is stated', () => {
+  it('can set cgroupDriver explicitly, while an empty string counts as unset', () => {
     expect(read('', 'cgroupDriver: systemd').settings).toMatchObject({
       cgroupDriver: 'systemd',
-      cgroupDriverStated: true,
+      isCgroupDriverExplicit: true,
     });
     expect(read('cgroupDriver: ""').settings).toMatchObject({
       cgroupDriver: 'cgroupfs',
-      cgroupDriverStated: false,
+      isCgroupDriverExplicit: false,
     });
   });
 });

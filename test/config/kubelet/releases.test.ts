@@ -69,14 +69,14 @@ describe('the releases that accept a configuration', () => {
     expect(accepting.join(' ')).toBe(expected);
   });
 
-  it('are those of the gate table', () => {
+  it('range over the same releases as the gate table', () => {
     const minors = Object.values(STAGES).flatMap((changes) => Object.keys(changes).map(Number));
     expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, DEFAULT_MINOR]);
   });
 });
 
 describe('without a version', () => {
-  it('what some release accepts is an error only for check', () => {
+  it('a setting that some release accepts is an error for check, and otherwise a warning', () => {
     const fields = 'featureGates: {NodeSwap: false}';
     const diagnostic =
       'f:3:16: featureGates.NodeSwap: is locked to true in kubelet 1.37; remove it (accepted by 1.33: see --kubelet-version)';
@@ -97,7 +97,7 @@ it('an unknown gate is a warning for a release that is not modelled', () => {
   });
 });
 
-it('reads the versions of distributions', () => {
+it('parses the version strings of distributions such as EKS and k3s', () => {
   expect(['1.33', 'v1.34.1-eks-113cf36', 'v1.35.2+k3s1', '34', '2.34'].map(parseMinor)).toEqual([
     33,
     34,

@@ -61,8 +61,11 @@ describe('a wrapped configuration', () => {
   it.each([
     ...TAKEN,
     ['the KubeletConfiguration document', `kind: InitConfiguration\n---\n${PLAIN}---\nkind: Other`],
-  ] as const)('is taken from %s', (note, text) => {
-    expect(read(text)).toEqual({ ...read(PLAIN), notes: [expect.stringContaining(note)] });
+  ] as const)('is extracted from %s', (note, text) => {
+    expect(read(text)).toEqual({
+      ...read(PLAIN),
+      notes: [{ message: expect.stringContaining(note), isAboutWrapper: true }],
+    });
   });
 
   it("of EKS has the platform's thresholds, which leave out imagefs", () => {
@@ -85,12 +88,12 @@ describe('a wrapped configuration', () => {
     ]);
   });
 
-  it.each(REFUSED)('is refused with the key %s', (path, text) => {
+  it.each(REFUSED)('is rejected, with an error at the key %s', (path, text) => {
     expect(read(text).errors).toMatchObject([{ path }]);
   });
 
   it.each([...TAKEN, ...REFUSED])(
-    "is not valid under the kubelet's apiVersion and kind, nor as a drop-in: %s",
+    "is invalid under the kubelet's apiVersion and kind, and as a drop-in: %s",
     (_name, text) => {
       expect(read(HEAD + text.replace(/^kind:.*\n/, '')).settings).toBeUndefined();
       expect(readKubeletConfiguration(undefined, [{ file: 'f', text }]).settings).toBeUndefined();
@@ -103,21 +106,24 @@ describe('a wrapped configuration', () => {
     'version: v1alpha1\nmachine: {kubelet: {clusterDNS: [10.96.0.10], extraConfig: ~}}',
     'version: v1alpha1\nmachine: {type: worker}\n---\napiVersion: v1alpha1\nkind: KubeletConfig',
   ])('of Talos may have no settings: %j', (text) => {
-    expect(read(text)).toEqual({ ...read(HEAD), notes: [expect.stringContaining('of a Talos')] });
+    expect(read(text)).toEqual({
+      ...read(HEAD),
+      notes: [{ message: expect.stringContaining('of a Talos'), isAboutWrapper: true }],
+    });
   });
 
-  it('in MIME user data is refused as such', () => {
+  it('in MIME user data is rejected with a message that names the format', () => {
     const { errors } = read(
       'MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=B\n\n--B\n\nkind: NodeConfig\n--B--',
     );
     expect(errors).toMatchObject([{ message: expect.stringContaining('save its NodeConfig') }]);
   });
 
-  it('is refused if there are two', () => {
+  it('is rejected if the file contains two', () => {
     expect(read(`${configMap(PLAIN)}---\n${PLAIN}`).errors).toMatchObject([{ line: 4 }, { line: 8 }]);
   });
 
-  it('has its errors at their place in the outer file', () => {
+  it('has its errors reported at their position in the outer file', () => {
     expect(read(configMap(`${HEAD}maxPods: -1`)).errors).toMatchObject([
       { line: 6, column: 5, path: 'maxPods' },
     ]);
@@ -127,13 +133,13 @@ describe('a wrapped configuration', () => {
     ]);
   });
 
-  it('warns of the flags beside it', () => {
+  it('gets a warning for kubelet flags in the same file', () => {
     expect(read(`spec: {kubelet: {config: {${SETTING}}, flags: [--max-pods=5]}}`).warnings).toMatchObject([
       { path: 'spec.kubelet.flags' },
     ]);
   });
 
-  it('gets no thresholds that its kubelet does not report', () => {
+  it('from /configz gets no default thresholds if the kubelet reports none', () => {
     expect(read('{"kubeletconfig": {"syncFrequency": "1m0s"}}').settings).toMatchObject({
       evictionThresholds: [],
       enforceNodeAllocatable: [],

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
 
-describe('where the agent answers', () => {
+describe('the listen address', () => {
   it.each([
     ['none', { kind: 'none' }],
     ['unix:/run/nodeqos/nodeqos.sock', { kind: 'unix', path: '/run/nodeqos/nodeqos.sock' }],

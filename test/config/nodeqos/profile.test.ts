@@ -35,7 +35,7 @@ function kubelet(fields: object = {}, { minor = 0, isConfigz = false } = {}) {
 }
 
 describe('profile protect', () => {
-  it('changes the defaults of nodeqos.yaml, and not the mode', () => {
+  it('changes the defaults of nodeqos.yaml, but not the mode', () => {
     const { settings: plain } = read(HEAD);
     expect(protect()).toMatchObject({ warnings: [] });
     expect(protect().settings).toEqual({
@@ -53,19 +53,19 @@ describe('profile protect', () => {
     });
   });
 
-  it('yields to every stated key, even one that states the default of the other profile', () => {
+  it("is overridden by every explicit key, even one set to the other profile's default", () => {
     expect(read(`${RELEASED}profile: protect\n`).settings).toEqual({
       ...read(RELEASED).settings,
       profile: 'protect',
     });
   });
 
-  it('takes over a key that a drop-in deletes', () => {
-    const { settings, statedAt } = protect(
+  it('supplies the default for a key that a drop-in deletes', () => {
+    const { settings, configuredAt: configuredAt } = protect(
       'eviction: {withinRequests: last}',
       'eviction: {withinRequests: null}',
     );
-    expect([settings.eviction.withinRequests, statedAt?.size]).toEqual(['never', 0]);
+    expect([settings.eviction.withinRequests, configuredAt?.size]).toEqual(['never', 0]);
   });
 
   it.each([
@@ -85,12 +85,12 @@ describe('profile protect', () => {
   it.each([
     ['TieredReservation', 'can get a pod OOM-killed'],
     ['Soft', 'unused requests protect'],
-  ])("with %s in the kubelet's layout warns of what that risks", (policy, risk) => {
+  ])('with %s and protection: kubelet warns of the risk', (policy, risk) => {
     const { warnings } = protect(`memoryQos: {reservationPolicy: ${policy}, protection: kubelet}`);
     expect(warnings.map(({ message }) => message)).toEqual([expect.stringContaining(risk)]);
   });
 
-  it('gives way to --profile', () => {
+  it('in a file is overridden by --profile', () => {
     expect(protect('', profileOption('kubelet').text).settings).toEqual(read(HEAD).settings);
   });
 
@@ -98,11 +98,11 @@ describe('profile protect', () => {
     ['stats: {source: "summary:/s.json"}', { pollMemory: false }, { announce: true }],
     ['loop: {interval: 100ms}', { pollMemory: false }, { announce: true }],
     ['loop: {interval: 1m}', { pollMemory: true }, { announce: false }],
-  ])('adds no finding to %s', (text, loop, forecast) => {
+  ])('adds no error or warning to %s', (text, loop, forecast) => {
     expect(protect(text)).toMatchObject({ warnings: [], settings: { loop, forecast } });
   });
 
-  it('allows a lookahead, which needs honest availability', () => {
+  it('allows eviction.lookahead, which needs availability: honest', () => {
     expect(protect('eviction: {lookahead: 5s}').settings.eviction.lookaheadMs).toBe(5000);
   });
 });
@@ -113,50 +113,85 @@ describe('the Memory QoS of profile protect', () => {
   const oldConfigz = kubelet({ memoryThrottlingFactor: 0.9 }, { minor: 34, isConfigz: true });
 
   it.each<[string, ReturnType<typeof kubelet>, string, WhatIf, number | null, string]>([
-    ['by default', kubelet(), '', {}, null, 'Soft'],
-    ["with the kubelet's factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'Soft'],
-    ["over the kubelet's None", kubelet({ memoryReservationPolicy: 'None' }), '', {}, null, 'Soft'],
+    ['is Soft without throttling by default', kubelet(), '', {}, null, 'Soft'],
+    ["uses the kubelet's throttling factor", kubelet({ memoryThrottlingFactor: 0.7 }), '', {}, 0.7, 'Soft'],
     [
-      'with stated keys',
+      "is Soft even if the kubelet's policy is None",
+      kubelet({ memoryReservationPolicy: 'None' }),
+      '',
+      {},
+      null,
+      'Soft',
+    ],
+    [
+      'uses the configured factor and policy',
       kubelet(),
       'memoryQos: {throttlingFactor: 0.8, reservationPolicy: None}',
       {},
       0.8,
       'None',
     ],
-    ['with options', kubelet(), '', { throttlingFactor: 1, reservationPolicy: 'None' }, 1, 'None'],
-    ["with the kubelet's layout", kubelet(), 'memoryQos: {protection: kubelet}', {}, null, 'None'],
-    ['with that layout as an option', kubelet(), '', { protection: 'kubelet' }, null, 'None'],
     [
-      'with safe as an option',
+      'uses the factor and policy of command-line options',
+      kubelet(),
+      '',
+      { throttlingFactor: 1, reservationPolicy: 'None' },
+      1,
+      'None',
+    ],
+    [
+      'has the policy None with protection: kubelet',
+      kubelet(),
+      'memoryQos: {protection: kubelet}',
+      {},
+      null,
+      'None',
+    ],
+    ['has the policy None with --protection kubelet', kubelet(), '', { protection: 'kubelet' }, null, 'None'],
+    [
+      'is Soft if --protection safe overrides the file',
       kubelet(),
       'memoryQos: {protection: kubelet}',
       { protection: 'safe' },
       null,
       'Soft',
     ],
-    ['with relief in dry-run', kubelet(), 'stuckContainers: {mode: dry-run}', {}, null, 'Soft'],
     [
-      "with the kubelet's policy",
+      'is Soft without throttling if relief is in dry-run',
+      kubelet(),
+      'stuckContainers: {mode: dry-run}',
+      {},
+      null,
+      'Soft',
+    ],
+    [
+      "uses the kubelet's TieredReservation",
       kubelet({ memoryReservationPolicy: 'TieredReservation' }),
       '',
       {},
       null,
       'TieredReservation',
     ],
-    ['with relief stated', kubelet(), 'stuckContainers: {mode: enforce}', {}, null, 'Soft'],
-    ['for the default in a /configz', oldConfigz, '', {}, null, 'Soft'],
     [
-      'for a kubelet of 1.34 that throttles',
+      'is Soft without throttling if relief is explicitly enforced',
+      kubelet(),
+      'stuckContainers: {mode: enforce}',
+      {},
+      null,
+      'Soft',
+    ],
+    ['ignores the default factor in an old /configz', oldConfigz, '', {}, null, 'Soft'],
+    [
+      'uses the factor 0.9 and TieredReservation of a 1.34 kubelet with the gate on',
       kubelet(gateOn, { minor: 34 }),
       '',
       {},
       0.9,
       'TieredReservation',
     ],
-    ['without an agent', kubelet(), '', once, null, 'Soft'],
+    ['is Soft without throttling if there is no agent', kubelet(), '', once, null, 'Soft'],
     [
-      'without an agent, but with a factor',
+      'uses a configured factor without an agent',
       kubelet(),
       'memoryQos: {throttlingFactor: 0.8}',
       once,
@@ -164,16 +199,16 @@ describe('the Memory QoS of profile protect', () => {
       'Soft',
     ],
     [
-      "without an agent, but with the kubelet's",
+      "uses the kubelet's explicit factor without an agent",
       kubelet({ memoryThrottlingFactor: 0.9 }),
       '',
       once,
       0.9,
       'Soft',
     ],
-    ['without an agent, for the default in a /configz', oldConfigz, '', once, null, 'Soft'],
+    ['ignores the default factor in an old /configz without an agent', oldConfigz, '', once, null, 'Soft'],
     [
-      'without an agent, for the default of 1.34',
+      'ignores the default factor of a 1.34 kubelet without an agent',
       kubelet(gateOn, { minor: 34 }),
       '',
       once,
@@ -198,8 +233,10 @@ describe('the Memory QoS of profile protect', () => {
   });
 
   it('says where each value comes from', () => {
-    const { settings, statedAt } = protect('memoryQos:\n  protection: kubelet\nloop: {pollMemory: true}');
-    const report = profileReport(kubelet({ memoryThrottlingFactor: 0.7 }), settings, statedAt);
+    const { settings, configuredAt: configuredAt } = protect(
+      'memoryQos:\n  protection: kubelet\nloop: {pollMemory: true}',
+    );
+    const report = profileReport(kubelet({ memoryThrottlingFactor: 0.7 }), settings, configuredAt);
     expect(report.settings.map(({ key, value, source, line }) => [key, value, source, line])).toEqual([
       ['memoryQos.reservationPolicy', 'None', 'withheld', undefined],
       ['memoryQos.protection', 'kubelet', 'stated', 5],
@@ -221,7 +258,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
     expect([policy.memoryThrottlingFactor, protectsRequests(policy.scheme)]).toEqual([null, false]);
   });
 
-  it('has the Memory QoS of the profile once the lines that are named are deleted', () => {
+  it("has the profile's Memory QoS once the lines that the warnings name are deleted", () => {
     const named = read(text).warnings.map(({ line = 0 }) => line - 1);
     const lines = text.split('\n');
     expect(named.map((index) => lines[index]?.trim())).toEqual([
@@ -237,7 +274,7 @@ describe('the nodeqos.yaml that was shipped before profiles, with protect added'
     expect(settings.stuckContainers).toEqual(protect().settings.stuckContainers);
   });
 
-  it('has no finding without that line', () => {
+  it('has no warning once the profile line is removed', () => {
     expect(read(RELEASED).warnings).toEqual([]);
   });
 });

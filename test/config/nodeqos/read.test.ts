@@ -12,7 +12,7 @@ function read(main: string, ...dropIns: readonly string[]): NodeQosReading {
   );
 }
 
-describe('findings in nodeqos.yaml', () => {
+describe('errors and warnings in nodeqos.yaml', () => {
   it.each(Object.entries(NODEQOS))('%s', (_case, [text, errors, warnings]) => {
     const reading = readNodeQosConfiguration({ file: 'f', text: `${HEAD}${text}` }, []);
     expect(lines(reading.errors)).toEqual(errors);
@@ -20,7 +20,7 @@ describe('findings in nodeqos.yaml', () => {
     expect(reading.settings === undefined).toBe(errors.length > 0);
   });
 
-  it('stands at the interval where the lowest one is the default', () => {
+  it('point at loop.interval if it is shorter than the default loop.minInterval', () => {
     expect(lines(read('loop: {interval: 99ms}').errors)).toEqual([
       'main:3:8: loop.minInterval: must not be longer than loop.interval; adjust one of them',
     ]);
@@ -239,17 +239,20 @@ describe('readNodeQosConfiguration', () => {
   });
 
   it.each(['none', ':9477', '0.0.0.0:1', '[::1]:9477', 'unix:/a', 'localhost:80'])(
-    'listens at %s',
+    'accepts the listen address %s',
     (listen) => {
       expect(read(`listen: "${listen}"`).settings?.listen).toBe(listen);
     },
   );
 
-  it.each(['api', 'file:/a', 'dir:/a', 'cri:/run/x.sock', '/a', './a'])('takes pods from %s', (source) => {
-    expect(read(`pods: {source: "${source}"}`).settings?.pods.source).toBe(source);
-  });
+  it.each(['api', 'file:/a', 'dir:/a', 'cri:/run/x.sock', '/a', './a'])(
+    'accepts the pod source %s',
+    (source) => {
+      expect(read(`pods: {source: "${source}"}`).settings?.pods.source).toBe(source);
+    },
+  );
 
-  it('merges drop-ins in order: maps by key, lists whole, null deletes', () => {
+  it('merges drop-ins in order: maps merge by key, lists are replaced, and null deletes', () => {
     const { settings, errors } = read(
       'mode: enforce\nloop: {interval: 5s}\neviction: {protected: {namespaces: [a, b], labels: {x: y}}}',
       'loop: {minInterval: 1s}\neviction: {protected: {namespaces: [c]}}\nlisten: none',
@@ -262,7 +265,7 @@ describe('readNodeQosConfiguration', () => {
     expect(settings?.listen).toBe('none');
   });
 
-  it('blames the file that says it, in the order of the files', () => {
+  it('reports each problem in the file that causes it, in the order of the files', () => {
     const reading = read('mode: x\nlog: {level: y}', 'log: {level: z}\nfoo: 1', 'apiVersion: v1', 'pods: [');
     expect(lines(reading.errors)).toEqual([
       'main:3:1: mode: got a string "x"; write dry-run or enforce',
@@ -282,7 +285,7 @@ describe('readNodeQosConfiguration', () => {
   });
 });
 
-it('rejects announced forecasts whose window holds too few ticks', () => {
+it('rejects forecast.announce if the window spans too few ticks', () => {
   const pathsFor = (text: string) =>
     readNodeQosConfiguration(undefined, [{ file: 'a.yaml', text }]).errors.map(({ path }) => path);
   expect(pathsFor('loop: {interval: 1m}\nforecast: {announce: true}')).toEqual(['forecast.announce']);

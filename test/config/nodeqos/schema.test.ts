@@ -61,7 +61,7 @@ describe('the JSON schema of nodeqos.yaml', () => {
   const schema = JSON.parse(readFileSync(SCHEMA_FILE, 'utf8')) as object;
   const validate = new Ajv({ strict: false, formats: { regex: true } }).compile(schema);
 
-  it('is what the code says; UPDATE=1 regenerates it', () => {
+  it('matches the zod schema; UPDATE=1 regenerates it', () => {
     expect(schema).toEqual(nodeQosJsonSchema());
   });
 
@@ -70,11 +70,11 @@ describe('the JSON schema of nodeqos.yaml', () => {
     expect(chart).toHaveProperty('definitions.config', forHelm(nodeQosJsonSchema()));
   });
 
-  it('takes the commented default file', () => {
+  it('accepts the commented default file', () => {
     expect([validate(parse(SHIPPED)), validate(parse(OPENED))]).toEqual([true, true]);
   });
 
-  it('finds no default stated in that file, which would override a profile', () => {
+  it('finds no explicit default in the default file, since that would override a profile', () => {
     expect(Object.keys(parse(SHIPPED) as object)).toEqual(['apiVersion', 'kind']);
     expect(Object.keys(parse(OPENED) as object).length).toBeGreaterThan(15);
   });
@@ -93,7 +93,7 @@ describe('the JSON schema of nodeqos.yaml', () => {
     expect(reading).toEqual(readNodeQosConfiguration(undefined, []));
   });
 
-  it('takes the commented file with every comment that holds a key opened', () => {
+  it('accepts the default file with every commented key uncommented', () => {
     const text = OPENED.replace(OPTIONAL, '$1$2');
     const reading = readNodeQosConfiguration({ file: 'nodeqos.yaml', text }, []);
     expect(reading.errors).toEqual([]);

@@ -65,13 +65,13 @@ describe('durations', () => {
     expect(parseDuration(text)).toEqual({ ok: false, message });
   });
 
-  it('takes the longest and the most negative one', () => {
+  it('accepts the longest and the most negative duration', () => {
     expect(parseDuration('9223372036854775807ns').ok).toBe(true);
     expect(parseDuration('-9223372036854775808ns').ok).toBe(true);
     expect(parseDuration(`${'0'.repeat(198)}1s`)).toEqual({ ok: true, value: 1000 });
   });
 
-  it('prints what it reads', () => {
+  it('formats a duration so that it parses to the same value', () => {
     fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 1e12 }), (ms) => {
         expect(parseDuration(formatDuration(ms))).toEqual({ ok: true, value: ms });

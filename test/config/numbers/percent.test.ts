@@ -47,7 +47,7 @@ describe('parsePercent', () => {
     expect(percentNumber(text)).toEqual(refusal(text));
   });
 
-  it('gives the number as written too', () => {
+  it('percentNumber returns the number before the percent sign', () => {
     expect(percentNumber('2.5%')).toEqual({ ok: true, value: 2.5 });
     expect(percentNumber('-0%')).toEqual({ ok: true, value: 0 });
   });
@@ -68,7 +68,7 @@ describe('amountIn', () => {
     expect(share.ok && amountIn({ percentage: share.value }, capacity)).toBe(expected);
   });
 
-  it('takes an amount as it is', () => {
+  it('returns a quantity unchanged', () => {
     expect(amountIn({ quantity: 5n }, 100n)).toBe(5n);
   });
 });

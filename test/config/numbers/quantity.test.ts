@@ -137,14 +137,14 @@ describe('parseQuantity', () => {
     expect(parseQuantity(text)).toEqual({ ok: false, message });
   });
 
-  it('keeps what was written exactly', () => {
+  it('keeps the exact value that was written', () => {
     expect(q('0.1Gi')).toEqual({ unscaled: 1073741824n, exponent: -1, format: 'BinarySI' });
     expect(q('-2.50k')).toEqual({ unscaled: -250n, exponent: 1, format: 'DecimalSI' });
     expect(q('7E2')).toEqual({ unscaled: 7n, exponent: 2, format: 'DecimalExponent' });
     expect(q('1'.repeat(1000)).unscaled).toBe(BigInt('1'.repeat(1000)));
   });
 
-  it('prints a number of more digits than a text may have in the exponent form', () => {
+  it('formats a number in exponent form if it has more digits than the parser accepts', () => {
     expect(formatQuantity({ unscaled: 1n, exponent: 1018, format: 'DecimalSI' })).toBe(
       `1${'0'.repeat(1000)}E`,
     );
@@ -152,7 +152,7 @@ describe('parseQuantity', () => {
     expect(formatQuantity({ unscaled: 1024n, exponent: 5000, format: 'BinarySI' })).toBe('102400e4998');
   });
 
-  it('is the inverse of printing for what is not finer than a nano', () => {
+  it('is the inverse of formatting for values no finer than a nano', () => {
     const format = fc.constantFrom('BinarySI', 'DecimalSI', 'DecimalExponent');
     fc.assert(
       fc.property(
@@ -183,18 +183,18 @@ describe('arithmetic of quantities', () => {
     expect(formatQuantity(addQuantities(q(a), q(b)))).toBe(sum);
   });
 
-  it('keeps the format of the first one that is not zero', () => {
+  it('keeps the format of the first summand that is not zero', () => {
     expect(addQuantities(q('1Ki'), q('-1024'))).toEqual({ unscaled: 0n, exponent: 0, format: 'BinarySI' });
     expect(addQuantities(q('1'), q('1Ki')).format).toBe('DecimalSI');
     expect(addQuantities(q('0'), q('1Ki')).format).toBe('BinarySI');
   });
 
-  it('subtracts', () => {
+  it('subtracts one quantity from another', () => {
     expect(formatQuantity(subtractQuantities(q('1Gi'), q('512Mi')))).toBe('512Mi');
     expect(formatQuantity(subtractQuantities(q('1'), q('1500m')))).toBe('-500m');
   });
 
-  it('adds what is far apart without computing the power, and rounds as the exact sum would', () => {
+  it('adds values of vastly different magnitude cheaply, and rounds as the exact sum would', () => {
     const tiny = q('1e-2000000000');
     expect(quantityToInteger(addQuantities(q('1'), tiny))).toBe(2n);
     expect(quantityToInteger(addQuantities(tiny, q('1')))).toBe(2n);
@@ -217,18 +217,18 @@ describe('arithmetic of quantities', () => {
     expect(compareQuantities(q(a), q(b))).toBe(expected);
   });
 
-  it('takes the larger one, the first of equals', () => {
+  it('maxQuantity returns the larger quantity, or the first if they are equal', () => {
     const [a, b] = [q('1Gi'), q('1024Mi')];
     expect(maxQuantity(a, b)).toBe(a);
     expect(maxQuantity(q('1'), b)).toBe(b);
     expect(maxQuantity(b, q('1'))).toBe(b);
   });
 
-  it('tells positive ones', () => {
+  it('isPositive is true only above zero', () => {
     expect(['1n', '0', '-1n'].map((text) => isPositive(q(text)))).toEqual([true, false, false]);
   });
 
-  it('makes quantities of whole numbers', () => {
+  it('quantityOf turns an integer into a quantity', () => {
     expect(quantityOf(5n)).toEqual({ unscaled: 5n, exponent: 0, format: 'DecimalSI' });
     expect(formatQuantity(quantityOf(2048n, 'BinarySI'))).toBe('2Ki');
     expect(ZERO).toEqual({ unscaled: 0n, exponent: 0, format: 'DecimalSI' });

@@ -10,7 +10,7 @@ const EFFECTS = 'use one of NoSchedule, PreferNoSchedule, NoExecute (case sensit
 const REMOVES = 'ends in a dash, which removes a taint; leave out the dash to add it';
 const long = (length: number): string => 'a'.repeat(length);
 
-describe('a taint that is to be added', () => {
+describe('parsing a taint to add', () => {
   it.each<[string, string, string, string, string]>([
     ['key, value and effect', 'key1=value1:NoSchedule', 'key1', 'value1', 'NoSchedule'],
     ['an empty value', 'k=:NoExecute', 'k', '', 'NoExecute'],
@@ -55,7 +55,7 @@ describe('a taint that is to be added', () => {
       `"k=v:NoScheduler" is not a valid taint: "NoScheduler" is not an effect; ${EFFECTS}`,
     ],
     [
-      'small letters',
+      'an effect in lower case',
       'k=v:noschedule',
       `"k=v:noschedule" is not a valid taint: "noschedule" is not an effect; ${EFFECTS}`,
     ],
@@ -109,7 +109,7 @@ describe('a taint that is to be added', () => {
       `"/k:NoSchedule" is not a valid taint: "/k" is not a valid key: ${PREFIX}`,
     ],
     [
-      'a prefix in large letters',
+      'a prefix in upper case',
       'Example.com/k:NoSchedule',
       `"Example.com/k:NoSchedule" is not a valid taint: "Example.com/k" is not a valid key: ${PREFIX}`,
     ],
@@ -135,17 +135,21 @@ describe('a taint that is to be added', () => {
   });
 });
 
-describe('a taint that is to be taken away', () => {
+describe('parsing a taint to remove', () => {
   it.each<[string, string, object]>([
     [
-      'by key and effect; its value says nothing',
+      'matches by key and effect, and ignores the value',
       'key1=value1:NoSchedule-',
       { key: 'key1', effect: 'NoSchedule' },
     ],
-    ['without the dash', 'key1=value1:NoSchedule', { key: 'key1', effect: 'NoSchedule' }],
-    ['without a value', 'key1:NoExecute-', { key: 'key1', effect: 'NoExecute' }],
-    ['by key, every effect', 'key1-', { key: 'key1' }],
-    ['by key, without the dash', 'key1', { key: 'key1' }],
+    [
+      'accepts a taint without the trailing dash',
+      'key1=value1:NoSchedule',
+      { key: 'key1', effect: 'NoSchedule' },
+    ],
+    ['accepts a taint without a value', 'key1:NoExecute-', { key: 'key1', effect: 'NoExecute' }],
+    ['matches every effect if only a key is given', 'key1-', { key: 'key1' }],
+    ['accepts a key without the trailing dash', 'key1', { key: 'key1' }],
   ])('%s', (_what, text, value) => {
     expect(parseTaintRemoval(text)).toEqual({ ok: true, value });
   });

@@ -8,7 +8,7 @@ const EFFECTS = 'use one of NoSchedule, PreferNoSchedule, NoExecute (case sensit
 
 describe('a taint of a Node', () => {
   it.each(['NoSchedule', 'PreferNoSchedule', 'NoExecute'])(
-    'of effect %s is one, with a value or without',
+    'with the effect %s is valid, with or without a value',
     (effect) => {
       expect(taintProblem({ ...GOOD, effect })).toBeUndefined();
       expect(taintProblem({ ...GOOD, value: '', effect })).toBeUndefined();
@@ -17,22 +17,22 @@ describe('a taint of a Node', () => {
 
   it.each([
     ['without a key', { key: '' }, 'key', `"" is not a valid taint key: ${NAME}`],
-    ['of a key that is none', { key: 'a b' }, 'key', `"a b" is not a valid taint key: ${NAME}`],
+    ['with an invalid key', { key: 'a b' }, 'key', `"a b" is not a valid taint key: ${NAME}`],
     [
-      'of a value that is none',
+      'with an invalid value',
       { value: '-' },
       'value',
       '"-" is not a valid taint value: a value is at most 63 letters, digits, dashes, underscores and dots, and begins and ends with a letter or digit',
     ],
     ['without an effect', { effect: '' }, 'effect', `a taint needs an effect; ${EFFECTS}`],
     [
-      'of an effect with a letter more',
+      'with an extra letter in its effect',
       { effect: 'NoScheduler' },
       'effect',
       `"NoScheduler" is not a taint effect; ${EFFECTS}`,
     ],
     [
-      'of an effect in other letters',
+      'with its effect in the wrong case',
       { effect: 'noexecute' },
       'effect',
       `"noexecute" is not a taint effect; ${EFFECTS}`,

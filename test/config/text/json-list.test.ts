@@ -10,17 +10,17 @@ function putTogether(text: string): unknown {
     : { ...pieces.frame, items: [...pieces.items].map((item): unknown => JSON.parse(item)) };
 }
 
-describe('a JSON List in pieces', () => {
+describe('splitting a JSON List', () => {
   it.each([
     [
       'what kubectl prints',
       '{\n  "kind": "List",\n  "items": [\n    {"a": 1},\n    {"b": [2]}\n  ],\n  "metadata": {}\n}\n',
     ],
     ['brackets and quotes in strings', '{"k":"]}\\"","items":[{"a":"}\\\\"},{"b":"[\\"{"}]}'],
-    ['a string that is called so', '{"kind":"items","items":[{}]}'],
-    ['an item with a list that is called so', '{"l":[["items"]],"items":[{"items":[3]}]}'],
-    ['blanks of all kinds', ' \t\r\n{ "items"\t:\r\n[ {} \n,\t{"a":{}} ] }'],
-  ])('is the value of the text: %s', (_, text) => {
+    ['a string whose value is "items"', '{"kind":"items","items":[{}]}'],
+    ['an item with its own list named items', '{"l":[["items"]],"items":[{"items":[3]}]}'],
+    ['whitespace of all kinds', ' \t\r\n{ "items"\t:\r\n[ {} \n,\t{"a":{}} ] }'],
+  ])('gives the same value as parsing the whole text: %s', (_, text) => {
     expect(putTogether(text)).toEqual(JSON.parse(text));
   });
 
@@ -31,7 +31,7 @@ describe('a JSON List in pieces', () => {
     ['an item that is no map', '{"items":[1]}'],
     ['an item that is a list', '{"items":[[]]}'],
     ['no items', '{"items": [ ], "kind": "List"}'],
-    ['an inner list of that name comes first', '{"m":{"items":[{}]},"items":[{}]}'],
+    ['a nested list named items that comes first', '{"m":{"items":[{}]},"items":[{}]}'],
     ['a comma too many at the end', '{"items":[{},]}'],
     ['a comma too many at the start', '{"items":[,{}]}'],
     ['two commas', '{"items":[{},,{}]}'],
@@ -40,20 +40,20 @@ describe('a JSON List in pieces', () => {
     ['a string that does not end', '{"items":[{"a'],
     ['a key that does not end', '{"ite'],
     ['a map that does not end', '{"items":[{}]'],
-    ['what is beside the items is no JSON', '{"a":,"items":[{}]}'],
-    ['something behind the map', '{"items":[{}]} x'],
-    ['two lists of that name', '{"items":[{}],"items":[{}]}'],
+    ['invalid JSON beside the items', '{"a":,"items":[{}]}'],
+    ['text after the map', '{"items":[{}]} x'],
+    ['two lists named items', '{"items":[{}],"items":[{}]}'],
     ['YAML', 'items:\n- {}\n'],
-    ['nothing', ''],
-  ])('is not taken apart: %s', (_, text) => {
+    ['an empty text', ''],
+  ])('returns undefined for: %s', (_, text) => {
     expect(putTogether(text)).toBeUndefined();
   });
 
-  it.each(['{"items":[{}{}]}', '{"items":[{}:{}]}'])('has an item that does not parse: %s', (text) => {
+  it.each(['{"items":[{}{}]}', '{"items":[{}:{}]}'])('yields an item that does not parse for: %s', (text) => {
     expect(() => putTogether(text)).toThrow(SyntaxError);
   });
 
-  it('is the value of any JSON that is taken apart', () => {
+  it('gives the same value as parsing the whole text, for any JSON that it splits', () => {
     const record = fc.dictionary(fc.string(), fc.jsonValue());
     const lists = fc.record({
       before: record,

@@ -8,7 +8,7 @@ function asDouble(_key: string, value: unknown): unknown {
 }
 
 describe('scanJson', () => {
-  it('gives what JSON.parse gives, however the text is laid out', () => {
+  it('returns the same value as JSON.parse, whatever the formatting', () => {
     fc.assert(
       fc.property(fc.json(), fc.constantFrom(0, 2), (compact, indent) => {
         const value: unknown = JSON.parse(compact);
@@ -30,7 +30,7 @@ describe('scanJson', () => {
     ]);
   });
 
-  it('notes places only where they are asked for', () => {
+  it('records the offsets of keys and list items when positions are requested', () => {
     const { root } = scanJson(' {"a": [1]}', 'with-positions');
     expect([
       root?.offset,

@@ -15,7 +15,7 @@ import { formatPath, isDeeperThan, positionAt } from '#config/text/position.ts';
 const VALUES: readonly PlainValue[] = [null, true, 1, 1.5, 2n, 'x', [1], { a: 1 }];
 
 describe('plain values', () => {
-  it('are read as what they are and nothing else', () => {
+  it('are returned only by the accessor for their own type', () => {
     const none = undefined;
     expect(VALUES.map((value) => asRecord(value))).toEqual([
       none,
@@ -40,7 +40,7 @@ describe('plain values', () => {
     ]);
   });
 
-  it('have names for people', () => {
+  it('have readable type names', () => {
     expect(VALUES.map(typeName)).toEqual([
       'nothing',
       'a boolean',
@@ -53,14 +53,14 @@ describe('plain values', () => {
     ]);
   });
 
-  it('do not have what their prototype has', () => {
+  it('do not expose keys inherited from the prototype', () => {
     expect(valueAt({ a: 1 }, 'a')).toBe(1);
     expect(valueAt({ a: 1 }, 'constructor')).toBeUndefined();
     expect(valueAt({ a: 1 }, '__proto__')).toBeUndefined();
     expect(valueAt(undefined, 'a')).toBeUndefined();
   });
 
-  it('know how deep they are', () => {
+  it('are checked for their nesting depth', () => {
     expect(isDeeperThan([[1]], 1)).toBe(true);
     expect(isDeeperThan([[1]], 2)).toBe(false);
     expect(isDeeperThan({ a: 1, b: { c: 1 } }, 1)).toBe(true);
@@ -69,14 +69,14 @@ describe('plain values', () => {
   });
 });
 
-describe('places and paths', () => {
-  it('count from 1', () => {
+describe('positions and key paths', () => {
+  it('lines and columns count from 1', () => {
     expect(positionAt('ab\ncd', 0)).toEqual({ line: 1, column: 1 });
     expect(positionAt('ab\ncd', 2)).toEqual({ line: 1, column: 3 });
     expect(positionAt('ab\ncd', 4)).toEqual({ line: 2, column: 2 });
   });
 
-  it('are written as people write them', () => {
+  it('a path is formatted with dots and [index]', () => {
     expect(formatPath([])).toBe('');
     expect(formatPath(['a', 'memory.available'])).toBe('a.memory.available');
     expect(formatPath(['a', 0, 'b', 1])).toBe('a[0].b[1]');
@@ -100,7 +100,7 @@ describe('merge patches (RFC 7386)', () => {
     expect({ target, patch }).toEqual(before);
   });
 
-  it('keeps __proto__ a key like any other', () => {
+  it('treats __proto__ as an ordinary key', () => {
     const patch = JSON.parse('{"__proto__": {"x": 1}}') as { [key: string]: PlainValue };
     expect(JSON.stringify(mergePatch({ a: 1 }, patch))).toBe('{"a":1,"__proto__":{"x":1}}');
   });

@@ -12,7 +12,7 @@ function values(text: string): unknown {
 }
 
 describe('splitDocuments', () => {
-  it('cuts at markers at the start of a line only', () => {
+  it('splits only at markers at the start of a line', () => {
     expect(splitDocuments('a: 1\n---\nb: ---\n  ---\n---x\n--- c\n---')).toEqual([
       { text: 'a: 1\n', linesBefore: 0 },
       { text: '---\nb: ---\n  ---\n---x\n', linesBefore: 1 },
@@ -24,13 +24,13 @@ describe('splitDocuments', () => {
 });
 
 describe('splitItems', () => {
-  it('finds none where there is no list of items at the top', () => {
+  it('returns undefined if there is no top-level items list', () => {
     for (const text of ['a: 1\n', ' items:\n - a\n', 'items: [a]\n', 'items:\n  a: 1\n', 'items:\n-a\n']) {
       expect(splitItems({ text, linesBefore: 0 })).toBeUndefined();
     }
   });
 
-  it.each(['', '  '])('takes items that are indented by %j from what is beside them', (indent) => {
+  it.each(['', '  '])('separates items that are indented by %j from the rest of the document', (indent) => {
     const big = `${indent}- a: |\n${indent}    - x\n${indent}  # ${'x'.repeat(600 * 1024)}\n`;
     const text = `kind: List\nitems: # all\n${big}${indent}- b\n# c\n\n${big}${indent}-\n${indent}  c\nmetadata: {}\n`;
     expect(splitItems({ text, linesBefore: 10 })).toEqual({
@@ -45,7 +45,7 @@ describe('splitItems', () => {
 });
 
 describe('large YAML', () => {
-  it('gives what it gives in one piece', () => {
+  it('gives the same values in pieces as when it is read whole', () => {
     const item = '- {a: "x\\ny", b: [1, yes]}\n- |\n  text\n  - no item\n';
     const head = 'kind: List\nitems:\n';
     const small = `${head}${item}metadata: {c: 1}\n`;
@@ -54,14 +54,14 @@ describe('large YAML', () => {
     expect(values(`a: 1\n---\n${filler(3 * MB)}b: 2\n---\n`)).toEqual([{ a: 1 }, { b: 2 }, null]);
   });
 
-  it('counts the lines of its faults from the start of the file', () => {
+  it('has its error lines counted from the start of the file', () => {
     expect(refusalOf(`a: 1\n---\n${filler(3 * MB)}b: [`)).toMatch(/^f:4:5: is not YAML: /);
     const items = `- ${'x'.repeat(600 * 1024)}\n`.repeat(4);
     expect(refusalOf(`kind: List\nitems:\n${items}- [\n`)).toMatch(/^f:8:1: is not YAML: /);
     expect(refusalOf(`kind: [\nitems:\n${items}`)).toMatch(/^f:2:1: is not YAML: /);
   });
 
-  it('is refused where one document is large and no list', () => {
+  it('is rejected if one document is oversized and is not a List', () => {
     const message = 'contains a YAML document that exceeds 8 MB and is not a List; convert it to JSON';
     expect(refusalOf(`a: 1\n---\n${filler(8 * MB)}`)).toBe(`f:2:1: ${message}`);
     expect(refusalOf(`a: 1\n---\n${filler(7 * MB)}`)).toBe('read');

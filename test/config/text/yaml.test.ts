@@ -86,7 +86,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(refusalOf(`a: ${text}`)).toBe(sentence);
   });
 
-  it('turns keys into texts', () => {
+  it('converts keys to strings', () => {
     expect(documentOf('1: a\ntrue: b\n"c": d\n12345678901234567890: e').value).toEqual({
       '1': 'a',
       true: 'b',
@@ -98,7 +98,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(documentOf('a: &k x\n*k : 1').value).toEqual({ a: 'x', x: 1 });
   });
 
-  it('reads aliases and merge keys in the order they stand in', () => {
+  it('resolves aliases and merge keys in document order', () => {
     expect(documentOf('a: &x {k: 1}\nb: *x').value).toEqual({ a: { k: 1 }, b: { k: 1 } });
     expect(documentOf('a:\n  k: 1\n  <<: {k: 2, l: 3}').value).toEqual({ a: { k: 2, l: 3 } });
     expect(documentOf('a:\n  <<: {k: 2, l: 3}\n  k: 1').value).toEqual({ a: { k: 1, l: 3 } });
@@ -113,7 +113,7 @@ describe('YAML as the kubelet reads it', () => {
     );
   });
 
-  it('takes the last one of doubled keys and says where they are', () => {
+  it('keeps the last of duplicate keys, and reports their positions', () => {
     const document = documentOf('a: 1\nb:\n  c: 1\n  c: 2\na: 3');
     expect(document.value).toEqual({ a: 3, b: { c: 2 } });
     expect(document.duplicates).toEqual([
@@ -126,7 +126,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(documentOf('a:\n  <<: [{k: 1}, {k: 2}]').duplicates).toEqual([]);
   });
 
-  it('knows where keys and items stand', () => {
+  it('reports the positions of keys and list items', () => {
     const document = documentOf('# c\na:\n  b: [10, {c: 1}]\nd: &d\n- e\ng: *d\nh: {"i": 1}');
     expect(document.positionOf([])).toEqual({ line: 2, column: 1 });
     expect(document.positionOf(['a', 'b'])).toEqual({ line: 3, column: 3 });
@@ -151,7 +151,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(documentOf('\ufeffa: 1').value).toEqual({ a: 1 });
   });
 
-  it('keeps __proto__ a key like any other', () => {
+  it('treats __proto__ as an ordinary key', () => {
     const { value } = documentOf('__proto__: {x: 1}\nconstructor: 2\nb:\n  <<: {__proto__: 3}');
     expect(JSON.stringify(value)).toBe('{"__proto__":{"x":1},"constructor":2,"b":{"__proto__":3}}');
   });
@@ -176,7 +176,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(refusalOf(text)).toBe(sentence);
   });
 
-  it('refuses depth without running out of stack', () => {
+  it('rejects excessive nesting without overflowing the stack', () => {
     const deep = 'is nested more than 500 levels deep; check the program that wrote this file';
     expect(refusalOf(`a: ${'['.repeat(10_000)}${']'.repeat(10_000)}`)).toBe(`f: ${deep}`);
     expect(refusalOf(`${'- '.repeat(10_000)}a`)).toBe(`f: ${deep}`);
@@ -184,7 +184,7 @@ describe('YAML as the kubelet reads it', () => {
     expect(refusalOf(`${'- '.repeat(500)}a`)).toBe('read');
   });
 
-  it('refuses aliases that multiply, without expanding them', () => {
+  it('rejects aliases that expand exponentially, without expanding them', () => {
     const names = ['b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j', 'k'];
     const rows = names.map((name, index) => {
       const alias = index === 0 ? '*a' : `*${names[index - 1] ?? ''}`;
@@ -195,13 +195,13 @@ describe('YAML as the kubelet reads it', () => {
     );
   });
 
-  it('takes many aliases that do not multiply', () => {
+  it('accepts many aliases that do not expand exponentially', () => {
     const text = `a: &a [1, 2, 3]\nb: [${Array.from({ length: 5000 }, () => '*a').join(', ')}]`;
     expect(refusalOf(text)).toBe('read');
   });
 });
 
-describe('a refusal', () => {
+describe('a YAML error message', () => {
   it.each([
     '*hunter2',
     '|hunter2',
@@ -219,7 +219,7 @@ describe('a refusal', () => {
   });
 
   it.each(['[', '{a: ', '- ', '? ', '- a: [', '{"a":', '[99999999999999999,'])(
-    'names the nesting of a million times %j',
+    'blames the nesting if %j is repeated a million times',
     (level) => {
       expect(refusalOf(level.repeat(1_000_000))).toMatch(/is nested more than 500 levels deep/);
     },

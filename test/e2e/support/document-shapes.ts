@@ -46,8 +46,23 @@ const diagnostic = fields({
   message: text,
 });
 
+const qosClasses = z.enum(['none', 'Guaranteed', 'Burstable', 'both']);
+const configurationSummary = fields({
+  mode: z.enum(['dry-run', 'enforce']),
+  protection: fields({ min: qosClasses, low: qosClasses, services: z.boolean() }),
+  keepFree: text.nullable(),
+  throttlingFactor: z.number().positive().max(1).nullable(),
+  overrides: fields({ protection: z.boolean(), throttling: z.boolean() }),
+  evictions: fields({
+    action: z.enum(['evict', 'log', 'leave-to-kubelet', 'none']),
+    because: text.optional(),
+    hasKubelet: z.boolean(),
+  }),
+});
+
 const CONFIG_REPORT = fields({
   ...envelope('ConfigReport'),
+  summary: configurationSummary.optional(),
   valid: z.boolean(),
   errors: z.array(diagnostic),
   warnings: z.array(diagnostic),
@@ -104,6 +119,7 @@ const CONFIG_REPORT = fields({
     isHonest: z.literal(true).optional(),
     growsForMs: z.number().optional(),
   }).nullish(),
+  assumes: z.array(z.enum(['kubelet-runs', 'kubelet-defaults'])).optional(),
 });
 
 const podEntry = fields({
@@ -270,6 +286,12 @@ const rankedContainers = z.array(
   fields({ pod: text, container: text, total: bytes, perMinute: bytes.optional(), cause: text.optional() }),
 );
 
+const lossCircumstances = {
+  lostAt: text.optional(),
+  cause: fields({ code: text, message: text, remedy: text, workload: text.optional() }).optional(),
+};
+const protectionFailure = fields({ pod: text, container: text, at: text, ...lossCircumstances });
+
 const NODE_STATUS = z.looseObject({
   ...envelope('NodeStatus'),
   signals: z.array(
@@ -317,11 +339,18 @@ const NODE_STATUS = z.looseObject({
     protection: fields({
       state: text,
       containers: z.array(
-        fields({ pod: text, container: text, rereadBytes: bytes, lostBytes: bytes.optional() }),
+        fields({
+          pod: text,
+          container: text,
+          rereadBytes: bytes,
+          lostBytes: bytes.optional(),
+          ...lossCircumstances,
+        }),
       ),
       reason: fields({ code: text, message: text }).optional(),
       watchingSince: text.optional(),
-      lastFailure: fields({ pod: text, container: text, at: text }).optional(),
+      lastFailure: protectionFailure.optional(),
+      recentFailures: z.array(protectionFailure).optional(),
     }).optional(),
     keepFree: fields({
       keptBytes: bytes,

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { expect } from 'vitest';
 
 /**
- * Compares a text with test/golden/NAME, to the byte. `UPDATE=1 npx vitest run test/e2e/golden.test.ts` writes the files
+ * Compares a text with test/golden/NAME, to the byte. `UPDATE=1 npx vitest run test/e2e/golden.slow.test.ts` writes the files
  * anew; the diff is then to be read like any other change.
  */
 export function expectGolden(name: string, text: string): void {

@@ -48,7 +48,7 @@ export class RereadingNode {
   readonly files: BuiltNode;
   readonly socket: string;
   readonly pageSocket: string;
-  readonly agent: RunningNodeqos;
+  agent: RunningNodeqos;
   readonly #recipe: Recipe;
 
   /** Resolves once the agent counts causes. */
@@ -74,10 +74,18 @@ export class RereadingNode {
     this.pageSocket = files.scratch.path('page.sock');
     this.#writeSettings(recipe.mode);
     recipe.prepare?.(this);
-    this.agent = new RunningNodeqos(['run', '--root', files.root, '--interval', '200ms']);
+    this.agent = this.#startAgent();
     onTestFinished(async () => {
       await this.agent.kill();
     });
+  }
+
+  /** Ends the agent with this signal, lets `meanwhile` change the node, and starts the next agent. */
+  async restart(signal: 'SIGTERM' | 'SIGKILL', meanwhile?: () => void): Promise<void> {
+    await this.agent.kill(signal);
+    meanwhile?.();
+    this.agent = this.#startAgent();
+    await this.#untilMode(this.#recipe.mode);
   }
 
   async setMode(mode: Mode): Promise<void> {
@@ -110,17 +118,25 @@ export class RereadingNode {
 
   turnOver(byPod: Readonly<Record<string, Turnover>>): void {
     this.agent.whileStopped(() => {
-      for (const [pod, { reclaimedMib = 0, rereadMib = 0, meets }] of Object.entries(byPod)) {
-        const leaf = this.cgroupOf(pod);
-        for (let cgroup = leaf; cgroup.includes('kubepods'); cgroup = dirname(cgroup)) {
-          this.#add(`${cgroup}/memory.stat`, 'pgsteal', reclaimedMib * PAGES_PER_MIB);
-          this.#add(`${cgroup}/memory.stat`, 'workingset_refault_file', rereadMib * PAGES_PER_MIB);
-        }
-        if (meets === 'max') this.#add(`${dirname(leaf)}/memory.events.local`, 'max', 1);
-        if (meets === 'high')
-          for (const file of ['events', 'events.local']) this.#add(`${leaf}/memory.${file}`, 'high', 1);
-      }
+      this.count(byPod);
     });
+  }
+
+  /** `turnOver` for a time in which no agent runs. Like a kernel, it counts a `low` event for reclaim within a memory.low. */
+  count(byPod: Readonly<Record<string, Turnover>>): void {
+    for (const [pod, { reclaimedMib = 0, rereadMib = 0, meets }] of Object.entries(byPod)) {
+      const leaf = this.cgroupOf(pod);
+      for (let cgroup = leaf; cgroup.includes('kubepods'); cgroup = dirname(cgroup)) {
+        this.#add(`${cgroup}/memory.stat`, 'pgsteal', reclaimedMib * PAGES_PER_MIB);
+        this.#add(`${cgroup}/memory.stat`, 'workingset_refault_file', rereadMib * PAGES_PER_MIB);
+      }
+      const bytesIn = (file: string): number => Number(this.files.read(`${leaf}/${file}`));
+      const isWithinLow = reclaimedMib > 0 && bytesIn('memory.current') <= bytesIn('memory.low');
+      const event = meets ?? (isWithinLow ? 'low' : undefined);
+      if (event === 'max') this.#add(`${dirname(leaf)}/memory.events.local`, 'max', 1);
+      else if (event !== undefined)
+        for (const file of ['events', 'events.local']) this.#add(`${leaf}/memory.${file}`, event, 1);
+    }
   }
 
   /** Waits until the rereads that have a cause add up to so many Mi. */
@@ -141,6 +157,10 @@ export class RereadingNode {
       return !/does not answer|whose state is not known/.test(text);
     }, 'an answer');
     return text;
+  }
+
+  #startAgent(): RunningNodeqos {
+    return new RunningNodeqos(['run', '--root', this.files.root, '--interval', '200ms']);
   }
 
   #writeSettings(mode: Mode, own = this.#recipe.settings): void {

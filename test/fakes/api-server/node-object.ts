@@ -21,7 +21,7 @@ export class NodeObject {
     usesApiServer: true,
     taints: false,
     transitionPeriodMs: 300_000,
-    roomTaintMs: 300_000,
+    makeRoomTaintMs: 300_000,
   };
   stored: StoredMarks = { lastMet: new Map() };
   /** Told when a taint comes or goes. */

@@ -1,4 +1,4 @@
-import { seenOnce } from '#agent/decide/sizing/history.ts';
+import { historyOfOneReading } from '#agent/decide/sizing/history.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
@@ -53,7 +53,7 @@ export function workloadPod({ kind, workload, revision, startMs, spec, template,
 export function holding(pod: Pod, mib: number): readonly ContainerHistory[] {
   const need = { heldBytes: mi(mib), neededBytes: mi(mib), mostBytes: mi(mib), peakBytes: mi(mib) };
   return pod.containers.map((one) => ({
-    ...seenOnce(pod, one, need, 1000),
+    ...historyOfOneReading(pod, one, need, 1000),
     hasStart: true,
     watchedMs: 600_000,
   }));

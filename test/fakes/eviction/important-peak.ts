@@ -49,6 +49,6 @@ export async function untilAsked(node: RacingNode): Promise<void> {
 }
 
 /** The requests, freezes, kills and thaws so far. */
-export function deedsOf(node: RacingNode): string {
+export function actionsOf(node: RacingNode): string {
   return node.done.filter((what) => !/^(record|accept)/.test(what)).join(', ');
 }

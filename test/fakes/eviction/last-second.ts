@@ -7,8 +7,8 @@ import { type EvictionState, INITIAL_EVICTION_STATE } from '#agent/decide/evicti
 import type { Context } from '#agent/decide/eviction/verdict/context.ts';
 import type { EvictionOrder, PendingEviction } from '#agent/model/eviction.ts';
 import type { Victim } from '#agent/model/freezing.ts';
+import type { MakeRoomRecord } from '#agent/model/make-room.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Room } from '#agent/model/room.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import type { Threshold } from '#config/signal.ts';
 import { hard, observationOf } from './eviction.ts';
@@ -120,7 +120,11 @@ export function victimOf(order: EvictionOrder, more: Partial<Victim> = {}): Vict
 }
 
 /** The room of a cause that held this much a minute ago. */
-export function roomOf(growingPod: string, heldMi = 0, more: Partial<Room> = {}): Room {
+export function makeRoomRecordOf(
+  growingPod: string,
+  heldMi = 0,
+  more: Partial<MakeRoomRecord> = {},
+): MakeRoomRecord {
   const since = { atMs: NOW_MS - 60_000, bytes: mi(heldMi) };
   return { growingPod, since, lastEvictionAtMs: NOW_MS, bytesPerMs: 0, victims: [], refusals: [], ...more };
 }

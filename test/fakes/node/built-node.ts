@@ -21,8 +21,8 @@ export function runningPod(name: string, memory: string, { spec, status }: PodPa
 /** What a node is built of. */
 export interface NodeRecipe {
   readonly pods: readonly PlainRecord[];
-  /** Anonymous memory by `pod/container`. */
-  readonly usage?: Readonly<Record<string, string>>;
+  /** By `pod/container`: its anonymous memory, or an entry of `fake-tree --usage`. */
+  readonly usage?: Readonly<Record<string, string | PlainRecord>>;
   /** Fields of its KubeletConfiguration. */
   readonly kubelet?: PlainRecord;
   readonly driver?: 'cgroupfs' | 'systemd';
@@ -43,7 +43,11 @@ export class BuiltNode extends NodeFolder {
       node.remove();
     });
     const used = Object.entries(usage).map(
-      ([name, anon]) => [`default/${name}`, { current: anon, anon, file: 0, inactiveFile: 0 }] as const,
+      ([name, use]) =>
+        [
+          `default/${name}`,
+          typeof use === 'string' ? { current: use, anon: use, file: 0, inactiveFile: 0 } : use,
+        ] as const,
     );
     const configuration = {
       apiVersion: 'kubelet.config.k8s.io/v1beta1',

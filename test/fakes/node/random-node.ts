@@ -87,7 +87,7 @@ export async function buildNode(
   const { status, stderr } = await run(
     ...['fake-tree', '--dir', root, '--driver', 'cgroupfs', '--pods', json('built.json', list(built, true))],
     ...['--usage', json('usage.json', usageOf(built, node.freeMi))],
-    ...['--kubelet-config', json('kubelet.json', kubeletOf(node))],
+    ...['--kubelet-config', json('kubelet.json', kubeletEvidenceOf(node))],
   );
   if (status !== 0) throw new Error(stderr);
   for (const { name } of pods.filter(({ state }) => state === 'without-processes')) vacate(root, name);
@@ -148,7 +148,7 @@ function usageOf(pods: readonly NamedPod[], freeMi: number) {
   );
 }
 
-function kubeletOf({ hard, soft, enforcesAllocatable }: RandomNode) {
+function kubeletEvidenceOf({ hard, soft, enforcesAllocatable }: RandomNode) {
   return {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',

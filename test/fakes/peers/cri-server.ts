@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as grpc from '@grpc/grpc-js';
 import { fromJSON, type ServiceDefinition } from '@grpc/proto-loader';
-import { CRI_READING, CRI_SERVICE, type CriCall, criDescriptor } from '#agent/peers/cri/wire.ts';
+import { CRI_DECODING_OPTIONS, CRI_SERVICE, type CriCall, criDescriptor } from '#agent/peers/cri/wire.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -89,7 +89,7 @@ export class FakeCriServer {
   }
 
   async start(): Promise<void> {
-    const service = fromJSON(criDescriptor(), CRI_READING)[CRI_SERVICE] as ServiceDefinition;
+    const service = fromJSON(criDescriptor(), CRI_DECODING_OPTIONS)[CRI_SERVICE] as ServiceDefinition;
     const server = new grpc.Server();
     const handlers = Object.keys(service).map((name) => [name, this.#handler(name as CriCall)] as const);
     server.addService(service, Object.fromEntries(handlers));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Failure } from '#agent/exit.ts';
 import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
-import type { KubeletFiles } from '#agent/peers/kubelet/credentials.ts';
+import type { KubeletCredentialFiles } from '#agent/peers/kubelet/credentials.ts';
 import { type KubeletClient, kubeletClient } from '#agent/peers/kubelet/kubelet-client.ts';
 import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { CertificateAuthority, type KeyPair } from './certificates.ts';
@@ -35,7 +35,7 @@ export class KubeletHarness {
   }
 
   /** The files that count where none are named: in this folder, and not on this machine. */
-  get files(): KubeletFiles {
+  get files(): KubeletCredentialFiles {
     return {
       tree: HOST_PATHS,
       serviceAccountToken: this.path('account/token'),

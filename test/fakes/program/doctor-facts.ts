@@ -55,7 +55,7 @@ function soundFacts(): DoctorFacts {
     },
     pressure: { memory: 'read', file: '/proc/pressure/memory', built: 'on', trigger: { windowSeconds: 1 } },
     systemd: {
-      driver: { found: 'systemd', configured: 'systemd', isStated: true, used: 'systemd' },
+      driver: { found: 'systemd', configured: 'systemd', isExplicit: true, used: 'systemd' },
       bus: { version: '252.39' },
     },
     kubelet: {
@@ -98,7 +98,7 @@ function soundFacts(): DoctorFacts {
       node: { version: 'v20.19.2', isSupported: true },
       listen: { isTaken: false, isOpen: false },
     },
-    plan: { warnings: [], pods: [] },
+    plan: { warnings: [], pods: [], histories: [] },
   };
 }
 

@@ -87,7 +87,7 @@ export function tickRecord(parts: Partial<TickRecord> = {}): TickRecord {
       psiTrigger: true,
       blindTicks: 0,
       ownBlindTicks: 0,
-      failures: ['pods: the list is old'],
+      failures: [{ component: 'pods', message: 'the list is old' }],
     },
     ...parts,
   };

@@ -143,16 +143,16 @@ export class SimKernel {
   }
 
   /** How much more a pod's limit lets it hold; undefined without one. */
-  roomOf({ pod, heldBytes }: SimCgroup): bigint | undefined {
+  makeRoomRecordOf({ pod, heldBytes }: SimCgroup): bigint | undefined {
     const limit = limitBytes(pod, 'memory');
     return limit === undefined ? undefined : greatest(0n, limit - heldBytes);
   }
 
   #grow(cgroup: SimCgroup, wanted: number): void {
     const bytes = BigInt(Math.round(wanted / 4096)) * 4096n;
-    const room = this.roomOf(cgroup) ?? bytes;
+    const room = this.makeRoomRecordOf(cgroup) ?? bytes;
     cgroup.taken.memoryBytes += least(bytes, room);
-    cgroup.cacheBytes = least(cgroup.cacheBytes, this.roomOf(cgroup) ?? cgroup.cacheBytes);
+    cgroup.cacheBytes = least(cgroup.cacheBytes, this.makeRoomRecordOf(cgroup) ?? cgroup.cacheBytes);
     if (bytes <= room) return;
     if (cgroup.leak?.stopsAtLimit === true) cgroup.leak = undefined;
     else this.#kill(cgroup, 'limit');

@@ -5,7 +5,7 @@ import { makeDisk } from './disk-image.ts';
 import { runTool } from './run-tool.ts';
 
 const SERVER = 'test/kernel/machine/serve.sh';
-const BUNDLE = ['nodeqos.mjs', 'nodeqos-chunks'];
+export const BUNDLE = ['nodeqos.mjs', 'nodeqos-chunks'];
 const NATIVE_MODULES = ['node_modules/koffi', 'node_modules/@koromix/koffi-linux-x64'];
 
 /** Makes the disk that a machine mounts at /app: a fresh bundle, its native module, and other files or folders by base name. */

@@ -1,6 +1,6 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import { fromJSON, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader';
-import { CRI_MESSAGES, CRI_READING, CRI_SERVICE, criDescriptor } from '#agent/peers/cri/wire.ts';
+import { CRI_DECODING_OPTIONS, CRI_MESSAGES, CRI_SERVICE, criDescriptor } from '#agent/peers/cri/wire.ts';
 import { sleep } from '../guest/machine.ts';
 
 export const CRI_SOCKET = '/run/containerd/containerd.sock';
@@ -121,7 +121,9 @@ type Call = (typeof CALLS)[number];
 /** Who makes pods: a caller of containerd's CRI, as a kubelet is one. */
 export class CriRuntime {
   readonly #client = new Client(`unix:${CRI_SOCKET}`, credentials.createInsecure());
-  readonly #service = fromJSON(criDescriptor(CALLS, MESSAGES), CRI_READING)[CRI_SERVICE] as ServiceDefinition;
+  readonly #service = fromJSON(criDescriptor(CALLS, MESSAGES), CRI_DECODING_OPTIONS)[
+    CRI_SERVICE
+  ] as ServiceDefinition;
 
   async call<Response>(call: Call, request: object = {}): Promise<Response> {
     const method = this.#service[call] as MethodDefinition<object, object>;

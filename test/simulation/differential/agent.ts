@@ -36,7 +36,9 @@ export async function playAgent(node: SceneNode, object: NodeObject, watcher: Wa
   const { reporter } = loop;
   const evictions = loop.evictionStep({
     freezer: freezerOf(node),
-    keepRoomFree: node.scene.hasKubelet ? object.attach(clock, reporter).keepRoomFree : undefined,
+    requestMakeRoomTaint: node.scene.hasKubelet
+      ? object.attach(clock, reporter).requestMakeRoomTaint
+      : undefined,
   });
   const agent = testAgent({ clock, reporter, evictions }, configurationOf(node, watcher, clock));
   const live = async (): Promise<void> => {

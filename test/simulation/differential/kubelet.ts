@@ -55,9 +55,9 @@ export class ThresholdWatch {
 export function playKubelet(scene: Scene): SceneNode {
   const node = new SceneNode({ ...scene, hasKubelet: true });
   const watch = new ThresholdWatch(node);
-  const wait = (ms: number, isDone = (): boolean => false): void => {
+  const wait = (ms: number, isSuccessStatus = (): boolean => false): void => {
     const untilMs = node.time.nowMs + ms;
-    while (node.time.nowMs < untilMs && !node.isOver && !isDone()) node.time.next();
+    while (node.time.nowMs < untilMs && !node.isOver && !isSuccessStatus()) node.time.next();
   };
   while (!node.isOver) {
     const due = watch.observe();

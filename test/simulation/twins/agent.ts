@@ -4,7 +4,7 @@ import { createApiEvictor } from '#agent/act/eviction/evict-api.ts';
 import { CgroupFreezer } from '#agent/act/eviction/freezer.ts';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import type { TimedEvent } from '#agent/model/agent-event.ts';
-import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
+import { withKernelAvailableMemory } from '#agent/observe/node/kernel-availability.ts';
 import { observeMachine } from '#agent/observe/node/machine.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
@@ -70,7 +70,7 @@ async function runAgent(twin: Twin, watcher: Watcher, untilMs: number): Promise<
   twin.kubelet.onChange = loop.wakeup.wakeSoon;
   const evictions = loop.evictionStep({
     freezer: freezerOf(twin, watcher, lifeline, clock),
-    keepRoomFree: twin.object.attach(clock, reporter).keepRoomFree,
+    requestMakeRoomTaint: twin.object.attach(clock, reporter).requestMakeRoomTaint,
   });
   const agent = testAgent({ clock, reporter, evictions }, configurationOf(twin, watcher, clock));
   const fastForward = twin.life.long && new FastForward(twin, twin.life.long);
@@ -133,7 +133,7 @@ function configurationOf(twin: Twin, watcher: Watcher, clock: Clock): ActiveConf
   const client = apiOf(twin, watcher).client(clock, () => undefined);
   return activeConfiguration({
     reader: withReclaimCounts(
-      withHonestMemory(reader, place, { ...policy, isTraced: false }),
+      withKernelAvailableMemory(reader, place, { ...policy, isTraced: false }),
       root,
       node.layout,
     ),

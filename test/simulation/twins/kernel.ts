@@ -23,7 +23,7 @@ export class TwinKernel {
   stallUs = 0;
   stalledAtMs = -Infinity;
   /** When memory was last taken. */
-  movedAtMs = 0;
+  changedAtMs = 0;
   /** Ends the pod's container. */
   oomKill: (pod: PodWorkload, at: Shortage) => void = () => undefined;
   #nowMs = 0;
@@ -81,7 +81,7 @@ export class TwinKernel {
         !cgroup.isFrozen,
     );
     if (busy.length === 0 && this.system.rises.length === 0) return;
-    this.movedAtMs = nowMs;
+    this.changedAtMs = nowMs;
     this.#grow(this.system, stepMs);
     for (const pod of busy) {
       this.#grow(pod, stepMs);

@@ -1,7 +1,8 @@
 // Memory curves that were recorded in production. They are not in the repository.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { findDataSet } from '#test/fakes/files/real-data.ts';
 
 /** A story lasts this many steps of its curves, and looks two steps ahead. */
 export const STORY_STEPS = 200;
@@ -15,12 +16,12 @@ const RECORDING = z.object({
 /** The curves of one operator, in any unit. */
 export type Recording = z.infer<typeof RECORDING>;
 
+const { folder, isMissing } = findDataSet('memory-curves');
+
 export const NO_RECORDINGS = 'NODEQOS_FIXTURES does not name a folder with memory-curves/*.json';
 
 export function readRecordings(): readonly Recording[] {
-  const fixtures = process.env['NODEQOS_FIXTURES'];
-  const folder = fixtures === undefined ? undefined : join(fixtures, 'memory-curves');
-  if (folder === undefined || !existsSync(folder)) return [];
+  if (isMissing) return [];
   return readdirSync(folder)
     .filter((name) => name.endsWith('.json'))
     .sort()

@@ -88,7 +88,7 @@ export class Twin {
   /** A short story ends when nothing has moved since the kubelet last looked. */
   get isOver(): boolean {
     if (this.life.long !== undefined) return this.time.nowMs > this.life.long.seconds * 1000;
-    const lastMs = Math.max(this.#lastStepAtMs, this.kernel.movedAtMs, this.deaths.at(-1)?.atMs ?? 0);
+    const lastMs = Math.max(this.#lastStepAtMs, this.kernel.changedAtMs, this.deaths.at(-1)?.atMs ?? 0);
     return this.time.nowMs > Math.min(LONGEST_MS, lastMs + HOUSEKEEPING_MS);
   }
 

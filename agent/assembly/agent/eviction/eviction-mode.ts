@@ -22,7 +22,7 @@ interface ReportedConfiguration extends Pick<ActiveConfiguration, 'mode' | 'evic
   readonly reader: Pick<ActiveConfiguration['reader'], 'isWithoutStorage'>;
 }
 
-/** In enforce, reports the eviction mode at startup and when it changes. In dry-run there is nothing to add. */
+/** Reports the eviction mode at startup and when it changes. It is silent in dry-run, which never evicts. */
 export class EvictionModeReporter {
   readonly #reporter: EventReporter;
   #last: ReportedEvictionMode | undefined;

@@ -53,7 +53,7 @@ function cgroupEvictor(parts: Parts): Evictor {
   };
   // On a fake node without a simulated kernel, a single tick should not take half a minute.
   const isQuick = params.once && processes === undefined;
-  const timeout = isQuick ? { longestDyingMs: FAKE_KILL_TIMEOUT_MS } : {};
+  const timeout = isQuick ? { terminationTimeoutMs: FAKE_KILL_TIMEOUT_MS } : {};
   return {
     name: 'cgroup',
     prepare: async (signal) => {
@@ -71,7 +71,10 @@ function cgroupEvictor(parts: Parts): Evictor {
   };
 }
 
-/** The runtime that sends the stop signals for the cgroup evictor. Not if that is the fallback for an unreachable runtime. */
+/**
+ * The runtime client through which the cgroup evictor sends stop signals. It is undefined unless `auto` chose that evictor: as a
+ * fallback, the cgroup evictor runs because the runtime is unreachable.
+ */
 async function signallingRuntime({ env, inputs }: Parts): Promise<CriClient | undefined> {
   const { settings, resolvedMode, peers } = inputs;
   const isChosenByAuto = settings.eviction.evictor === 'auto' && resolvedMode.evictor === 'cgroup';
@@ -112,7 +115,7 @@ function lazyEvictor(
   return {
     name,
     prepare: async (signal) => {
-      // An eviction tries again, and reports what is wrong then.
+      // Ignore a failure: an eviction connects again, and reports the error then.
       await load(signal).catch(() => undefined);
     },
     evict: async (target, signal) => {

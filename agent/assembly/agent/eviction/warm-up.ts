@@ -59,7 +59,7 @@ export async function warmUp(
   await rehearseEviction(eviction.policy, clock);
 }
 
-/** What an evictor reads before its first signal. */
+/** Makes the same reads as an evictor does before it sends its first signal. */
 function inspectPodCgroup(
   control: ControlFiles | undefined,
   pod: Pod,
@@ -107,7 +107,7 @@ export async function rehearseEviction(configured: EvictionPolicy, clock: Clock)
 }
 
 function pretendNode(): NodeReader {
-  // They tie but for their names, so every step of the ranking's order runs.
+  // The two pods differ only in name and UID, so the ranking runs through every tie-breaker.
   const pods = Object.entries({ leaker: UID, neighbour: OTHER_UID }).flatMap(([name, uid]) => {
     const pod = readPod({
       apiVersion: 'v1',

@@ -1,4 +1,4 @@
-// Connects the planner (decide/memory-qos/planner.ts) to what it reads, and keeps its last step.
+// Connects the planner (decide/memory-qos/planner.ts) to its readers, and keeps the latest plan.
 
 import { limitSummaries, shortfallsToReport } from '#agent/decide/memory-qos/agent-warnings.ts';
 import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
@@ -8,9 +8,9 @@ import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { sumKeys, unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { NO_PLAN, nextPlan, type PodPlan } from '#agent/decide/memory-qos/planner.ts';
-import { isOverdrawn } from '#agent/decide/memory-qos/rest.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { areSumsIncomplete, unknownRequestWarnings } from '#agent/decide/memory-qos/unknown-requests.ts';
+import { pinsTooMuch } from '#agent/decide/memory-qos/usage-based-min/reading-schedule.ts';
 import { type UsageReading, usageWarnings } from '#agent/decide/memory-qos/usage-plan.ts';
 import {
   kubeletSizes,
@@ -19,12 +19,16 @@ import {
 } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { LowReader } from '#agent/observe/memory-qos/low-reader.ts';
-import { MinReader } from '#agent/observe/memory-qos/min-reader.ts';
 import { type PlannedPods, PodPlans } from '#agent/observe/memory-qos/pod-plans.ts';
 import { ServiceReader } from '#agent/observe/memory-qos/service-reader.ts';
+import { MinReader } from '#agent/observe/memory-qos/usage-based-min/min-reader.ts';
 import type { UsageReader } from '#agent/observe/memory-qos/usage-reader.ts';
 import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
-import { protectionClaims, type Shortfall, shortfalls } from '#cgroup/memory-qos/ancestors.ts';
+import {
+  type AncestorShortfall,
+  ancestorShortfalls,
+  requiredProtections,
+} from '#cgroup/memory-qos/ancestors.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
@@ -32,8 +36,8 @@ import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 type Configured = Omit<PlanInputs, 'pods' | 'snapshot' | 'warnings'>;
 
 /**
- * The values that the agent wants, for one pod list after another. `warn` is told of the first pods that those put at risk: the
- * remedy is the same for all, and Jobs would otherwise repeat it.
+ * Returns a function that computes the desired cgroup values for each new pod list. `warn` is called only for the first pods that
+ * these values put at risk of an OOM kill: the remedy is always the same, and each new Job would otherwise repeat the warning.
  */
 export function desiredLimits(
   configured: Configured,
@@ -59,10 +63,10 @@ class DesiredLimits {
   readonly #tree: FileTree;
   readonly #inputs: QosInputs;
   readonly #pods: PodPlans;
-  /** The readers of the usage that values follow; empty if none does. */
+  /** The readers that the usage-based values need; empty if there are no such values. */
   readonly #readers: readonly UsageReader[];
   #plan = NO_PLAN;
-  #told: readonly Shortfall[] = [];
+  #reportedShortfalls: readonly AncestorShortfall[] = [];
 
   constructor(configured: Configured, tree: FileTree) {
     this.#configured = configured;
@@ -92,10 +96,11 @@ class DesiredLimits {
       ...unlistedSums(unlisted?.message, policy.scheme, layout),
       ...(kubelet && kubeletSizes(qosPods, kubelet, this.#inputs)),
       warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(planned)],
-      ancestors: this.#told,
-      followUsage: (nowMs, leftNow = {}) =>
+      ancestors: this.#reportedShortfalls,
+      updateForUsage: (nowMs, leftNow = {}) =>
         this.#step(plans, inputs, leftNow, nowMs) ? toWrite() : undefined,
-      isOverdrawn: (spareBytes) => isOverdrawn(this.#plan.usage.mins?.node, spareBytes),
+      isCapped: () => this.#plan.usage.cap !== undefined,
+      pinsTooMuch: (spareBytes) => pinsTooMuch(this.#plan.usage.mins?.node, spareBytes),
     };
   }
 
@@ -110,11 +115,14 @@ class DesiredLimits {
 
   #warnings({ ofLimits, ineffective }: PlannedPods): readonly string[] {
     const { values } = this.#plan;
-    const claims = protectionClaims(values.filter(isWritable), this.#configured.layout.kubepods);
-    this.#told = shortfallsToReport(this.#told, shortfalls(claims, this.#tree));
+    const claims = requiredProtections(values.filter(isWritable), this.#configured.layout.kubepods);
+    this.#reportedShortfalls = shortfallsToReport(
+      this.#reportedShortfalls,
+      ancestorShortfalls(claims, this.#tree),
+    );
     return [
       ...unknownRequestWarnings(values).map(({ message }) => message),
-      ...ancestorWarnings(this.#told).map(({ message }) => message),
+      ...ancestorWarnings(this.#reportedShortfalls).map(({ message }) => message),
       ...limitSummaries(ofLimits),
       ...usageWarnings(this.#plan.usage).map(({ message }) => message),
       ...ineffectiveValueSummaries(ineffective),
@@ -122,7 +130,10 @@ class DesiredLimits {
   }
 }
 
-/** A value that lacks its request means nothing. One that lacks the capacity would be `max`, which means unlimited and not unknown. */
+/**
+ * A value is not written if its request is unknown, which makes it meaningless, or if the capacity is unknown: it would then be `max`,
+ * which the kernel takes as unlimited.
+ */
 function isWritable({ needsRequest, needsCapacity }: DesiredValue): boolean {
   return needsRequest !== true && needsCapacity !== true;
 }
@@ -133,10 +144,14 @@ function inputsOf(configured: Configured, snapshot?: CgroupSnapshot): QosInputs 
 
 function usageReaders(configured: Configured, inputs: QosInputs, tree: FileTree): readonly UsageReader[] {
   const { policy, machine } = configured;
-  const { followsLow, followsMin, protectsServices } = policy.scheme;
+  const {
+    hasUsageBasedLow: hasUsageBasedLow,
+    hasUsageBasedMin: hasUsageBasedMin,
+    protectsServices,
+  } = policy.scheme;
   return [
-    ...(followsLow ? [new LowReader(inputs, tree)] : []),
-    ...(followsMin ? [new MinReader(inputs, tree)] : []),
+    ...(hasUsageBasedLow ? [new LowReader(inputs, tree)] : []),
+    ...(hasUsageBasedMin ? [new MinReader(inputs, tree)] : []),
     ...(protectsServices ? [new ServiceReader(configured, tree, machine.pageSizeBytes)] : []),
   ];
 }

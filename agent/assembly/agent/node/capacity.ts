@@ -1,13 +1,16 @@
 // Keeps amounts above the node's capacity out of a running agent: at its start, in a reload, and when the capacity changes.
 
-import { locatedProblem, withPossibleAmounts } from '#agent/inputs/possible-amounts.ts';
+import { locatedProblem, withoutImpossibleAmounts } from '#agent/inputs/possible-amounts.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { Capacities } from '#config/eviction/capacity.ts';
 import type { AgentSettings } from './inputs.ts';
 
-/** The inputs without their impossible amounts. */
-export function fittedTo<Inputs extends AgentSettings>(capacities: Capacities, inputs: Inputs): Inputs {
-  const node = withPossibleAmounts(inputs.node, capacities);
+/** Removes the amounts that exceed the node's capacity from the inputs. */
+export function fittedToCapacities<Inputs extends AgentSettings>(
+  capacities: Capacities,
+  inputs: Inputs,
+): Inputs {
+  const node = withoutImpossibleAmounts(inputs.node, capacities);
   const eviction = { ...node.nodeqos.eviction, enabled: inputs.settings.eviction.enabled };
   return { ...inputs, node, settings: { ...inputs.settings, eviction } };
 }
@@ -17,8 +20,8 @@ export function impossibleIds({ node }: AgentSettings): readonly string[] {
 }
 
 /**
- * Why a reload is rejected; undefined if it brings no impossible amount. One that the agent ignores already must not block
- * other changes, such as one to dry-run.
+ * The error that rejects a reload because it adds an amount above the capacity; undefined if it adds none. An amount that the agent
+ * already ignores must not block other changes, such as a switch to dry-run.
  */
 export function newImpossibleAmount(before: AgentSettings, { node }: AgentSettings): string | undefined {
   const ignored = impossibleIds(before);

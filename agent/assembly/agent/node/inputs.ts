@@ -1,5 +1,6 @@
 import type { Processes } from '#agent/act/eviction/processes.ts';
 import { writablePaths } from '#agent/assembly/limits/write-session.ts';
+import { configurationSummary } from '#agent/decide/node/configuration-summary.ts';
 import {
   type ChosenEvictor,
   chooseEvictor,
@@ -10,9 +11,9 @@ import {
 } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
+import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
 import { awaitedFiles, type MissingFile } from '#agent/inputs/named-files.ts';
-import { readCertifiedName, readNodeName } from '#agent/inputs/node-name.ts';
+import { readNodeName, readNodeNameFromCertificate } from '#agent/inputs/node-name.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles, RunParams } from '#agent/inputs/params.ts';
 import { createClients } from '#agent/inputs/pods.ts';
@@ -31,17 +32,18 @@ import type { Wakeup } from '#agent/run/wakeup.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
 import type { SampleTimes } from './sample-times.ts';
 import { loadRunConfiguration, onHold, rejectPathsInCgroupfs, settingsInForce } from './settings.ts';
 import type { SummarySource } from './summary-reader.ts';
 
-/** What every configuration is built with. It lasts for the whole run. */
+/** The dependencies that all configurations share. They last for the whole run. */
 export interface AgentEnvironment {
   readonly params: RunParams;
   readonly root: InputRoot;
   readonly io: Io;
   readonly clock: Clock;
-  /** When the samples of a summary were taken. */
+  /** Converts the sample times of summaries to the monotonic clock. */
   readonly times: SampleTimes;
   readonly kubelet: KubeletTracker;
   readonly ownReclaims: OwnReclaims;
@@ -54,13 +56,13 @@ export interface AgentEnvironment {
 /** Everything that is read at startup, and again on a reload. */
 export interface AgentInputs {
   readonly node: NodeSetup;
-  /** The Node's name: the stated one, else the one in the kubelet's certificate, else the hostname. */
+  /** The Node's name: the configured one, else the one in the kubelet's certificate, else the hostname. */
   readonly nodeName: string;
-  /** The last name that a certificate has shown. */
+  /** The Node name that was last read from the kubelet's certificate. */
   readonly certifiedName: string | undefined;
   /** nodeqos.yaml with the command line's overrides. */
   readonly settings: NodeQosSettings;
-  /** The files that the agent cannot do without and the node lacks. If there is one, `settings` are on hold. */
+  /** Required files that are missing. While there are any, `settings` has all writes and evictions disabled (see `onHold`). */
   readonly missing: readonly MissingFile[];
   readonly pods: WatchedPods;
   /** The clients that list and evict pods. */
@@ -77,25 +79,27 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly taints: TaintEvictionMode;
   /** The evictor that is used when evictions are enabled. */
   readonly evictor: ChosenEvictor['name'];
-  /** The evictors that are used while its peer is unreachable. */
+  /** The evictors that are used while the peer of `evictor` is unreachable. */
   readonly fallbacks: readonly ChosenEvictor['name'][];
-  /** Why the node is a kubelet's, as a message; undefined if it is not. */
+  /** A message with the evidence that a kubelet manages this node; undefined if none does. */
   readonly kubelet: string | undefined;
   /** The name of the source that the pods are from, as far as that is known. */
   readonly podSource: string;
-  /** What the thresholds are derived from. */
+  /** The facts about the node from which the thresholds are derived. */
   readonly node: NodeFacts;
+  /** The summary depends on the evictor and the kubelet, so it is updated together with them. Absent while the agent is on hold. */
+  readonly summary?: ConfigurationSummary;
 }
 
 export type AgentSettings = Pick<AgentInputs, 'node' | 'nodeName' | 'certifiedName' | 'settings' | 'missing'>;
 export type AgentSources = Omit<AgentInputs, 'resolvedMode'>;
 
-/** What the agent last knew of peers that may be away now. The tracker has the same for the kubelet's process. */
+/** The last known facts about peers that may be unavailable now. `KubeletTracker` remembers the kubelet's process likewise. */
 export interface LastKnown {
   readonly published?: PublishedKubelet;
   readonly certifiedName?: string;
   readonly kubeletFiles?: ConfigurationFiles['lastKubeletFiles'];
-  /** Set to keep the kubelet's settings of this node instead of reading them. */
+  /** If set, the kubelet's settings are taken from this setup instead of being read again. */
   readonly kept?: NodeSetup;
 }
 
@@ -108,7 +112,7 @@ export function readSettings(
   known: LastKnown = {},
 ): AgentSettings {
   const { params, io } = env;
-  const root = { ...env.root, kubelet: env.kubelet.look() };
+  const root = { ...env.root, kubelet: env.kubelet.detect() };
   const files = {
     ...params.files,
     published: known.published,
@@ -122,7 +126,7 @@ export function readSettings(
   const missing = awaitedFiles(node, params, known.kept);
   const [first] = missing;
   if (first !== undefined && params.once) throw new Failure(EXIT.noInput, formatDiagnostic(first.diagnostic));
-  const certifiedName = readCertifiedName(node) ?? known.certifiedName;
+  const certifiedName = readNodeNameFromCertificate(node) ?? known.certifiedName;
   const nodeName = readNodeName({ ...node, env: io.env }, () => certifiedName);
   return {
     node,
@@ -142,7 +146,7 @@ export async function openSources(
   const peers = createClients({ ...node, nodeName }, io.env, clock);
   const taints = new WatchedTaints(settings.taints, { root, nodeName: node.nodeName });
   try {
-    const setup = { ...node, lookForKubelet: () => kubelet.look() };
+    const setup = { ...node, detectKubelet: () => kubelet.detect() };
     const pods = await watchedPods(setup, peers, wakeup.wakeSoon, io.warn.bind(io));
     const summaries = node.stats.kind === 'cgroup' ? undefined : await import('./summary-reader.ts');
     return {
@@ -182,8 +186,8 @@ function currentEvictionMode(
   const podSource = from ?? named;
   // `auto` has not chosen a source yet.
   const isOpen = pods.isRemote && named === 'auto' && from === undefined;
-  const now = { ...node, root: { ...root, kubelet: tracker.sighting }, namedSource: podSource };
-  const [kubelet, facts] = [kubeletOf(now), readNodeFacts(now)];
+  const now = { ...node, root: { ...root, kubelet: tracker.detection }, namedSource: podSource };
+  const [kubelet, facts] = [kubeletEvidenceOf(now), readNodeFacts(now)];
   const { hasKubelet } = facts;
   const { eviction, mode } = settings;
   const setting = evictorSetting(eviction, hasKubelet);
@@ -196,5 +200,17 @@ function currentEvictionMode(
   const taints = taintEvictionMode(resolvedMode, kubelet);
   const hasRuntime = unavailable.cri === undefined;
   const fallbacks = fallbackEvictors(setting, evictor.name, { hasRuntime, hasKubelet });
-  return { ...resolvedMode, taints, evictor: evictor.name, fallbacks, kubelet, podSource, node: facts };
+  // A hold turns everything off in `settings`, so a summary of them would misstate what the configuration does.
+  const summary =
+    missing.length > 0 ? undefined : configurationSummary(settings, node.policy, { kubelet, evictor });
+  return {
+    ...resolvedMode,
+    taints,
+    evictor: evictor.name,
+    fallbacks,
+    kubelet,
+    podSource,
+    node: facts,
+    summary,
+  };
 }

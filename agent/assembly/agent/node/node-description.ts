@@ -1,5 +1,5 @@
-// One description of the node, as data that can be compared. The agent reads it again from time to time, exactly as at its start,
-// so whatever a new agent would find different is a difference here too.
+// Describes the node as data that can be compared. The agent periodically builds the description again, exactly as at startup, so it
+// notices every change that a restarted agent would see.
 
 import { isDeepStrictEqual } from 'node:util';
 import { Failure } from '#agent/exit.ts';
@@ -8,22 +8,22 @@ import type { MachineChange } from '#agent/model/agent-event.ts';
 import type { Machine } from '#agent/observe/node/machine.ts';
 import type { AgentSettings } from './inputs.ts';
 
-/** What a reload depends on, or the message of the Failure that kept it from being read. */
+/** The facts whose change triggers a reload, or the error message if they could not be read. */
 export type NodeDescription = DescribedSetup | { readonly error: string };
 
 interface DescribedSetup
   extends Omit<NodeSetup, 'root' | 'texts' | 'machine' | 'machineWarnings' | 'layout'> {
-  /** All of the layout follows from it. */
+  /** The path of kubepods, which determines the rest of the layout. */
   readonly kubepods: string;
-  /** `nodeName` is only the stated name. */
+  /** The Node's resolved name. `nodeName` only has a name that was configured explicitly. */
   readonly nameInCluster: string;
   /** Why a running agent rejects these settings, or the kubelet's files. */
   readonly rejection: string | undefined;
 }
 
 /**
- * It leaves out only how the settings were found, such as the kubelet's PID, and the machine: a balloon changes that all the time,
- * so it is replaced without a reload.
+ * The description omits only how the settings were found (such as the kubelet's PID) and the machine. A memory balloon changes the
+ * machine all the time, so its facts are replaced without a reload.
  */
 export function describeNode(read: AgentSettings | Failure, rejection?: string): NodeDescription {
   if (read instanceof Failure) return { error: read.message };
@@ -31,7 +31,10 @@ export function describeNode(read: AgentSettings | Failure, rejection?: string):
   return { ...described, kubepods: layout.kubepods, nameInCluster: read.nodeName, rejection };
 }
 
-/** The Node corrects the kubelet's thresholds and reservations at most starts, and no source of pods or statistics depends on those. */
+/**
+ * Whether the settings differ in more than the kubelet's thresholds and reservations. The Node corrects those at most startups, and no
+ * source of pods or statistics depends on them.
+ */
 export function differsBeyondAmounts(before: AgentSettings, now: AgentSettings): boolean {
   const { evictionThresholds, kubeReserved, kubeReservedCgroup, systemReserved, isReservationImplied } =
     now.node.kubelet;
@@ -55,7 +58,7 @@ export function isSameMachine(before: Machine, now: Machine): boolean {
   return isDeepStrictEqual(lasting(before), lasting(now));
 }
 
-/** The changes that get a record of their own. */
+/** The changes that are reported in a `machine` event. */
 export function machineChanges(before: NodeSetup, now: NodeSetup): readonly MachineChange[] {
   const ofMemory = (['memoryCapacityBytes', 'swapTotalBytes'] as const).flatMap((fact) => {
     const [from = null, to] = [before.machine[fact], now.machine[fact]];

@@ -24,7 +24,7 @@ export function settingsInForce(nodeqos: NodeQosSettings, params: RunParams): No
   };
 }
 
-/** The settings of an agent that has started without the kubelet's files or its pod list. It changes nothing until that appears. */
+/** Disables all writes and evictions, for an agent that has started without the kubelet's files or its pod list and waits for them. */
 export function onHold(settings: NodeQosSettings): NodeQosSettings {
   const { memoryQos, eviction, taints } = settings;
   return {

@@ -25,7 +25,7 @@ import { SampleTimes } from './sample-times.ts';
 /** A source of summaries. Reading never waits. */
 type SummaryFeed = Pick<SummaryCache, 'now'>;
 
-/** What reading a summary depends on. */
+/** The dependencies of a summary reader. */
 export interface SummaryOptions {
   readonly clock: Clock;
   /** Carried over from the previous reader on a reload. */
@@ -43,7 +43,7 @@ interface LastRead {
 
 /** Statistics that come from a summary instead of the cgroup tree. */
 export interface SummarySource {
-  /** Set if a kubelet is polled for it. */
+  /** Set if the summary is polled from a kubelet. */
   readonly watched: WatchedSummary | undefined;
   /** Its samples count as fresh for at least this long. */
   readonly sampleAgeMs: number;
@@ -107,7 +107,7 @@ export function summaryReader(
         ...seen,
         readings: timed,
         layout,
-        unavailableReasons: [...unavailableReasons, ...statistics.doubts, ...fetchErrors],
+        unavailableReasons: [...unavailableReasons, ...statistics.caveats, ...fetchErrors],
       };
     },
     usage: () => {
@@ -132,8 +132,8 @@ function readOrFailure(summary: TextFile, of: ExpectedNode): SummaryStatistics |
 const REWRITE_MS = 2000;
 
 /**
- * A summary in a file, read again when it has changed. While it is rewritten in place, as by `curl > FILE`, the one before
- * stays in use for a moment; its samples keep their times.
+ * Serves a summary from a file, and reads the file again when it changes. While the file is being rewritten in place, as by `curl >
+ * FILE`, the previous summary briefly stays in use with its original sample times.
  */
 export function savedSummary(path: string, clock: Clock): Pick<SummaryCache, 'now'> {
   let last: { readonly signature: string; readonly now: CachedSummary } | undefined;

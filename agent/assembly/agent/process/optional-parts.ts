@@ -13,7 +13,7 @@ export async function loadOptionalParts(daemon: Daemon): Promise<void> {
       await import('#agent/peers/api/api-client.ts');
       await import('#agent/act/eviction/evict-api.ts');
     }
-    // `auto` may find a runtime later.
+    // Also load the CRI code under `auto`, which may find a runtime later.
     if (peers.runtimeSocket !== undefined || (pods.isRemote && peers.options.source.kind === 'auto')) {
       await import('#agent/peers/cri/cri-client.ts');
       await import('#agent/act/eviction/evict-cri.ts');

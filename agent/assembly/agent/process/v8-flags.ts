@@ -23,12 +23,12 @@ const FLAGS = [
   '--expose-gc',
 ];
 
-/** Whether the process is the agent's for longer than a tick. */
+/** Whether the agent has this process to itself and runs for more than one tick. */
 export function ownsProcess({ params, io }: Pick<AgentEnvironment, 'params' | 'io'>): boolean {
   return !params.once && io.signals !== undefined;
 }
 
-/** Trades speed for a small footprint that stays the same, for the rest of this process. */
+/** Trades speed for a small, stable memory footprint, for the rest of this process. */
 export function tuneV8ForDaemon(): void {
   setFlags();
   // Creating a thread's heap resets the growth factor for all threads.

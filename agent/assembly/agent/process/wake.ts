@@ -10,7 +10,7 @@ import { filesWake, watchReplacedMounts } from '#agent/observe/wake/reload.ts';
 import type { WakeSource } from '#agent/ports.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** Only the files named at startup are watched. The next reading of the node notices a change of any other. */
+/** The files to watch. Only those named at startup are watched; the periodic reading of the node notices changes to any others. */
 export function watchedPaths({
   env,
   inputs: { node, taints },
@@ -50,7 +50,10 @@ export async function startWakeSources(daemon: Daemon, hangups: WakeSource | und
   daemon.isPressureTriggerArmed = pressure !== undefined && ofPressure === undefined;
 }
 
-/** Watches kubepods, which a kubelet that starts later can put elsewhere. Resolves with why the first watch has failed. */
+/**
+ * Watches kubepods, and moves the watch if a kubelet that starts later puts it elsewhere. Resolves with the first watch's error, if
+ * any.
+ */
 async function watchCgroups(daemon: Daemon): Promise<string | undefined> {
   const { agent, mitigations, stopping } = daemon;
   const { root, native, wakeup } = daemon.env;

@@ -2,20 +2,20 @@ import type { ApiClient } from '#agent/peers/api/api-client.ts';
 import type { ClosableSink } from '#agent/report/cluster/cluster-events.ts';
 import type { MarkSettings } from '#agent/report/cluster/node-marker.ts';
 import type { NodeWriterDependencies } from '#agent/report/cluster/node-writer.ts';
-import { pressureTransitionPeriodMs, roomTaintMs } from '#config/policy.ts';
+import { makeRoomTaintMs, pressureTransitionPeriodMs } from '#config/policy.ts';
 import type { Daemon } from '../daemon.ts';
 
 /** Reports Events, conditions and taints to the API server, once one is known. The returned function waits briefly for queued requests. */
 export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>> {
   const { events, conditions } = daemon.inputs.settings.api;
-  // It is created on first use: credentials may appear after the agent has started.
+  // The real client is created on first use, since credentials may appear after the agent has started.
   const client: ApiClient = {
     name: 'the API server',
     identity: 'the credentials of nodeqos',
     request: async (...params) => await (await daemon.inputs.peers.api()).request(...params),
     watch: async (...params) => await (await daemon.inputs.peers.api()).watch(...params),
   };
-  // So may the certificate that has the Node's name.
+  // The name is looked up on each use, since the certificate that contains it may also appear later.
   const nodeName = (): string => daemon.inputs.nodeName;
   const access = { client, nodeName, clock: daemon.env.clock, conditions };
   let eventSink: ClosableSink | undefined;
@@ -24,7 +24,7 @@ export async function attachCluster(daemon: Daemon): Promise<() => Promise<void>
     const marksNode = settings.api.conditions || settings.api.taints === true;
     if (!peers.knowsApi && !isNamed && !marksNode) return;
     if (events) eventSink ??= await attachEvents(daemon, access);
-    // A single tick would mark the Node and unmark it at once.
+    // Skip this with --once, which would mark the Node and immediately unmark it.
     if (!daemon.env.params.once && daemon.nodeMarker === undefined) await attachNodeMarker(daemon, access);
   });
   return async () => {
@@ -69,8 +69,8 @@ function markSettings(daemon: Daemon): MarkSettings {
     usesApiServer: usesApiServer(daemon),
     taints: settings.api.taints === true,
     transitionPeriodMs: pressureTransitionPeriodMs(node.kubelet, settings),
-    // The chart takes the right to taint from an agent that stops evicting, so its taint must end at once.
-    roomTaintMs: resolvedMode.evictions === 'on' ? roomTaintMs(node.kubelet, settings) : 0,
+    // End the taint immediately when evictions are turned off, since the Helm chart then revokes the permission to change taints.
+    makeRoomTaintMs: resolvedMode.evictions === 'on' ? makeRoomTaintMs(node.kubelet, settings) : 0,
   };
 }
 

@@ -1,5 +1,6 @@
 import type { OverviewReader } from '#agent/assembly/overview/agent-view.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
+import { readLru } from '#agent/observe/node/lru.ts';
 import { readServiceRefaults } from '#agent/observe/node/service-refaults.ts';
 import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
 import {
@@ -19,7 +20,7 @@ import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { Daemon } from '../daemon.ts';
 import { memoryQosOutcome } from './memory-qos-outcome.ts';
 
-/** What health is judged by at this moment. */
+/** The current inputs of the health and readiness checks. */
 export function healthInput({
   env,
   createdAtMs,
@@ -66,6 +67,7 @@ async function attachHttp(
     protection: () => ({ ...daemon.protectionSettings, outcome: daemon.protection.outcome }),
     serviceRefaults: () => readServiceRefaults(daemon.env.root.cgroups, daemon.inputs.node),
     profile: () => daemon.inputs.settings.profile,
+    lru: () => readLru(daemon.env.root.files),
     workloads: () => daemon.history?.recent(allocatableBytesOf(daemon.inputs.node)),
   });
   const overviewTexts = new WeakMap<object, string>();
@@ -80,7 +82,7 @@ async function attachHttp(
     overview: async () => {
       const overview = await readOverview();
       if (overview === undefined) return undefined;
-      // It has no bigint, so it does without the slow replacer of jsonText.
+      // An overview contains no bigint, so it does not need the slow replacer of jsonText.
       const text =
         overviewTexts.get(overview) ??
         visibleJson(JSON.stringify({ apiVersion: API_VERSION, kind: 'NodeOverview', ...overview }));
@@ -124,7 +126,7 @@ async function attachHttp(
   };
 }
 
-/** Copied to another thread, so without the pods of the record. */
+/** The heartbeat is copied to another thread, so it omits the pods of the tick record. */
 function heartbeat(daemon: Daemon): Heartbeat {
   const { record, startedAtMs, intervalMs, whyNotReady } = healthInput(daemon);
   return {

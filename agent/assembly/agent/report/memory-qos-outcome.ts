@@ -1,43 +1,83 @@
-import { learnedFrom } from '#agent/decide/memory-qos/lru-leak.ts';
+import { reclaimsBelowMemoryLow, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
+import type { ReclaimConditions } from '#agent/decide/rereads/conditions.ts';
 import { protectionObstacle } from '#agent/decide/rereads/obstacle.ts';
 import { isProtected, type ProtectionFacts, type ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
 import type { MemoryQosOutcome } from '#agent/model/agent-state.ts';
-import type { TickRecord } from '#agent/model/tick.ts';
+import type { ProtectionObstacle } from '#agent/model/rereads.ts';
+import type { KeepFreeStats, TickRecord } from '#agent/model/tick.ts';
+import { readOwnCpuWaitMs } from '#agent/observe/agent/cpu-wait.ts';
 import { readNumaBinding } from '#agent/observe/node/numa.ts';
 import type { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 import type { Agent } from '#agent/run/agent.ts';
+import type { EventReporter } from '#agent/run/event-reporter.ts';
 import type { ProtectionStep } from '#agent/run/memory-qos/protection-step.ts';
 import type { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
+import { parentPath } from '#agent/text/paths.ts';
+import { textOf } from '#cgroup/tree/file-tree.ts';
+import { flatKeyedValue } from '#cgroup/tree/parse.ts';
 import type { AgentEnvironment, AgentInputs } from '../node/inputs.ts';
 
 interface DaemonParts {
   readonly env: AgentEnvironment;
   readonly inputs: AgentInputs;
   readonly agent: Agent;
+  readonly reporter: EventReporter;
   readonly containers: ContainerWatch;
   readonly memoryQos: MemoryQosReconciler;
   readonly protection: ProtectionStep;
   readonly protectionSettings: ProtectionSettings;
 }
 
-/** What the daemon's parts know that bears on the verdict. */
-export function protectionFacts({
-  inputs,
-  agent,
-  memoryQos,
-  protectionSettings,
-}: DaemonParts): ProtectionFacts {
-  const { machine, policy, layout } = inputs.node;
-  const node = { machine, policy, ...learnedFrom(agent.last) };
+/** Collects the facts that the protection verdict depends on from the daemon's parts. */
+export function protectionFacts(daemon: DaemonParts): ProtectionFacts {
+  const { agent, protectionSettings } = daemon;
   return {
     ...protectionSettings,
     isBlind: (agent.last?.agent.blindTicks ?? 0) > 0,
-    obstacle: protectionObstacle(memoryQos.obstacles, node, layout.kubepods),
+    obstacle: currentObstacle(daemon, agent.last?.keepFree),
   };
 }
 
-/** Whether protection holds, and how much memory is free. It is worked out for each request, so that no tick pays for it. */
+/** The conditions on the node that could explain a loss of protected cache found in this tick. */
+export function nodeConditions(
+  daemon: DaemonParts,
+  keepFree: KeepFreeStats | undefined,
+): Omit<ReclaimConditions, 'atMs' | 'wallMs'> {
+  const { env, inputs, containers, memoryQos } = daemon;
+  const { machine, policy } = inputs.node;
+  const conditions = {
+    obstacle: currentObstacle(daemon, keepFree),
+    isCapped: memoryQos.obstacles.isCapped,
+    doesLruLeak: reclaimsBelowMemoryLow(machine) && policy.scheme.hasRootLow,
+  };
+  if (keepFree?.keptBytes === undefined) return conditions;
+  const { root } = env;
+  const reader = keepFree.fastestReader;
+  const watched = reader && containers.all.find(({ cgroup }) => cgroup === reader.cgroup);
+  const name = watched && `${podName(watched.pod)} (${watched.container.name})`;
+  const podsEvents = textOf(root.cgroups, `${inputs.node.layout.kubepods}/memory.events.local`);
+  return {
+    ...conditions,
+    keepFree,
+    fastestReader: reader && { name: name ?? reader.cgroup, bytesPerSecond: reader.bytesPerSecond },
+    // The load of the machine that hosts a fake node says nothing about that node.
+    cpuWaitMs: root.isFake ? undefined : readOwnCpuWaitMs(),
+    podsLimitEvents: flatKeyedValue(podsEvents, 'max'),
+  };
+}
+
+function currentObstacle(
+  { inputs, agent, memoryQos, reporter }: DaemonParts,
+  keepFree: KeepFreeStats | undefined,
+): ProtectionObstacle | undefined {
+  const { machine, policy, layout } = inputs.node;
+  const node = { machine, policy, ...swappinessSupportOf(agent.last) };
+  const keeper = { isFailing: reporter.hasFailure('keep-free'), limitedBy: keepFree?.limitedBy };
+  return protectionObstacle(memoryQos.obstacles, node, layout.kubepods, keeper);
+}
+
+/** Whether protection holds, and how much memory is free. It is computed per request, so that it adds no cost to a tick. */
 export function memoryQosOutcome(daemon: DaemonParts, { keepFree }: TickRecord): MemoryQosOutcome {
   const { containers, env, protection, protectionSettings: settings } = daemon;
   const served = containers.all.filter(
@@ -47,12 +87,20 @@ export function memoryQosOutcome(daemon: DaemonParts, { keepFree }: TickRecord):
   return {
     protection: protection.outcome,
     keepFree: keepFree && {
-      ...keepFree,
+      ...withoutFastestReader(keepFree),
       reclaimedFrom: keepFree.reclaimedFrom?.map((one) => {
-        const watched = containers.all.find(({ cgroup }) => cgroup === one.cgroup);
-        return { ...one, pod: watched && podName(watched.pod), container: watched?.container.name };
+        const watched = containers.all.find(
+          ({ cgroup }) => (one.isLeftover ? parentPath(cgroup) : cgroup) === one.cgroup,
+        );
+        const container = one.isLeftover ? undefined : watched?.container.name;
+        return { ...one, pod: watched && podName(watched.pod), container };
       }),
       boundPods: boundPods.length === 0 ? undefined : boundPods.toSorted(),
     },
   };
+}
+
+/** Drops the fastest reader, which is only reported as the cause of a protection failure. */
+function withoutFastestReader({ fastestReader, ...stats }: KeepFreeStats): KeepFreeStats {
+  return stats;
 }

@@ -32,7 +32,7 @@ export function openSinks(
     auditFile: file,
     sinks: [auditFile, lines],
     close: async () => {
-      // The audit log first: what it has lost is logged.
+      // Close the audit log first, so that the records that it has lost can still be logged.
       await auditFile.close();
       lines.close();
     },

@@ -11,7 +11,7 @@ export function tracer(daemon: Daemon, maxBytes: bigint): Daemon['trace'] {
   return (observation) => {
     // A pod that is missing from a summary has no statistics yet; one that is missing from the tree is not running.
     traced = daemon.inputs.summary === undefined ? runningPodsOnly(traced, observation) : observation;
-    // The write may have been put off.
+    // Record the time of the observation, since the write may have been deferred.
     return ring.write({ ...traced, wallMs: clock.wallMs() - (clock.nowMs() - observation.atMs) });
   };
 }

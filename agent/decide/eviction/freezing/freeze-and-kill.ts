@@ -21,10 +21,10 @@ import type { Signal, Threshold } from '#config/signal.ts';
 import { IMMEDIATE_GRACE_SECONDS, isHardMemory, isSlowLeak, wouldRunOut } from '../grace.ts';
 import { isGrowing, podHistory, recentBytesPerMs } from '../history/growth.ts';
 import { withEvent } from '../pending/lifecycle.ts';
-import { isRefused } from '../protect/room.ts';
+import { isRefused } from '../protect/make-room.ts';
 import { hasGrowingPodGone, isStillDue } from '../recheck.ts';
 import { pendingOf, victimsIn } from '../state/record.ts';
-import { type EvictionState, podKey, roomOf } from '../state/state.ts';
+import { type EvictionState, makeRoomRecordOf, podKey } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { exceedsRequest } from '../verdict/pod-checks.ts';
 import { isBlocked } from '../verdict/skip-table.ts';
@@ -39,7 +39,7 @@ import {
 
 /** While there is a victim, ticks are at most this far apart. */
 export const FREEZE_TICK_MS = 100;
-/** A freeze ends this early, so that a tick ends it rather than the executor's timer. */
+/** A freeze ends this long before its time limit, so that a tick thaws the pods rather than the executor's timer. */
 const LAST_TICKS_MS = 2 * FREEZE_TICK_MS;
 /** For this long after a freeze is decided, a drop in available memory may still come from the frozen pods. */
 const FREEZE_TAKES_MS = 50;
@@ -83,7 +83,10 @@ export function planFreezesAndKills(before: Context, conditions: FreezeCondition
   return victims.reduce(withVictim, { ...state, freezes: withFreezes(freezes, victims, observation.atMs) });
 }
 
-/** Stores a victim's freeze and kill. Once its eviction has ended, they are kept only while pods are still frozen for it. */
+/**
+ * Stores a victim's freeze and kill in its record. After the eviction has ended, they are kept only while pods are still frozen for
+ * it.
+ */
 function withVictim(state: EvictionState, { progress, ...freezePlan }: Victim): EvictionState {
   const isOver = progress === 'over' && freezePlan.freeze === undefined;
   return withEvent(state, podKey(freezePlan.order.pod), {
@@ -102,14 +105,15 @@ function freezeFor(victim: Victim, context: Context, conditions: FreezeCondition
       : freezeLeftMs(state.freezes, accountFor(pod, victim), atMs);
   const growingPod = order.roomFor?.pod ?? order.pod;
   if (!MEMORY_SIGNALS.includes(victim.signal)) return undefined;
-  // An eviction that was refused will probably be refused again, so a freeze would be useless.
+  // Do not freeze for a retry. An eviction that was refused will probably be refused again, so the freeze would be useless.
   if (order.retry !== undefined) return undefined;
   if (leftMs(growingPod) <= LAST_TICKS_MS || !isAwaited(victim, context)) return undefined;
   const pods = [
     ...(mayBeGrowing(growingPod, context) ? [growingPod] : []),
     ...otherFastGrowers(victim, growingPod, context),
   ]
-    // A victim that is terminating is killed instead. The runtime could not clean up its frozen sandbox.
+    // Do not freeze the victim itself once it is terminating, because the runtime could not clean up a frozen sandbox. It is killed
+    // instead.
     .filter(
       (pod) => (progress === 'undeleted' || !accountFor(pod, victim).isOwn) && leftMs(pod) > LAST_TICKS_MS,
     );
@@ -119,7 +123,10 @@ function freezeFor(victim: Victim, context: Context, conditions: FreezeCondition
   return { pods, sinceMs, bytesPerMs, untilMs: atMs + Math.min(...pods.map(leftMs)) };
 }
 
-/** Whether the victim's memory is still needed and has not been freed yet. A volume's memory shows only in the node's signal. */
+/**
+ * Whether the victim's memory is still needed and has not been freed yet. For a memory-backed volume, only the node's signal shows
+ * that it has been freed.
+ */
 function isAwaited({ order, progress }: Victim, context: Context): boolean {
   if (progress === 'undeleted') return isStillDue(order, context);
   if (hasGrowingPodGone(order, context)) return false;
@@ -132,7 +139,10 @@ function isAwaited({ order, progress }: Victim, context: Context): boolean {
   );
 }
 
-/** Only `profile: protect` keeps a history of each pod, and an agent that has just started has none yet. */
+/**
+ * Whether the pod may still be growing. That is assumed if it has no usage history: only `profile: protect` keeps one, and an agent
+ * that has just started has none yet.
+ */
 function mayBeGrowing(pod: Pod, { state, policy }: Context): boolean {
   const { samples } = state.history;
   return (
@@ -146,9 +156,9 @@ function mayBeGrowing(pod: Pod, { state, policy }: Context): boolean {
 /** The other evictable pods that grow fast enough to be frozen along with the growing pod. */
 function otherFastGrowers(victim: Victim, growingPod: Pod, context: Context): readonly Pod[] {
   const { trend, samples } = context.state.history;
-  // However little is left, a pod that moves by no more than noise in a second is not frozen.
+  // Put a lower bound on the memory left, so that a pod that grows by no more than NOISE_BYTES per second is never frozen.
   const leftBytes = Number(greatest(8n * NOISE_BYTES, bytesLeft(trend, victim.signal) ?? 0n));
-  return inLine(victim, context).filter(
+  return otherEvictablePods(victim, context).filter(
     (pod) =>
       podKey(pod) !== podKey(growingPod) &&
       (isFrozen(pod, context.state) || recentBytesPerMs(pod, samples) * FAST_GROWER_MS > leftBytes),
@@ -159,7 +169,7 @@ function otherFastGrowers(victim: Victim, growingPod: Pod, context: Context): re
  * The evictable pods that exceed their requests, except for other victims. A frozen pod is always included, because not every tick
  * reads pod usage.
  */
-function inLine(victim: Victim, context: Context): readonly Pod[] {
+function otherEvictablePods(victim: Victim, context: Context): readonly Pod[] {
   const taken = victimsIn(context.state).flatMap(({ order }) =>
     order === victim.order ? [] : podKey(order.pod),
   );
@@ -181,7 +191,7 @@ function isTooFast(
   { state, observation: { atMs } }: Context,
 ): boolean {
   const { trend } = state.history;
-  const room = order.roomFor && roomOf(order.roomFor.pod, state);
+  const room = order.roomFor && makeRoomRecordOf(order.roomFor.pod, state);
   const leftBytes = bytesLeft(trend, signal);
   return (
     (room !== undefined && leftBytes !== undefined && !isSlowLeak(room.bytesPerMs, leftBytes)) ||
@@ -189,7 +199,10 @@ function isTooFast(
   );
 }
 
-/** A kill stays in force, since the kubelet may restart a container before it has seen the deletion. */
+/**
+ * Decides whether to kill the victim, and why. Once decided, a kill stays in force, since the kubelet may restart a container
+ * before it has seen the deletion.
+ */
 function killOf(
   victim: Victim,
   freeze: Freeze | undefined,
@@ -201,7 +214,7 @@ function killOf(
   if (deletedAtMs === undefined || progress === 'over') return undefined;
   if (kill !== undefined) return kill;
   const isInEffect = (pod: Pod): boolean => conditions.whyNotFrozen(pod, victim) === undefined;
-  // A frozen pod cannot handle SIGTERM.
+  // If the victim itself is frozen, kill it at once, since it cannot handle SIGTERM.
   if (victim.freeze?.pods.some((pod) => accountFor(pod, victim).isOwn && isInEffect(pod)) === true)
     return { because: 'running-out', graceMs: 0, atMs };
   const graceMs = atMs - deletedAtMs;
@@ -221,7 +234,7 @@ function killOf(
  */
 function releaseMs(victim: Victim, context: Context): number {
   const { pod, room } = victim.order;
-  if (![pod, ...inLine(victim, context)].some(hasMemoryVolume)) return EXIT_WITHIN_MS;
+  if (![pod, ...otherEvictablePods(victim, context)].some(hasMemoryVolume)) return EXIT_WITHIN_MS;
   return (EXIT_WITHIN_MS + UNMOUNT_MS) * (hasMemoryVolume(pod) && room?.victims[0]?.isSmall === true ? 2 : 1);
 }
 

@@ -1,10 +1,10 @@
-// Tracks how long each pod has been frozen in a shortage. A pod has two accounts of time: one for freezes during its own eviction,
-// and one for freezes while other pods are evicted.
+// Tracks how long each pod has been frozen in a shortage. A pod has two separate time budgets, called accounts: one for freezes
+// during its own eviction, and one for freezes while other pods are evicted.
 
 import type { FreezeAccount, FreezeLedger, Victim } from '#agent/model/freezing.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { podsBytesPerMs } from '../history/growth.ts';
-import { SAME_SHORTAGE_MS } from '../protect/room.ts';
+import { SAME_SHORTAGE_MS } from '../protect/make-room.ts';
 import { victimsIn } from '../state/record.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 

@@ -1,7 +1,7 @@
-// Measures memory growth. A pod's growth is what it holds above its own earlier peak. A heap that fills up between two garbage
+// Measures memory growth. A pod's growth is its usage above its own earlier peak. A heap that fills up between two garbage
 // collections therefore has no growth, while a leak keeps growing.
 
-import type { Sample } from '#agent/decide/signals/memory-trend.ts';
+import type { MemoryTrendSample } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { least, MIB } from '#config/numbers/bytes.ts';
 import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
@@ -17,8 +17,8 @@ export interface GrowthWindow {
 export const LONGEST_PEAK_MS = 72 * HOUR_MS;
 
 /**
- * Short windows forget a peak after 3 hours, so that yesterday's startup spike does not hide a fast leak. Thinning passes a peak on
- * to a later sample (samples.ts), which can double that time.
+ * Short windows forget a peak after 3 hours, so that yesterday's startup spike does not hide a fast leak. When old samples are
+ * thinned out (samples.ts), a peak moves to a later sample, which can double that time.
  */
 export const SHORT_WINDOWS: readonly GrowthWindow[] = [1000, 5000, 30_000, 5 * MINUTE_MS].map((lengthMs) => ({
   lengthMs,
@@ -34,7 +34,7 @@ const MIN_CUT_WINDOW_MS = 5000;
 /** Growth measured over more than an hour has ended if its rate in the last half hour was below a quarter of its average. */
 const ENDED = { afterMs: HOUR_MS, recentMs: 30 * MINUTE_MS, paceShare: 1 / 4 } as const;
 /** Rates are averaged over at least `minSpanMs`, to smooth out jumps. The current rate is the highest in the last `windowMs`. */
-const PACE = { windowMs: 200, minSpanMs: 50 } as const;
+const RATE = { windowMs: 200, minSpanMs: 50 } as const;
 const GROWING = { windowMs: 1000, minBytes: MIB } as const;
 
 export interface Growth {
@@ -48,7 +48,10 @@ const NO_GROWTH: Growth = { grownBytes: 0n, overMs: 0 };
  * A pod's usage since it was first seen or restarted, oldest first, ending with the latest sample. Where samples were thinned
  * out, a point holds their peak.
  */
-export function podHistory(samples: readonly GrowthSample[], { cgroupUid = '' }: Pod): readonly Sample[] {
+export function podHistory(
+  samples: readonly GrowthSample[],
+  { cgroupUid = '' }: Pod,
+): readonly MemoryTrendSample[] {
   const latest = samples.at(-1);
   const start = latest?.starts.get(cgroupUid);
   if (start === undefined || latest?.heldBytes.has(cgroupUid) !== true) return [];
@@ -56,7 +59,7 @@ export function podHistory(samples: readonly GrowthSample[], { cgroupUid = '' }:
   const inUseBytes = latest.slabs.get(cgroupUid)?.inUseBytes ?? 0n;
   const withSlab = (bytes: bigint, slabBytes = 0n): bigint =>
     inUseBytes === 0n ? bytes : bytes + least(slabBytes, inUseBytes);
-  const history: Sample[] = [{ atMs: start.atMs, bytes: withSlab(start.bytes, start.slabBytes) }];
+  const history: MemoryTrendSample[] = [{ atMs: start.atMs, bytes: withSlab(start.bytes, start.slabBytes) }];
   let previousMs = start.atMs;
   for (const { atMs, heldBytes, peakBytes, slabs } of samples) {
     // Ignore a peak from an interval in which the pod restarted, since it may be the old container's.
@@ -69,23 +72,26 @@ export function podHistory(samples: readonly GrowthSample[], { cgroupUid = '' }:
   return history;
 }
 
-/** How long the agent has been sampling the pods. It knows of no growth before that. */
+/** How long the agent has been sampling the pods. Growth before that time is unknown. */
 export function watchedMs(samples: readonly GrowthSample[]): number {
   return (samples.at(-1)?.atMs ?? 0) - (samples[0]?.atMs ?? 0);
 }
 
 /** The usage outside the pods, oldest first. */
-export function outsideHistory(samples: readonly GrowthSample[], signal: Signal): readonly Sample[] {
+export function outsideHistory(
+  samples: readonly GrowthSample[],
+  signal: Signal,
+): readonly MemoryTrendSample[] {
   return samples.flatMap(({ atMs, outside }) => {
     const bytes = outside.get(signal)?.bytes;
     return bytes === undefined ? [] : { atMs, bytes };
   });
 }
 
-export function growthIn(history: readonly Sample[], { lengthMs, peakMs }: GrowthWindow): Growth {
+export function growthIn(history: readonly MemoryTrendSample[], { lengthMs, peakMs }: GrowthWindow): Growth {
   const [first, now] = [history[0], history.at(-1)];
   if (first === undefined || now === undefined) return NO_GROWTH;
-  const peakUntil = (agoMs: number): Sample => {
+  const peakUntil = (agoMs: number): MemoryTrendSample => {
     let peak = first;
     for (const { atMs, bytes } of history) {
       if (atMs > now.atMs - agoMs) break;
@@ -105,19 +111,19 @@ export function growthIn(history: readonly Sample[], { lengthMs, peakMs }: Growt
 }
 
 /**
- * The same growth, but timed from when it began, which can be long after the start of the window. It began between the last sample
- * that has at most 1% of the growth and the next sample. Old samples are far apart, so the growth rate since then is used to
+ * Returns the same growth, but timed from when it began, which can be long after the start of the window. It began between the last
+ * sample that has at most 1% of the growth and the next sample. Old samples are far apart, so the growth rate since then is used to
  * estimate the moment.
  */
-export function timedFromOnset(history: readonly Sample[], growth: Growth): Growth {
+export function timedFromOnset(history: readonly MemoryTrendSample[], growth: Growth): Growth {
   const now = history.at(-1);
   if (now === undefined) return growth;
   const baseBytes = now.bytes - growth.grownBytes;
   const index = history.findLastIndex(({ bytes }) => bytes <= baseBytes + growth.grownBytes / 100n);
   const [flat, risen] = [history[index], history[index + 1]];
   if (flat === undefined || risen === undefined) return growth;
-  const atThatPaceMs = Number(growth.grownBytes) / Math.max(0, bytesPerMs(risen, now));
-  return { ...growth, overMs: Math.round(Math.min(growth.overMs, now.atMs - flat.atMs, atThatPaceMs)) };
+  const atThatRateMs = Number(growth.grownBytes) / Math.max(0, bytesPerMs(risen, now));
+  return { ...growth, overMs: Math.round(Math.min(growth.overMs, now.atMs - flat.atMs, atThatRateMs)) };
 }
 
 /**
@@ -125,7 +131,7 @@ export function timedFromOnset(history: readonly Sample[], growth: Growth): Grow
  * whereas the node's available memory is updated in steps.
  */
 export function podsBytesPerMs(samples: readonly GrowthSample[]): number {
-  const rates = recentSpans(samples, PACE.windowMs).map(([from, to]) =>
+  const rates = recentSpans(samples, RATE.windowMs).map(([from, to]) =>
     bytesPerMs(
       { atMs: from.atMs, bytes: from.podsBytes + unmeasuredBytes(from, to) },
       { atMs: to.atMs, bytes: to.podsBytes },
@@ -155,7 +161,7 @@ export function estimatedBytes(uid: string, earlier: GrowthSample, later: Growth
 /** The highest growth rate among these measurements. */
 export function fastestBytesPerMs(growths: readonly Growth[]): number {
   return Math.max(
-    ...growths.map(({ grownBytes, overMs }) => Number(grownBytes) / Math.max(PACE.minSpanMs, overMs)),
+    ...growths.map(({ grownBytes, overMs }) => Number(grownBytes) / Math.max(RATE.minSpanMs, overMs)),
   );
 }
 
@@ -165,14 +171,17 @@ export function isGrowing(pod: Pod, samples: readonly GrowthSample[]): boolean {
   return spans.some(([from, to]) => to.bytes - from.bytes > GROWING.minBytes);
 }
 
-/** How fast a pod's usage has risen in the last second. The oldest sample of that second may be only half a second old. */
+/**
+ * How fast a pod's usage has risen in the last second. Rates are averaged over at least half a second, because the oldest sample
+ * within that second may be only that old.
+ */
 export function recentBytesPerMs(pod: Pod, samples: readonly GrowthSample[]): number {
   const spans = recentSpans(podHistory(samples, pod), GROWING.windowMs);
   return Math.max(0, ...spans.map(([from, to]) => bytesPerMs(from, to, GROWING.windowMs / 2)));
 }
 
 /** Pairs the latest sample with each sample in the window, and with the previous sample however old that is. */
-function recentSpans<T extends Pick<Sample, 'atMs'>>(
+function recentSpans<T extends Pick<MemoryTrendSample, 'atMs'>>(
   history: readonly T[],
   windowMs: number,
 ): readonly (readonly [T, T])[] {
@@ -183,6 +192,10 @@ function recentSpans<T extends Pick<Sample, 'atMs'>>(
     .map((one) => [one, now]);
 }
 
-function bytesPerMs(from: Sample, to: Sample, minSpanMs: number = PACE.minSpanMs): number {
+function bytesPerMs(
+  from: MemoryTrendSample,
+  to: MemoryTrendSample,
+  minSpanMs: number = RATE.minSpanMs,
+): number {
   return Number(to.bytes - from.bytes) / Math.max(minSpanMs, to.atMs - from.atMs);
 }

@@ -5,15 +5,15 @@ import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import {
   MEMORY_SIGNALS,
   type MemoryTrend,
+  type MemoryTrendSample,
   NOISE_BYTES,
-  type Sample,
   withSamples,
   withSteps,
 } from '#agent/decide/signals/memory-trend.ts';
 import type { Readings, SignalReading } from '#agent/model/node.ts';
 import type { Signal } from '#config/signal.ts';
 
-export interface History {
+export interface MemoryHistory {
   /** Available memory at every tick of the last seconds. */
   readonly trend: MemoryTrend;
   /** Available memory after each of its last two drops, which can be older than the trend. */
@@ -25,7 +25,7 @@ export interface History {
   readonly stalled: readonly Signal[];
 }
 
-export const NO_HISTORY: History = {
+export const NO_HISTORY: MemoryHistory = {
   trend: new Map(),
   steps: new Map(),
   samples: [],
@@ -34,7 +34,7 @@ export const NO_HISTORY: History = {
 };
 
 /** The first point of a pod's usage history, with an estimated time and usage. A restart can begin a new history. */
-export interface PodStart extends Sample {
+export interface PodStart extends MemoryTrendSample {
   readonly restarts: number;
   readonly slabBytes: bigint | undefined;
   /** Since when the pod has been missing from the pod list. */
@@ -44,7 +44,7 @@ export interface PodStart extends Sample {
 export interface OutsideUsage {
   /** The usage outside the pods. It has an arbitrary offset, so only differences between samples are meaningful. */
   readonly bytes: bigint;
-  /** What the pods without a reading are assumed to hold. */
+  /** The assumed usage of the pods that could not be read. */
   readonly unreadBytes: bigint;
   /** The memory that pods have just released, and the part of it that the signal does not show yet. */
   readonly releasedBytes: bigint;
@@ -61,9 +61,12 @@ export interface GrowthSample {
   readonly heldBytes: ReadonlyMap<string, bigint>;
   /** Each container's unreclaimable memory, by cgroup UID, for the pods whose containers were measured. */
   readonly containerBytes: ReadonlyMap<string, ReadonlyMap<string, bigint>>;
-  /** The reclaimable slab of the pods that have much of it, and the part that is in use. Neither is in `heldBytes`. */
+  /**
+   * Each pod's reclaimable slab, if it is large, and the part that is in use. Neither counts in the pod's unreclaimable memory
+   * above.
+   */
   readonly slabs: ReadonlyMap<string, { readonly bytes: bigint; readonly inUseBytes: bigint }>;
-  /** The sum of `heldBytes` and the slab in use. */
+  /** The sum of all pods' unreclaimable memory and slab in use. */
   readonly podsBytes: bigint;
   readonly outside: ReadonlyMap<Signal, OutsideUsage>;
   /**
@@ -92,10 +95,10 @@ const SLICE_MS = 900;
 const TREND_WINDOW_MS = 5000;
 
 export function withReadings(
-  history: History,
+  history: MemoryHistory,
   { readings, atMs }: { readonly readings: Readings; readonly atMs: number },
   accounting: MemoryAccounting | undefined,
-): History {
+): MemoryHistory {
   const trend = withSamples(history.trend, readings, atMs, TREND_WINDOW_MS);
   const steps = withSteps(history.steps, trend);
   if (accounting === undefined) return { ...NO_HISTORY, samples: history.samples, trend, steps };
@@ -117,7 +120,7 @@ export function withReadings(
 }
 
 /** Whether the node is stalled on memory. It is false if pods have just released memory, which may end the stall. */
-export function isStalled(signal: Signal, { stalled, samples }: History): boolean {
+export function isStalled(signal: Signal, { stalled, samples }: MemoryHistory): boolean {
   return stalled.includes(signal) && (samples.at(-1)?.outside.get(signal)?.releasedBytes ?? 0n) < NOISE_BYTES;
 }
 

@@ -1,17 +1,18 @@
-// The memory usage outside the pods. It is not read, but inferred: what is neither available nor in a pod.
+// Infers the memory usage outside the pods, which is not read directly. It is the memory that is neither available nor used by a
+// pod.
 
 import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import type { GrowthSample, OutsideUsage } from './history.ts';
 
-/** What a pod releases can take this long to show in available memory, as after an OOM kill. */
+/** Memory that a pod releases can take this long to show as available, as after an OOM kill. */
 const RELEASE_LAG_MS = 2000;
 
 type Amounts = Omit<GrowthSample, 'outside'>;
 
 /**
- * The usage outside the pods at a new sample, for each signal. Memory that has left the pods' sum without becoming available is
- * not growth there: its pod has no reading, or has only just released it.
+ * The usage outside the pods at a new sample, for each signal. If the pods' total usage drops but available memory does not rise,
+ * the difference is not counted as growth outside the pods: a pod could not be read, or has only just released that memory.
  */
 export function outsideUsage(now: Amounts, earlier: readonly GrowthSample[]): GrowthSample['outside'] {
   const before = earlier.at(-1);
@@ -25,7 +26,7 @@ export function outsideUsage(now: Amounts, earlier: readonly GrowthSample[]): Gr
     const previous = outside.get(signal) ?? { bytes: apparentBytes, unreadBytes: 0n };
     const riseBytes = greatest(0n, apparentBytes - previous.bytes);
     const lastSeenBytes = greatest(0n, previous.unreadBytes + vanishedBytes);
-    // Once most of their memory has become available, the pods without a reading have really exited.
+    // If most of the unreadable pods' memory has become available, they have really exited, so count only the part that has not.
     const unreadBytes = riseBytes * 2n < lastSeenBytes ? riseBytes : lastSeenBytes;
     const bytes = apparentBytes - least(riseBytes, unreadBytes + releasedBytes);
     outside.set(signal, { bytes, unreadBytes, releasedBytes, laggingBytes: least(riseBytes, releasedBytes) });

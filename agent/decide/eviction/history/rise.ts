@@ -1,7 +1,7 @@
 // Measures how much pods have grown in the last seconds, regardless of their earlier peaks. It serves eviction.lookahead and the
 // checks in verdict/. The rule of `profile: protect` uses growth.ts instead.
 
-import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
+import { type MemoryTrendSample, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
@@ -10,8 +10,8 @@ import type { GrowthSample } from './history.ts';
 
 export const RISE_WINDOW_MS = 5000;
 /** A pod's growth is ignored if something else grows more than this many times as fast. */
-export const MAX_SLOWER = 4n;
-/** The kernel's estimate of available memory wanders by this much on its own. */
+export const MAX_SLOWER_FACTOR = 4n;
+/** Growth outside the pods up to this size is ignored, since the kernel's estimate of available memory varies that much by itself. */
 const OUTSIDE_NOISE_BYTES = 4n * NOISE_BYTES;
 /** Rates are averaged over at least this time, so that a small jump between two quick ticks does not look like a fast leak. */
 const MIN_SPAN_MS = 100;
@@ -24,7 +24,7 @@ interface Rise {
 }
 
 /** The pods whose growth explains much of a drop in available memory, by cgroup UID, and the rate of that drop. */
-export function risesBehind(
+export function podsCausingDrop(
   all: readonly GrowthSample[],
   signal: Signal,
 ): { readonly pods: ReadonlyMap<string, Rise>; readonly fallBytesPerMs: number } {
@@ -33,7 +33,7 @@ export function risesBehind(
   const used = window.map(({ atMs, leftBytes }) => ({ atMs, bytes: -(leftBytes.get(signal) ?? 0n) }));
   const fallBytes = netRiseBytes(used);
   const risen = [...(window.at(-1)?.heldBytes ?? [])].map(([uid, nowBytes]) => {
-    const points = heldBy(uid, window);
+    const points = usageSeriesOf(uid, window);
     return { uid, bytes: netRiseBytes(points), holdsMore: nowBytes > (points[0]?.bytes ?? 0n) };
   });
   const restBytes = risen.reduce((rest, { bytes }) => rest - bytes, fallBytes);
@@ -42,14 +42,17 @@ export function risesBehind(
     ...risen.map(({ bytes }) => bytes),
   );
   const pods = risen
-    .filter(({ bytes, holdsMore }) => holdsMore && bytes > NOISE_BYTES && bytes * MAX_SLOWER >= mostBytes)
-    .map(({ uid }) => [uid, riseOf(heldBy(uid, samples), window.length)] as const);
+    .filter(
+      ({ bytes, holdsMore: usesMore }) =>
+        usesMore && bytes > NOISE_BYTES && bytes * MAX_SLOWER_FACTOR >= mostBytes,
+    )
+    .map(({ uid }) => [uid, riseOf(usageSeriesOf(uid, samples), window.length)] as const);
   return { pods: new Map(pods), fallBytesPerMs: sustainedBytesPerMs(used) };
 }
 
 /** How far a pod is above its lowest usage of the last few seconds; 0 if that is within NOISE_BYTES or it is unmeasured. */
 export function recentlyGrownBytes({ cgroupUid = '' }: Pod, samples: readonly GrowthSample[]): bigint {
-  const bytes = netRiseBytes(heldBy(cgroupUid, lastSeconds(samples)));
+  const bytes = netRiseBytes(usageSeriesOf(cgroupUid, lastSeconds(samples)));
   return bytes > NOISE_BYTES ? bytes : 0n;
 }
 
@@ -61,7 +64,7 @@ function lastSeconds(samples: readonly GrowthSample[]): readonly GrowthSample[] 
 }
 
 /** A pod's usage at each sample. Missing values are estimated, since a 0 would make all of its memory look like growth. */
-function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Sample[] {
+function usageSeriesOf(uid: string, samples: readonly GrowthSample[]): readonly MemoryTrendSample[] {
   const [first, measured] = [samples[0], samples.find(({ heldBytes }) => heldBytes.has(uid))];
   if (first === undefined || measured === undefined || samples.at(-1)?.heldBytes.has(uid) !== true) return [];
   let bytes = estimatedBytes(uid, first, measured);
@@ -71,17 +74,17 @@ function heldBy(uid: string, samples: readonly GrowthSample[]): readonly Sample[
   });
 }
 
-function netRiseBytes(points: readonly Sample[]): bigint {
+function netRiseBytes(points: readonly MemoryTrendSample[]): bigint {
   const nowBytes = points.at(-1)?.bytes ?? 0n;
   return nowBytes - least(nowBytes, ...points.map(({ bytes }) => bytes));
 }
 
-function riseOf(points: readonly Sample[], inWindow: number): Rise {
+function riseOf(points: readonly MemoryTrendSample[], inWindow: number): Rise {
   const [before, now] = points.slice(-2);
   if (before === undefined || now === undefined) return { takenBytes: 0n, bytesPerMs: 0 };
   const bytesPerMs = sustainedBytesPerMs(points.slice(-inWindow));
-  const keepsUp = (from: Sample): boolean =>
-    Number((now.bytes - from.bytes) * MAX_SLOWER) >= bytesPerMs * (now.atMs - from.atMs);
+  const keepsUp = (from: MemoryTrendSample): boolean =>
+    Number((now.bytes - from.bytes) * MAX_SLOWER_FACTOR) >= bytesPerMs * (now.atMs - from.atMs);
   if (!keepsUp(before)) return { takenBytes: 0n, bytesPerMs: 0 };
   // Find the earliest sample since which the pod has averaged at least a quarter of its present rate. Measure from one sample
   // before that, because the growth began between the two.
@@ -90,10 +93,10 @@ function riseOf(points: readonly Sample[], inWindow: number): Rise {
 }
 
 /** The highest rate that was kept up in both halves of some period ending now. A single jump therefore gives 0. */
-function sustainedBytesPerMs(points: readonly Sample[]): number {
+function sustainedBytesPerMs(points: readonly MemoryTrendSample[]): number {
   const now = points.at(-1);
   if (now === undefined) return 0;
-  const pace = (from: Sample, to: Sample): number =>
+  const pace = (from: MemoryTrendSample, to: MemoryTrendSample): number =>
     Number(to.bytes - from.bytes) / Math.max(MIN_SPAN_MS, to.atMs - from.atMs);
   const paces = points.slice(0, -2).flatMap((from, index) => {
     const inner = points.slice(index + 1, -1);

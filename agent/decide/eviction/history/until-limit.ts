@@ -25,7 +25,7 @@ export function untilLimitBytes(
   overMs: number,
 ): bigint | undefined {
   const { pod } = withStatusLimits(listed);
-  const ofPod = until(podMemoryLimitBytes(pod), podUnreclaimableBytes(usage));
+  const ofPod = headroomTo(podMemoryLimitBytes(pod), podUnreclaimableBytes(usage));
   const ofContainers = untilContainerLimitsBytes(pod, samples, overMs);
   return ofContainers === undefined ? ofPod : least(ofContainers, ofPod ?? ofContainers);
 }
@@ -41,7 +41,7 @@ function untilContainerLimitsBytes(
   const grownSince = (then: GrowthSample | undefined): bigint =>
     (now.heldBytes.get(cgroupUid) ?? 0n) - (then?.heldBytes.get(cgroupUid) ?? 0n);
   // If the growth ended before the first sample, as after a restart of the agent, assume that it took place in the containers that
-  // hold the pod's memory.
+  // now use the pod's memory.
   const before =
     measured.findLast(({ atMs }) => atMs <= now.atMs - overMs) ??
     (grownSince(measured[0]) > NOISE_BYTES ? measured[0] : undefined);
@@ -52,7 +52,7 @@ function untilContainerLimitsBytes(
     const [then = 0n, bytes = 0n] = [before, now].map((one) =>
       one?.containerBytes.get(cgroupUid)?.get(container.name),
     );
-    const headroomBytes = until(memoryLimitBytes(container), bytes);
+    const headroomBytes = headroomTo(memoryLimitBytes(container), bytes);
     if (headroomBytes === undefined || (bytes - then) * GROWING_PARTS < grownBytes) continue;
     restBytes -= bytes - then;
     leftBytes += headroomBytes;
@@ -60,6 +60,6 @@ function untilContainerLimitsBytes(
   return restBytes * GROWING_PARTS < grownBytes ? leftBytes : undefined;
 }
 
-function until(limitBytes: bigint | null, heldBytes: bigint): bigint | undefined {
-  return limitBytes === null ? undefined : greatest(0n, limitBytes - heldBytes);
+function headroomTo(limitBytes: bigint | null, usedBytes: bigint): bigint | undefined {
+  return limitBytes === null ? undefined : greatest(0n, limitBytes - usedBytes);
 }

@@ -2,8 +2,8 @@
 //
 //   decided -called-> asked -answered-> accepted -deleted-> terminating -exited-> exited
 //
-// Once the evictor has returned, the record is at rest, and `atRest` derives its stage from what is still awaited or remembered.
-// As a rule, `ended` leads to gone, refused or failed. `observed` then leads from gone to settled, and at last ends the record.
+// Once the evictor has returned, the record is idle, and `idleRecord` derives its stage from the fields that are still set.
+// Normally, `ended` leads to gone, refused or failed. `observed` then leads from gone to settled, and finally deletes the record.
 
 import type { EvictionOrder, PendingEviction, UnfinishedEviction } from '#agent/model/eviction.ts';
 import type { FreezePlan } from '#agent/model/freezing.ts';
@@ -70,9 +70,11 @@ export function recordAfterEvent(
   if (isSuperseded(record, event)) return record;
   switch (event.kind) {
     case 'decided':
-      return atRest({ ...record, ...anew(record, event), freezePlan: undefined });
+      return idleRecord({ ...record, ...newAttempt(record, event), freezePlan: undefined });
     case 'inherited':
-      return record?.pending ? record : atRest({ ...record, pending: clamped(event.pending, event.atMs) });
+      return record?.pending
+        ? record
+        : idleRecord({ ...record, pending: clamped(event.pending, event.atMs) });
     case 'called':
       return { ...record, stage: event.isAnswered ? 'accepted' : 'asked', call: event.call };
     case 'answered':
@@ -83,11 +85,11 @@ export function recordAfterEvent(
       return isUnderWay(record) ? { ...record, ...afterOutcome(record, event), stage: 'exited' } : record;
     case 'ended':
       // If the containers have exited, that exit was already recorded as the outcome.
-      return atRest(record?.stage === 'exited' ? record : { ...record, ...afterOutcome(record, event) });
+      return idleRecord(record?.stage === 'exited' ? record : { ...record, ...afterOutcome(record, event) });
     case 'withdrawn':
-      return atRest({ freezePlan: record?.freezePlan });
+      return idleRecord({ freezePlan: record?.freezePlan });
     case 'interrupted':
-      return atRest({ ...record, freezePlan: undefined });
+      return idleRecord({ ...record, freezePlan: undefined });
     case 'awaited':
       return isUnderWay(record) ? awaited(record, event) : record;
     case 'observed':
@@ -105,7 +107,12 @@ export function isSuperseded(record: EvictionRecord | undefined, event: Eviction
 }
 
 /** Derives the stage of a record whose evictor has returned from the fields that are still set. */
-function atRest({ pending, failure, backOffUntilMs, freezePlan }: CommonFields): EvictionRecord | undefined {
+function idleRecord({
+  pending,
+  failure,
+  backOffUntilMs,
+  freezePlan,
+}: CommonFields): EvictionRecord | undefined {
   const left = { failure, backOffUntilMs, freezePlan };
   if (pending !== undefined && pending.goneAtMs === undefined) return { ...left, stage: 'decided', pending };
   if (failure !== undefined)
@@ -115,11 +122,11 @@ function atRest({ pending, failure, backOffUntilMs, freezePlan }: CommonFields):
 }
 
 function changed(record: EvictionRecord, change: CommonFields): EvictionRecord | undefined {
-  return isUnderWay(record) ? { ...record, ...change } : atRest({ ...record, ...change });
+  return isUnderWay(record) ? { ...record, ...change } : idleRecord({ ...record, ...change });
 }
 
-/** The record of a new attempt. From now on, the pod's usage counts as about to be freed. */
-function anew(
+/** The record's fields for a new attempt. From now on, the pod's usage counts as about to be freed. */
+function newAttempt(
   record: CommonFields | undefined,
   { order, place, atMs }: Omit<EventOf<'decided'>, 'kind'>,
 ): CommonFields {
@@ -153,7 +160,10 @@ function afterOutcome(
   };
 }
 
-/** A successful threshold eviction stays pending a little longer, because the kernel's node-wide counters lag. */
+/**
+ * The pending eviction that remains after an outcome. A successful threshold eviction stays pending a little longer, because the
+ * kernel's node-wide counters lag.
+ */
 function settling(
   record: CommonFields | undefined,
   order: EvictionOrder,
@@ -197,7 +207,7 @@ function stillPending(
   const again = pendingEviction(order, evictedAtMs);
   // The pod was briefly missing from the pod list, so its eviction is pending again.
   if (isListed && !isOverdue(again, atMs))
-    return anew({ failure }, { order, place: call.place, atMs: evictedAtMs });
+    return newAttempt({ failure }, { order, place: call.place, atMs: evictedAtMs });
   const hasOutlived = isListed && failure?.outlived === undefined;
   return { backOffUntilMs: atMs + backOffMs, failure: hasOutlived ? overdueFailure(again, atMs) : failure };
 }

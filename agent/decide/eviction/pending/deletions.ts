@@ -18,7 +18,7 @@ import { listedPods, nextPending, otherSignalsOf, recoveriesFrom, residentBytes 
 /** The longest wait for a deleted pod, as in the kubelet. */
 const MAX_WAIT_SECONDS = 30;
 
-/** The deleted pods that are still waited for. */
+/** The deleted pods that nodeqos is still waiting for. */
 export function awaitedDeletions({ deletions }: EvictionState, atMs: number): readonly PendingEviction[] {
   return [...deletions.values()].filter((one) => atMs - one.evictedAtMs < MAX_WAIT_SECONDS * 1000);
 }

@@ -11,17 +11,17 @@ const SANDBOX_BYTES = 2n * MIB;
 const REMAINDER_DIVISOR = 10n;
 
 /** Whether the pod has released nearly all its memory; false if either amount is unknown. */
-export function isMemoryBack(before: PodUsage | undefined, now: PodUsage | undefined): boolean {
-  const [beforeBytes, nowBytes] = [heldBytes(before), heldBytes(now)];
+export function isMemoryReleased(before: PodUsage | undefined, now: PodUsage | undefined): boolean {
+  const [beforeBytes, nowBytes] = [unreclaimableBytes(before), unreclaimableBytes(now)];
   return beforeBytes !== undefined && nowBytes !== undefined && nowBytes * REMAINDER_DIVISOR < beforeBytes;
 }
 
-/** Whether the pod's cgroup holds no more than its sandbox's memory, so that evicting the pod would free nothing. */
+/** Whether the pod's cgroup uses no more memory than a sandbox does, so that evicting the pod would free nothing. */
 export function isEmptied(usage: PodUsage | undefined): boolean {
-  return usage?.taskCount !== undefined && (heldBytes(usage) ?? SANDBOX_BYTES) < SANDBOX_BYTES;
+  return usage?.taskCount !== undefined && (unreclaimableBytes(usage) ?? SANDBOX_BYTES) < SANDBOX_BYTES;
 }
 
 /** A pod's memory without its page cache, which stays after the processes have exited. */
-function heldBytes(usage: PodUsage = {}): bigint | undefined {
+function unreclaimableBytes(usage: PodUsage = {}): bigint | undefined {
   return countedMemoryBytes(usage, { availability: 'honest', swap: 'ignore' });
 }

@@ -1,4 +1,4 @@
-// The evictions that count towards eviction.limits.
+// Tracks the evictions that count towards eviction.limits.
 
 import type { RecentEviction } from '#agent/model/eviction.ts';
 import type { Observation } from '#agent/model/observation.ts';
@@ -7,7 +7,7 @@ import { HOUR_MS } from '#config/numbers/duration.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
 
-/** Counts an eviction towards the limits, and forgets those that are outside every window. */
+/** Counts an eviction towards eviction.limits, and forgets earlier evictions that are too old to count towards any limit. */
 export function evictionCounted(
   state: EvictionState,
   pod: Pod,

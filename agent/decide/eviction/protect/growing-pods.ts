@@ -1,10 +1,10 @@
 // Finds the growing pods behind a memory shortage: those that exceed their requests and have grown substantially.
 
 import { comparePods } from '#agent/decide/pods/pod.ts';
-import { NOISE_BYTES, type Sample } from '#agent/decide/signals/memory-trend.ts';
+import { type MemoryTrendSample, NOISE_BYTES } from '#agent/decide/signals/memory-trend.ts';
 import { requestFor } from '#agent/decide/signals/usage.ts';
+import type { MakeRoomRecord } from '#agent/model/make-room.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Room } from '#agent/model/room.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Signal } from '#config/signal.ts';
 import {
@@ -20,7 +20,7 @@ import {
 } from '../history/growth.ts';
 import type { GrowthSample } from '../history/history.ts';
 import { untilLimitBytes } from '../history/until-limit.ts';
-import { roomOf, usageOf } from '../state/state.ts';
+import { makeRoomRecordOf, usageOf } from '../state/state.ts';
 import type { Context } from '../verdict/context.ts';
 import { isExempt } from '../verdict/skip-table.ts';
 
@@ -46,7 +46,7 @@ export interface PodGrowth extends Growth {
   readonly bytesPerMs: number;
 }
 
-/** What is using up the memory. */
+/** The growth that is using up the node's memory, inside and outside the pods. */
 export interface NodeGrowth {
   /** The pods that exceed their requests and have grown substantially. */
   readonly growingPods: readonly PodGrowth[];
@@ -62,8 +62,8 @@ export interface NodeGrowth {
 }
 
 /**
- * Judges growth over the shortest window in which it is substantial. If only exempt pods or other processes have grown in
- * that window, a longer one may still show an evictable pod that has grown more.
+ * Finds the growth behind a shortage, using the shortest window in which it is substantial. If only exempt pods or other processes
+ * have grown in that window, a longer one may still show an evictable pod that has grown more.
  */
 export function growthOf(
   signal: Signal,
@@ -100,19 +100,19 @@ export function growthOf(
  * Like `growthOf`, but for a threshold that the user configured. Such a threshold evicts a pod in any case, so if nothing has
  * grown substantially, small recent growth is used to choose the pod.
  */
-export function growthAtStatedThreshold(signal: Signal, context: Context): NodeGrowth {
+export function growthAtConfiguredThreshold(signal: Signal, context: Context): NodeGrowth {
   const growth = growthOf(signal, context);
   return isSubstantial(growth)
     ? growth
     : growthOf(signal, context, { minBytes: NOISE_BYTES, windows: SHORT_WINDOWS });
 }
 
-/** When a pod began to grow, and how much memory it held then. */
+/** When a pod began to grow, and how much memory it used then. */
 export function beforeGrowth(
   pod: Pod,
   { grownBytes, overMs }: Growth,
   samples: readonly GrowthSample[],
-): Sample {
+): MemoryTrendSample {
   const { atMs = 0, bytes = 0n } = podHistory(samples, pod).at(-1) ?? {};
   return { atMs: atMs - overMs, bytes: bytes - grownBytes };
 }
@@ -128,7 +128,7 @@ function nodeGrowthIn(
 ): NodeGrowth {
   const { samples } = state.history;
   const growths = pods.map((pod) => {
-    const room = roomOf(pod, state);
+    const room = makeRoomRecordOf(pod, state);
     const { excessBytes, growthOver } = room
       ? withKnownGrowth(measured(samples, pod), room)
       : measured(samples, pod);
@@ -176,7 +176,7 @@ function nodeGrowthIn(
 }
 
 interface MeasuredPod {
-  readonly now: Sample | undefined;
+  readonly now: MemoryTrendSample | undefined;
   readonly excessBytes: bigint;
   readonly growthOver: (window: GrowthWindow) => Growth;
 }
@@ -186,10 +186,10 @@ function largestOf(windows: readonly GrowthWindow[], growthOver: MeasuredPod['gr
 }
 
 /**
- * Keeps the growth of a pod for which room is being made. It stays in the window of minutes, however long the pod is frozen or not
- * sampled.
+ * For a pod for which room is being made, uses the growth since its record began if that is larger than the growth in the 5-minute
+ * window. The growth is then not forgotten, however long the pod is frozen or not sampled.
  */
-function withKnownGrowth(pod: MeasuredPod, room: Room): MeasuredPod {
+function withKnownGrowth(pod: MeasuredPod, room: MakeRoomRecord): MeasuredPod {
   if (pod.now === undefined) return pod;
   const known = { grownBytes: pod.now.bytes - room.since.bytes, overMs: pod.now.atMs - room.since.atMs };
   const growthOver = (window: GrowthWindow): Growth => {

@@ -17,7 +17,7 @@ export function signalsDueForEviction(context: Context): readonly Signal[] {
   const { state, observation, policy } = context;
   const { samples } = state.history;
   if (samples.at(-1)?.atMs !== observation.atMs) return [];
-  return withinMargin(samples, observation.readings, policy).flatMap(({ threshold, reading }) => {
+  return crossedProtectThresholds(samples, observation.readings, policy).flatMap(({ threshold, reading }) => {
     const headroom = headroomOf(threshold, reading, samples);
     if (untilDue(headroom, unfrozenBytesPerMs(state)).bytes >= 0n) return [];
     // Low memory alone is not enough: a pod must be growing, or the kubelet's own threshold must be crossed.
@@ -28,7 +28,7 @@ export function signalsDueForEviction(context: Context): readonly Signal[] {
 }
 
 /** The thresholds of `profile: protect` that are crossed once the page cache in use counts as used. */
-export function withinMargin(
+export function crossedProtectThresholds(
   samples: readonly GrowthSample[],
   readings: Readings,
   { thresholds }: EvictionPolicy,

@@ -5,7 +5,7 @@ import type { EvictionOrder } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { HOUR_MS } from '#config/numbers/duration.ts';
 import { type EvictionState, podKey } from '../state/state.ts';
-import { SAME_SHORTAGE_MS } from './room.ts';
+import { SAME_SHORTAGE_MS } from './make-room.ts';
 
 const REMEMBERED_MS = 24 * HOUR_MS;
 
@@ -27,13 +27,16 @@ export function withSpared(
   return { ...state, sparings: [...others, { atMs, victim, spared, wasSpared, isDryRun }] };
 }
 
-/** Forgets the evictions of dry-run. They spared no pod, so they must not get one evicted once real evictions are turned on. */
+/**
+ * Forgets the evictions that were only dry runs. They spared no pod, so they must not get one evicted once real evictions are
+ * turned on.
+ */
 export function withoutDryRuns(state: EvictionState): EvictionState {
   const sparings = state.sparings.filter(({ isDryRun }) => !isDryRun);
   return sparings.length === state.sparings.length ? state : { ...state, sparings };
 }
 
-/** Whether a pod was spared in an earlier shortage within a day, and no other such pod has been evicted in this one. */
+/** Whether a pod was spared in an earlier shortage within a day, and no other previously spared pod has been evicted in this one. */
 export function wasSparedEarlier({ sparings }: EvictionState, pod: Pod, nowMs: number): boolean {
   const key = podKey(pod);
   const present = sparings.filter(({ atMs }) => nowMs - atMs <= SAME_SHORTAGE_MS);

@@ -3,7 +3,7 @@ import { effectiveGroup, type GroupRules, rankingPriority } from '#agent/decide/
 import { hasUnresolvedClass } from '#agent/decide/pods/priority.ts';
 import { freeableSlabBytes, type MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import { measuredUsage, requestFor, starvedResource, storageRequest } from '#agent/decide/signals/usage.ts';
-import type { Promoter, RoomFor } from '#agent/model/eviction.ts';
+import type { MakeRoomFor, PromotionReason } from '#agent/model/eviction.ts';
 import type { FilesystemLayout } from '#agent/model/node.ts';
 import type { GroupPriority, Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import type { OverrideSettings } from '#config/nodeqos/overrides.ts';
@@ -17,7 +17,7 @@ export interface RankingRules extends GroupRules {
 }
 
 /** A pod with the values that determine its rank. */
-export interface Candidate {
+export interface RankedCandidate {
   readonly pod: Pod;
   /** The usage of the starved resource; undefined if it was not measured. */
   readonly usage: bigint | undefined;
@@ -41,13 +41,13 @@ export interface Candidate {
   readonly processCount?: bigint | null;
   /** Why the pod was moved to the front of the ranking, as by `evict: first`; absent if it was not. */
   readonly firstBecause?: string;
-  readonly firstBy?: Promoter;
-  readonly roomFor?: RoomFor;
+  readonly firstBy?: PromotionReason;
+  readonly roomFor?: MakeRoomFor;
   /** Usage minus the request, which orders pods of equal priority; 0 if unmeasured. */
   readonly over: bigint;
 }
 
-export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRules): Candidate {
+export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRules): RankedCandidate {
   const podUsage = pod.cgroupUid === undefined ? undefined : usageByUid.get(pod.cgroupUid);
   const usage = measuredUsage(podUsage, rules);
   const request = requestFor(pod, rules.signal, rules.compat);
@@ -71,12 +71,12 @@ export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRule
 }
 
 /** Whether the pod is known to use no more than its request; never true for PIDs, which have no request. */
-export function isWithinRequest({ usage, request, exceeds }: Candidate): boolean {
+export function isWithinRequest({ usage, request, exceeds }: RankedCandidate): boolean {
   return usage !== undefined && request !== undefined && !exceeds;
 }
 
 /** Whether the pod ranks first because its growth is behind the shortage. */
-export function isGrowingPod({ firstBy }: Candidate): boolean {
+export function isGrowingPod({ firstBy }: RankedCandidate): boolean {
   return firstBy === 'growth';
 }
 
@@ -84,7 +84,7 @@ function promotionOf(
   pod: Pod,
   usage: PodUsage | undefined,
   { compat, overrides, signal }: RankingRules,
-): Pick<Candidate, 'firstBecause' | 'firstBy'> {
+): Pick<RankedCandidate, 'firstBecause' | 'firstBy'> {
   if (usage?.isStuck === true && starvedResource(signal) === 'memory')
     return { firstBecause: 'it is stuck at memory.high', firstBy: 'stuck' };
   const evict = compat === 'kubelet' ? undefined : overrideOf(pod, 'evict', overrides);
@@ -95,7 +95,10 @@ function promotionOf(
   };
 }
 
-function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priority' | 'isPriorityUnknown'> {
+function priorityFields(
+  pod: Pod,
+  rules: RankingRules,
+): Pick<RankedCandidate, 'priority' | 'isPriorityUnknown'> {
   const priority = rankingPriority(pod, rules);
   const group = effectiveGroup(pod, rules);
   const isKnownByGroup = group !== undefined && group.missingClass === undefined;
@@ -106,7 +109,7 @@ function priorityFields(pod: Pod, rules: RankingRules): Pick<Candidate, 'priorit
 function processesOf(
   podUsage: PodUsage | undefined,
   { signal, compat }: RankingRules,
-): Pick<Candidate, 'processCount'> {
+): Pick<RankedCandidate, 'processCount'> {
   const countsTasks =
     starvedResource(signal) === 'pids' && compat === 'nodeqos' && podUsage?.taskCount !== undefined;
   return countsTasks ? { processCount: podUsage.processCount ?? null } : {};

@@ -11,7 +11,7 @@ import { MIB } from '#config/numbers/bytes.ts';
 import type { QueueEntry } from '../verdict/context.ts';
 import type { SkipReason } from '../verdict/reasons.ts';
 import { skipLabel, skipText } from '../verdict/reasons.ts';
-import type { Candidate, RankingRules } from './candidate.ts';
+import type { RankedCandidate, RankingRules } from './candidate.ts';
 
 /** One pod in the output of `nodeqos rank`. Amounts are bytes or counts; null if unmeasured or not applicable. */
 export interface RankedPod extends EvictionCandidate {
@@ -46,7 +46,10 @@ export function rankingEntries(
   });
 }
 
-/** The entries of an eviction's record. If pods rank before the victim, its entry gives its place and names the first that is skipped. */
+/**
+ * The ranking for an eviction's record. If other pods rank before the victim, its entry gives its position and names the first
+ * skipped pod.
+ */
 export function rankingWithVictimExplained(
   queue: readonly QueueEntry[],
   position: number,
@@ -108,17 +111,17 @@ function rankedPod(
   };
 }
 
-function groupFields({ pod, group }: Candidate): Pick<RankedPod, 'group' | 'ownPriority'> {
+function groupFields({ pod, group }: RankedCandidate): Pick<RankedPod, 'group' | 'ownPriority'> {
   return group === undefined ? {} : { group: group.name, ownPriority: priorityOf(pod) };
 }
 
-function rankReason(candidate: Candidate, rules: RankingRules): string {
+function rankReason(candidate: RankedCandidate, rules: RankingRules): string {
   const promotion = candidate.firstBecause === undefined ? '' : `; ${candidate.firstBecause}`;
   return `${consumptionText(candidate, rules)}${promotion}; ${priorityText(candidate)}`;
 }
 
 /** Explains why a pod is skipped, with its usage. "unmeasured" is not repeated when it is the reason itself. */
-function skippedText(candidate: Candidate, rules: RankingRules, skipReason: SkipReason): string {
+function skippedText(candidate: RankedCandidate, rules: RankingRules, skipReason: SkipReason): string {
   const isUnmeasured = candidate.usage === undefined;
   const numbers = isUnmeasured ? 'unmeasured' : consumptionText(candidate, rules);
   const known = skipReason.kind === 'unmeasured' ? [] : [numbers];
@@ -129,7 +132,7 @@ function skippedText(candidate: Candidate, rules: RankingRules, skipReason: Skip
  * Describes the pod's priority. For a pod in a PodGroup it gives both the group's and the pod's own, since the ranking uses the
  * former but the pod spec shows the latter.
  */
-function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): string {
+function priorityText({ pod, priority, isPriorityUnknown, group }: RankedCandidate): string {
   if (isPriorityUnknown === true) {
     return `priority unknown (class ${pod.priorityClassName ?? ''}), which ranks after every known one`;
   }
@@ -138,7 +141,7 @@ function priorityText({ pod, priority, isPriorityUnknown, group }: Candidate): s
     : `priority ${priority} of its group ${group.root} (its own is ${priorityOf(pod)})`;
 }
 
-export function consumptionText(candidate: Candidate, rules: RankingRules): string {
+export function consumptionText(candidate: RankedCandidate, rules: RankingRules): string {
   const resource = starvedResource(rules.signal);
   const { usage, request } = candidate;
   if (usage === undefined) return unmeasured(resource);
@@ -154,7 +157,7 @@ export function consumptionText(candidate: Candidate, rules: RankingRules): stri
   }
 }
 
-function processesText(usage: bigint, { processCount = usage }: Candidate): string {
+function processesText(usage: bigint, { processCount = usage }: RankedCandidate): string {
   const threads = counted(usage, 'thread', 'threads');
   if (processCount === null) return threads;
   const processes = counted(processCount, 'process', 'processes');
@@ -186,7 +189,11 @@ function dominantPart(bytes: bigint, usage: bigint): bigint | undefined {
 }
 
 /** A note such as "(600Mi of it reclaimable slab)" for a pod with a lot of page cache, slab or huge pages. */
-export function cacheText(usage: bigint, candidate: Candidate, { accounting, compat }: RankingRules): string {
+export function cacheText(
+  usage: bigint,
+  candidate: RankedCandidate,
+  { accounting, compat }: RankingRules,
+): string {
   const { pod, pageCache = 0n, reclaimableSlabBytes = 0n, hugetlbBytes = 0n } = candidate;
   const isHonest = accounting?.availability === 'honest';
   const unless = qosClassInForce(pod) === 'Guaranteed' ? ' unless memory.min protects it' : '';
@@ -204,13 +211,13 @@ export function cacheText(usage: bigint, candidate: Candidate, { accounting, com
   return texts.length === 0 ? '' : ` (${isHonest ? 'not counting ' : ''}${texts.join(' and ')})`;
 }
 
-function swapText({ swapBytes = 0n }: Candidate, { accounting }: RankingRules): string {
+function swapText({ swapBytes = 0n }: RankedCandidate, { accounting }: RankingRules): string {
   if (swapBytes === 0n) return '';
   const swap = humanBytes(swapBytes);
   return accounting?.swap === 'count' ? ` (${swap} of it in swap)` : ` (not counting ${swap} in swap)`;
 }
 
-function inodeBugText(candidate: Candidate): string {
+function inodeBugText(candidate: RankedCandidate): string {
   const taken = (candidate.usage ?? 0n) - candidate.over;
   return taken === 0n
     ? ''

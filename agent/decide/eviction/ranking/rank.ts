@@ -10,7 +10,7 @@ import {
   whereFirst,
 } from '#agent/text/ordered-by.ts';
 import type { Signal } from '#config/signal.ts';
-import { type Candidate, candidateOf, type RankingRules } from './candidate.ts';
+import { candidateOf, type RankedCandidate, type RankingRules } from './candidate.ts';
 
 /**
  * Ranks pods for eviction under a signal, omitting finished ones. The order is the kubelet's (rankMemoryPressure,
@@ -20,7 +20,7 @@ export function rankCandidates(
   pods: readonly Pod[],
   usage: UsageByUid,
   rules: RankingRules,
-): readonly Candidate[] {
+): readonly RankedCandidate[] {
   return pods
     .filter((pod) => !isFinished(pod))
     .map((pod) => candidateOf(pod, usage, rules))
@@ -28,7 +28,9 @@ export function rankCandidates(
 }
 
 /** A candidate without the full pod, so that it can be rebuilt from an audit record and ranked again with other values. */
-export type RankKeys = Omit<Candidate, 'pod'> & { readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'> };
+export type RankKeys = Omit<RankedCandidate, 'pod'> & {
+  readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
+};
 
 /**
  * The eviction order for a signal. As in the kubelet, memory and disk rank pods without statistics first, then pods over their

@@ -5,11 +5,11 @@ import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import {
+  configuredThresholds,
   derivesThresholds,
   evictionThresholds,
   maxPodGracePeriodSeconds,
   pressureTransitionPeriodMs,
-  statedThresholds,
 } from '#config/policy.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
 
@@ -80,7 +80,9 @@ export function evictionPolicy(
     evictsGrowingPod,
     isLastResort: node.hasKubelet ? undefined : evictsGrowingPod,
     thresholds:
-      compat === 'kubelet' ? statedThresholds(kubelet, nodeqos) : evictionThresholds(kubelet, nodeqos, node),
+      compat === 'kubelet'
+        ? configuredThresholds(kubelet, nodeqos)
+        : evictionThresholds(kubelet, nodeqos, node),
     ...(accounting && { accounting: { ...accounting, countsSlabInUse: evictsGrowingPod } }),
     lookaheadMs: lookaheadMs > 0 && compat === 'nodeqos' ? lookaheadMs : undefined,
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
@@ -111,9 +113,9 @@ const SIDECAR_LIMITS_SINCE_MINOR = 37;
 
 /** An unknown kubelet version is assumed not to enforce the limits of sidecars, so that no pod is evicted on a guess. */
 function enforcedStorageLimits({
-  storageIsolationStatedFalse,
+  isStorageIsolationOff: isStorageIsolationOff,
   version,
 }: KubeletSettings): NonNullable<EvictionPolicy['storageLimits']> {
-  if (storageIsolationStatedFalse === true) return 'none';
+  if (isStorageIsolationOff === true) return 'none';
   return (version?.minor ?? 0) >= SIDECAR_LIMITS_SINCE_MINOR ? 'all' : 'without-sidecars';
 }

@@ -8,10 +8,10 @@ import type {
 } from '#agent/model/eviction.ts';
 import type { FreezePlan, Victim } from '#agent/model/freezing.ts';
 
-export type EvictionRecord = AtRest | UnderWay;
+export type EvictionRecord = IdleRecord | UnderWay;
 
-/** No evictor is working on the pod. */
-type AtRest = CommonFields &
+/** A record for which no evictor is running. */
+type IdleRecord = CommonFields &
   /** The pod was chosen, perhaps by an earlier run of the agent, and no evictor has been called yet. */
   (
     | { readonly stage: 'decided'; readonly pending: PendingEviction }
@@ -40,7 +40,7 @@ export interface UnderWay extends CommonFields {
 export interface CommonFields {
   /** Set while the pod's usage counts as about to be freed. This is the part that pending.json stores. */
   readonly pending?: PendingEviction;
-  /** How the last attempt failed. During a new attempt, that is kept only if the pod has outlived an accepted eviction. */
+  /** How the last attempt failed. During a new attempt, it is kept only if the pod has outlived an accepted eviction. */
   readonly failure?: EvictionFailure;
   readonly backOffUntilMs?: number;
   /** Set if pods may be frozen for this eviction, and its pod killed. */
@@ -80,6 +80,15 @@ export function unansweredEviction({ evictions }: State): EvictionOrder | undefi
 /** The evictions whose resources are not freed yet. */
 export function pendingEvictions({ evictions }: State): readonly PendingEviction[] {
   return [...evictions.values()].flatMap(({ pending }) => pending ?? []);
+}
+
+/** The pending evictions as pending.json stores them. */
+export function evictionsToStore({ evictions }: State): readonly PendingEviction[] {
+  return [...evictions.values()].flatMap((record) => {
+    const { pending } = record;
+    if (pending?.goneAtMs === undefined) return pending ?? [];
+    return { ...pending, awaitsOutcome: isUnderWay(record) || undefined };
+  });
 }
 
 /** The pending evictions whose pod is gone or whose request has been answered. */

@@ -1,17 +1,17 @@
 import { timeLeftMs } from '#agent/decide/signals/memory-trend.ts';
 import { bytesLeftBeforeOom } from '#agent/decide/signals/own-pages.ts';
-import type { Confirmation } from '#agent/model/eviction.ts';
+import type { ShortageConfirmation } from '#agent/model/eviction.ts';
 import type { SignalReading } from '#agent/model/node.ts';
-import { atRest } from '#config/eviction/derived.ts';
+import { idleThreshold } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { isProtectThreshold, type Threshold } from '#config/signal.ts';
-import type { History } from '../history/history.ts';
+import type { MemoryHistory } from '../history/history.ts';
 
 /**
  * Memory counts as running out if it will be used up within this time. nodeqos cannot wait for a PSI stall to show that, since a
  * node without swap stalls only just before the OOM kill.
  */
-export const RUNNING_OUT_MS = 30_000;
+export const EXHAUSTION_HORIZON_MS = 30_000;
 
 /** Whether a crossed threshold needs more evidence before a pod is evicted. A soft threshold has its grace period instead. */
 export function needsConfirmation(threshold: Threshold, reading: SignalReading): boolean {
@@ -24,17 +24,17 @@ export function needsConfirmation(threshold: Threshold, reading: SignalReading):
 export function confirmShortage(
   threshold: Threshold,
   reading: SignalReading,
-  { trend, stalled }: History,
-): Confirmation | undefined {
+  { trend, stalled }: MemoryHistory,
+): ShortageConfirmation | undefined {
   if (stalled.includes(threshold.signal)) return 'stall';
   const leftBytes = bytesLeftBeforeOom(reading);
-  const restingBytes = amountIn(atRest(threshold).value, reading.capacity);
-  // The threshold of `profile: protect` lies above `restingBytes`, which is normally the kubelet's hard threshold. Between the
-  // two, pod growth decides whether to evict: see protect/rule.ts.
+  const restingBytes = amountIn(idleThreshold(threshold).value, reading.capacity);
+  // The threshold of `profile: protect` lies above its floor, which is normally the kubelet's hard threshold. Between the two, pod
+  // growth decides whether to evict: see protect/rule.ts.
   if (leftBytes >= restingBytes) return undefined;
   if (reading.isHonest !== true) return 'no-swap';
   if (reading.stallUs === undefined) return 'no-psi';
-  if (timeLeftMs(trend, threshold.signal) < RUNNING_OUT_MS) return 'running-out';
+  if (timeLeftMs(trend, threshold.signal) < EXHAUSTION_HORIZON_MS) return 'running-out';
   return leftBytes < criticalBytes(restingBytes) ? 'floor' : undefined;
 }
 

@@ -24,7 +24,7 @@ export function isMet(threshold: Threshold, reading: SignalAmounts, withMinRecla
   return availableForThresholds(reading) < quantity + reclaim;
 }
 
-/** The thresholds met by these readings, the most urgent first. One whose signal has no reading is not met. */
+/** The thresholds met by these readings, the most urgent first. A threshold whose signal has no reading is not met. */
 export function thresholdsMet(
   thresholds: readonly Threshold[],
   readings: Readings,
@@ -121,8 +121,8 @@ export function alwaysMetWarnings(
   return thresholds.flatMap(({ signal, type, value }) => {
     const capacity = capacityOf(signal);
     if (!('quantity' in value) || capacity === undefined || value.quantity < capacity) return [];
-    const [stated, has] = [value.quantity, capacity].map((amount) => amountText(signal, amount));
-    const message = `the ${type} threshold of ${signal} is ${stated}, and its capacity is ${has}: it is always met, and every evictable pod would be evicted; lower it`;
+    const [configured, has] = [value.quantity, capacity].map((amount) => amountText(signal, amount));
+    const message = `the ${type} threshold of ${signal} is ${configured}, and its capacity is ${has}: it is always met, and every evictable pod would be evicted; lower it`;
     return [warning('threshold-always-met', message)];
   });
 }

@@ -1,14 +1,15 @@
-import type { Withheld } from '#agent/model/eviction.ts';
+import type { WithheldEviction } from '#agent/model/eviction.ts';
 
 /**
- * The reasons to report for a tick. A signal without a new sample is not judged again, so its last reasons still hold. If it had
- * none, a pod was chosen, and only real evictions then wait for the next sample.
+ * The reasons to report for a tick's withheld evictions. A signal without a new sample is not evaluated again, so its previous
+ * reasons are repeated. If it had none, a pod was chosen at the last sample, and the wait for a new sample is reported only if
+ * evictions are real (`isEvicting`).
  */
 export function lastingReasons(
-  now: readonly Withheld[],
-  before: readonly Withheld[],
+  now: readonly WithheldEviction[],
+  before: readonly WithheldEviction[],
   isEvicting: boolean,
-): readonly Withheld[] {
+): readonly WithheldEviction[] {
   return now.flatMap((one) => {
     if (one.waitsFor !== 'sample') return [one];
     const last = before.filter(({ signal }) => signal === one.signal);

@@ -1,7 +1,8 @@
-// What `profile: protect` does when an evicted pod is late: it is still there after its grace period, and memory is running out.
+// Decides what `profile: protect` does when an evicted pod is late: it is still there after its grace period, and memory is running
+// out.
 //
 // Other profiles stop counting on such a pod's memory, and evict the next pod. Under `protect`, that would often be the very pod
-// for which the room was being made. So it keeps waiting, unless that would let a second leak go unchecked.
+// for which room was being made. So it keeps waiting, unless that would let a second leak go unchecked.
 
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Signal } from '#config/signal.ts';
@@ -10,7 +11,7 @@ import { isGrowing } from '../history/growth.ts';
 import { comesInTime, hasLongGrace } from '../pending/in-time.ts';
 import { canDeferToKubelet } from '../protect/deferral.ts';
 import type { NodeGrowth, PodGrowth } from '../protect/growing-pods.ts';
-import { hasVictim, roomVictim } from '../protect/room.ts';
+import { hasVictim, makeRoomVictim } from '../protect/make-room.ts';
 import { pendingEvictions } from '../state/record.ts';
 import { podKey } from '../state/state.ts';
 import type { Context, Shortage } from './context.ts';
@@ -34,7 +35,7 @@ export function allowForLateVictims(
   // Any other late victim is awaited if it makes room for a growing pod, or if the kubelet can take over should it never exit.
   const canKubeletTakeOver = canDeferToKubelet(threshold, context.policy);
   const stuck = late.filter(
-    (one) => !killed.includes(one) && (canKubeletTakeOver || roomVictim(podKey(one), context.state)),
+    (one) => !killed.includes(one) && (canKubeletTakeOver || makeRoomVictim(podKey(one), context.state)),
   );
   // A second leak cannot wait for stuck victims. The rule is then given only that leak, so the first growing pod is not evicted.
   const others = stuck.length === 0 ? [] : unhandledGrowingPods(growth, stuck, context);
@@ -53,7 +54,7 @@ function lateEvictions(
   );
 }
 
-/** The evictable growing pods that have not stopped, except those that are being evicted, or for which a `stuck` pod makes room. */
+/** The evictable pods that are still growing, except those that are being evicted, or for which a `stuck` pod makes room. */
 function unhandledGrowingPods(
   { growingPods }: NodeGrowth,
   stuck: readonly PendingEviction[],

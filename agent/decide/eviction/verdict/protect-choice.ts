@@ -2,24 +2,24 @@
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { podUnreclaimableBytes } from '#agent/decide/signals/accounting.ts';
-import type { RoomReason } from '#agent/model/eviction.ts';
+import type { MakeRoomReason } from '#agent/model/eviction.ts';
 import { unfrozenBytesPerMs } from '../freezing/ledger.ts';
 import { isStalled } from '../history/history.ts';
 import { canDeferToKubelet, currentDeferral } from '../protect/deferral.ts';
 import type { NodeGrowth } from '../protect/growing-pods.ts';
 import { headroomOf, untilOomMarginBytes } from '../protect/headroom.ts';
-import { evictedFor, hasVictim } from '../protect/room.ts';
+import { evictedFor, hasVictim } from '../protect/make-room.ts';
 import {
   type Assessment,
   assessShortage,
-  type GrowingPod,
+  type GrowingCandidate,
+  lowerPriorityVictim,
   type MemoryShortage,
-  makesRoom,
-  whyNoRoom,
+  whyNoLowerVictim,
 } from '../protect/rule.ts';
 import { wasSparedEarlier } from '../protect/spared.ts';
-import { type Candidate, isGrowingPod } from '../ranking/candidate.ts';
-import { podKey, roomOf } from '../state/state.ts';
+import { isGrowingPod, type RankedCandidate } from '../ranking/candidate.ts';
+import { makeRoomRecordOf, podKey } from '../state/state.ts';
 import { entryOf, type QueueChoice, type QueueEntry, type Shortage } from './context.ts';
 import { usageIn } from './pod-checks.ts';
 import {
@@ -39,10 +39,10 @@ interface RuleInputs extends MemoryShortage {
 
 /** The ranking, with the pods whose growth caused the shortage moved to the front. */
 export function growingPodsFirst(
-  ranking: readonly Candidate[],
+  ranking: readonly RankedCandidate[],
   { growingPods }: NodeGrowth,
-): readonly Candidate[] {
-  const marked = ranking.map((candidate): Candidate => {
+): readonly RankedCandidate[] {
+  const marked = ranking.map((candidate): RankedCandidate => {
     const growingPod = candidate.exceeds ? growingPods.find(({ pod }) => pod === candidate.pod) : undefined;
     if (growingPod === undefined) return candidate;
     return { ...candidate, firstBecause: whyItRanksFirst(growingPod), firstBy: 'growth' };
@@ -53,13 +53,14 @@ export function growingPodsFirst(
 /** Chooses the pod to evict at a threshold set by `profile: protect`. `byKubelet` is the ranking that ignores growth. */
 export function chooseByRule(
   queue: readonly QueueEntry[],
-  byKubelet: readonly Candidate[],
+  byKubelet: readonly RankedCandidate[],
   growth: NodeGrowth,
   context: Shortage,
 ): QueueChoice {
   const { signal, threshold, state, policy } = context;
   const shortage = memoryShortage(queue, byKubelet, growth, context);
-  if (threshold === undefined || shortage === undefined) return nobody(queue, { kind: 'unreadable', signal });
+  if (threshold === undefined || shortage === undefined)
+    return noVictim(queue, { kind: 'unreadable', signal });
   const assessed = assessShortage(shortage);
   // If the threshold is not met yet, predict which pod will be evicted should the growth continue.
   const isForecast = !state.pastGrace.has(threshold.id);
@@ -67,11 +68,12 @@ export function chooseByRule(
     return withVictim(queue, { ...assessed, isDue: assessed.isDue || isForecast }, shortage);
   const { toKubeletBytes, toFloorBytes } = shortage.headroom;
   const leftTo = toKubeletBytes === undefined ? 'oom-killer' : 'kubelet';
-  if (policy.isLastResort !== true) return nobody(queue, whyNoVictim(assessed, queue, growth, leftTo, state));
+  if (policy.isLastResort !== true)
+    return noVictim(queue, whyNoVictim(assessed, queue, growth, leftTo, state));
   const first = byKubelet.find((one) => entryOf(one, queue).skipReason === undefined);
   return first !== undefined && (isForecast || toFloorBytes < 0n)
     ? withFirst(queue, asLastResort(entryOf(first, queue).candidate, growth, queue))
-    : nobody(queue, whyNoVictim(assessed, queue, growth, 'last-resort', state));
+    : noVictim(queue, whyNoVictim(assessed, queue, growth, 'last-resort', state));
 }
 
 /**
@@ -80,7 +82,7 @@ export function chooseByRule(
  */
 export function withRoomMade(
   choice: QueueChoice,
-  byKubelet: readonly Candidate[],
+  byKubelet: readonly RankedCandidate[],
   growth: NodeGrowth,
   context: Shortage,
 ): QueueChoice {
@@ -88,13 +90,18 @@ export function withRoomMade(
   const podGrowth = growth.growingPods.find(({ pod }) => pod === next?.pod);
   const shortage = podGrowth && memoryShortage(queue, byKubelet, growth, context);
   if (next?.exceeds !== true || podGrowth === undefined || shortage === undefined) return choice;
-  // A soft threshold cannot cut a victim's grace period, so it waits for that to end before it takes a second pod.
-  const room = context.threshold?.type === 'soft' ? roomOf(next.pod, context.state) : undefined;
+  // A soft threshold cannot shorten a victim's grace period, so wait for that period to end before evicting a second pod.
+  const room = context.threshold?.type === 'soft' ? makeRoomRecordOf(next.pod, context.state) : undefined;
   const dying =
     room && context.awaited.find((one) => one.goneAtMs === undefined && hasVictim(room, podKey(one)));
-  if (dying) return nobody(queue, { kind: 'room-awaited', pod: podName(next.pod), victim: podName(dying) });
+  if (dying) return noVictim(queue, { kind: 'room-awaited', pod: podName(next.pod), victim: podName(dying) });
   const growingPod = { ...(byKubelet.find(({ pod }) => pod === next.pod) ?? next), ...podGrowth };
-  const victim = makesRoom(growingPod, shortage.evictable, shortage, shortage.headroom.toThresholdBytes);
+  const victim = lowerPriorityVictim(
+    growingPod,
+    shortage.evictable,
+    shortage,
+    shortage.headroom.toThresholdBytes,
+  );
   return victim === undefined
     ? evictingGrowingPod(queue, growingPod, shortage)
     : makingRoom(queue, victim, growingPod, 'lower-priority', shortage.mayWait);
@@ -103,7 +110,7 @@ export function withRoomMade(
 /** The inputs of the rule; undefined without a threshold or a reading. */
 function memoryShortage(
   queue: readonly QueueEntry[],
-  byKubelet: readonly Candidate[],
+  byKubelet: readonly RankedCandidate[],
   growth: NodeGrowth,
   context: Shortage,
 ): RuleInputs | undefined {
@@ -117,14 +124,15 @@ function memoryShortage(
   // near.
   const canDefer = canDeferToKubelet(threshold, context.policy);
   const mayWait = canDefer || untilOomMarginBytes(headroom, bytesPerMs) >= 0n;
-  // The rule has its own measure of which pods are too small. Under `budgetRefused: retry`, refused pods keep their place in line.
+  // Ignore `too-small`, since the rule has its own test of a pod's size. Under `budgetRefused: retry`, refused pods keep their
+  // place in line.
   const isEvictable = ({ candidate, skipReason }: QueueEntry): boolean =>
     skipReason === undefined ||
     skipReason.kind === 'too-small' ||
     (awaitsRetry(skipReason) && !isGrowingPod(candidate) && (mayWait || skipReason.kind === 'stand-in'));
   // A pod that is only skipped for now keeps its place, because the kubelet would evict it before a more important pod.
   const keepsItsPlace = ({ candidate: { pod } }: QueueEntry): boolean => canDefer && !isExempt(pod, context);
-  const overRequest = (isIn: (entry: QueueEntry) => boolean): readonly Candidate[] =>
+  const overRequest = (isIn: (entry: QueueEntry) => boolean): readonly RankedCandidate[] =>
     byKubelet.filter((one) => one.exceeds && isIn(entryOf(one, queue)));
   return {
     growth,
@@ -147,11 +155,11 @@ function awaitsRetry(skipReason: SkipReason): boolean {
 
 function withVictim(
   queue: readonly QueueEntry[],
-  assessed: Assessment & { readonly victim: Candidate },
+  assessed: Assessment & { readonly victim: RankedCandidate },
   shortage: RuleInputs,
 ): QueueChoice {
   const { isDue, victim, growingPod } = assessed;
-  if (!isDue) return nobody(queue, { kind: 'may-fit', pod: podName(growingPod.pod) });
+  if (!isDue) return noVictim(queue, { kind: 'may-fit', pod: podName(growingPod.pod) });
   if (assessed.reason !== 'growth')
     return makingRoom(queue, victim, growingPod, assessed.reason, shortage.mayWait);
   return { ...evictingGrowingPod(queue, growingPod, shortage), spared: assessed.spared };
@@ -159,22 +167,22 @@ function withVictim(
 
 function evictingGrowingPod(
   queue: readonly QueueEntry[],
-  growingPod: GrowingPod,
+  growingPod: GrowingCandidate,
   shortage: MemoryShortage,
 ): QueueChoice {
-  const firstBecause = whyGrowingPodIsEvicted(growingPod, whyNoRoom(growingPod, shortage), queue);
+  const firstBecause = whyGrowingPodIsEvicted(growingPod, whyNoLowerVictim(growingPod, shortage), queue);
   return withFirst(queue, { ...entryOf(growingPod, queue).candidate, firstBecause });
 }
 
 function makingRoom(
   queue: readonly QueueEntry[],
-  victim: Candidate,
-  growingPod: GrowingPod,
-  reason: RoomReason,
+  victim: RankedCandidate,
+  growingPod: GrowingCandidate,
+  reason: MakeRoomReason,
   mayWait: boolean,
 ): QueueChoice {
   const { skipReason } = entryOf(victim, queue);
-  if (mayWait && skipReason !== undefined && awaitsRetry(skipReason)) return nobody(queue, skipReason);
+  if (mayWait && skipReason !== undefined && awaitsRetry(skipReason)) return noVictim(queue, skipReason);
   return withFirst(queue, {
     ...victim,
     firstBecause: whyItMakesRoom(victim, growingPod, reason),
@@ -184,16 +192,16 @@ function makingRoom(
 }
 
 function asLastResort(
-  victim: Candidate,
+  victim: RankedCandidate,
   { growingPods }: NodeGrowth,
   queue: readonly QueueEntry[],
-): Candidate {
+): RankedCandidate {
   const [growingPod] = growingPods;
   if (growingPod === undefined || growingPods.some(({ pod }) => pod === victim.pod)) return victim;
   return { ...victim, firstBecause: whyItIsLastResort(growingPod, queue), firstBy: 'stand-in' };
 }
 
-function nobody(queue: readonly QueueEntry[], skipReason: SkipReason): QueueChoice {
+function noVictim(queue: readonly QueueEntry[], skipReason: SkipReason): QueueChoice {
   return { queue, next: undefined, skipReason };
 }
 
@@ -201,7 +209,7 @@ function nobody(queue: readonly QueueEntry[], skipReason: SkipReason): QueueChoi
  * Moves the victim ahead of all other evictable pods. Skipped pods that ranked before it stay there, since their reasons explain
  * why it was chosen.
  */
-function withFirst(queue: readonly QueueEntry[], next: Candidate): QueueChoice {
+function withFirst(queue: readonly QueueEntry[], next: RankedCandidate): QueueChoice {
   const index = queue.findIndex(({ candidate }) => candidate.pod === next.pod);
   const ahead = queue.slice(0, index).filter(({ skipReason }) => skipReason !== undefined);
   const rest = queue.filter((one, at) => at !== index && !ahead.includes(one));

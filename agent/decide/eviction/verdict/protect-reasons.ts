@@ -1,13 +1,13 @@
 // Explains the choice of protect-choice.ts: why a pod is evicted, or why none is.
 
 import { podName } from '#agent/decide/pods/pod.ts';
-import type { RoomReason } from '#agent/model/eviction.ts';
+import type { MakeRoomReason } from '#agent/model/eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { watchedMs } from '../history/growth.ts';
 import type { NodeGrowth, PodGrowth } from '../protect/growing-pods.ts';
-import type { Assessment, GrowingPod, NoRoom } from '../protect/rule.ts';
-import { type Candidate, isGrowingPod } from '../ranking/candidate.ts';
+import type { Assessment, GrowingCandidate, NoLowerVictimReason } from '../protect/rule.ts';
+import { isGrowingPod, type RankedCandidate } from '../ranking/candidate.ts';
 import { pendingEvictions } from '../state/record.ts';
 import { type EvictionState, isTerminating, podKey } from '../state/state.ts';
 import { entryOf, type QueueEntry } from './context.ts';
@@ -19,35 +19,40 @@ export function whyItRanksFirst(growingPod: PodGrowth): string {
 
 /** Why the growing pod itself is evicted, including why pods of lower priority are not evicted instead. */
 export function whyGrowingPodIsEvicted(
-  growingPod: GrowingPod,
-  noRoom: NoRoom | undefined,
+  growingPod: GrowingCandidate,
+  noRoom: NoLowerVictimReason | undefined,
   queue: readonly QueueEntry[],
 ): string {
   const aside = noRoom === undefined ? whyNoLowerPod(growingPod, queue) : noRoomText(noRoom);
   return aside === undefined ? whyItRanksFirst(growingPod) : `${whyItRanksFirst(growingPod)} (${aside})`;
 }
 
-function noRoomText(noRoom: NoRoom): string {
+function noRoomText(noRoom: NoLowerVictimReason): string {
   return noRoom.kind === 'enough-evicted'
     ? `${noRoom.count} pods have already made room for it, and no evictable pod of lower priority holds that much alone`
     : 'more than the evictable pods of any one lower priority hold together';
 }
 
 /** Why the rule has considered none of the pods of lower priority; undefined if there are none. */
-function whyNoLowerPod(growingPod: GrowingPod, queue: readonly QueueEntry[]): string | undefined {
+function whyNoLowerPod(growingPod: GrowingCandidate, queue: readonly QueueEntry[]): string | undefined {
   const lower = queue.filter(
     ({ candidate: one }) =>
       one.priority < growingPod.priority && one.isPriorityUnknown !== true && !one.pod.terminating,
   );
   if (lower.length === 0 || growingPod.pod.terminating || growingPod.isPriorityUnknown === true)
     return undefined;
-  // A growing pod that is marked `evict: first`, or is stuck at memory.high, ranks before them.
+  // If the growing pod is marked `evict: first` or is stuck at memory.high, give that as the reason, since it then ranks before
+  // those pods.
   return (
     growingPod.firstBecause ?? 'the pods of lower priority are within their requests, or cannot be evicted'
   );
 }
 
-export function whyItMakesRoom(victim: Candidate, growingPod: GrowingPod, reason: RoomReason): string {
+export function whyItMakesRoom(
+  victim: RankedCandidate,
+  growingPod: GrowingCandidate,
+  reason: MakeRoomReason,
+): string {
   const why =
     reason === 'lower-priority'
       ? `has a higher priority and ${growthText(growingPod)}; that pod is leaking, or needs a request at least ${humanBytes(growingPod.over)} higher`
@@ -101,7 +106,7 @@ export function whyNoVictim(
     : { kind: 'room-refused', pod, refused, why, leftTo };
 }
 
-/** Why the pod that could make room for `pod` does not. It may be in backoff after a refusal in an earlier shortage. */
+/** Explains why the pod that could make room for `pod` is not evicted. It may be in backoff after a refusal in an earlier shortage. */
 function whileBlocked(pod: string, { candidate, skipReason }: QueueEntry, leftTo: LeftTo): SkipReason {
   if (skipReason?.kind === 'refused')
     return { kind: 'room-refused', pod, refused: skipReason.pod, why: skipReason.why, leftTo };

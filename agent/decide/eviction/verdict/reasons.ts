@@ -1,7 +1,7 @@
 // The reasons for not evicting a pod, and their messages. A message is logged whenever it changes, so most have no figures.
 
 import { amountText, isInBytes } from '#agent/decide/signals/usage.ts';
-import type { Withheld } from '#agent/model/eviction.ts';
+import type { WithheldEviction } from '#agent/model/eviction.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { formatDuration, HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
@@ -29,13 +29,13 @@ type NodeSkipReason =
   | { readonly kind: 'rate-limit'; readonly limit: 'perMinute' | 'perHour'; readonly count: number }
   | { readonly kind: 'no-statistics' | 'page-cache' | 'host-short' }
   | { readonly kind: 'outside-pods' }
-  /** The evictable pods have only `held` of a filesystem's bytes or inodes, and are evicted only from `needed` on. */
+  /** The evictable pods use only `held` of a filesystem's bytes or inodes, and must use at least `needed` for one to be evicted. */
   | {
       readonly kind: 'pods-hold-little';
       readonly signal: Signal;
       readonly held: bigint;
       readonly needed: bigint;
-      readonly holder: DiskHolder;
+      readonly holder: DiskConsumer;
     }
   | UnhandledShortage
   /** `pod` is causing the shortage, but cannot be evicted. `behind` says why not. */
@@ -47,8 +47,8 @@ type NodeSkipReason =
       readonly unlistedPods: number;
     };
 
-/** What fills a disk of which the evictable pods hold little. */
-export type DiskHolder =
+/** The likely reason why a disk is full although the evictable pods use little of it. */
+export type DiskConsumer =
   | { readonly kind: 'skipped-pod'; readonly pod: string; readonly behind: SkipReason }
   | { readonly kind: 'unmeasured-pods'; readonly count: number }
   | { readonly kind: 'images' | 'other-files' };
@@ -122,13 +122,16 @@ type Criticality =
   | { readonly kind: 'priority'; readonly priority: number }
   | { readonly kind: 'group'; readonly group: string; readonly priority: number };
 
-/** What protects a pod from eviction. `value` names the override rule or annotation, the namespace, the label or the priority. */
+/**
+ * The setting that protects a pod from eviction. `value` names the override rule or annotation, the namespace, the label or the
+ * priority.
+ */
 export interface EvictionProtection {
   readonly kind: 'override' | 'namespace' | 'label' | 'priority';
   readonly value: string;
 }
 
-interface Wording extends Pick<Withheld, 'why' | 'limit' | 'waitsFor'> {
+interface Wording extends Pick<WithheldEviction, 'why' | 'limit' | 'waitsFor'> {
   /** The text for the pod's row in a ranking, if it differs from `why`. */
   readonly ofPod?: string;
   /** A short name for counts, as in "no pod may be evicted (2 critical, 1 protected)". */
@@ -148,7 +151,8 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: `the request to evict ${pod} has not been accepted yet`,
     waitsFor: 'peer',
   }),
-  // The kernel may have killed a pod that is gone while its request was open, so only the eviction's outcome calls it evicted.
+  // Say "gone" rather than "evicted", because the kernel may have killed the pod while its request was open. Only the eviction's
+  // outcome tells which.
   'being-freed': ({ pods, areGone, areEvicted }) => {
     const terminating = areEvicted ? 'evicted and still terminating' : 'terminating';
     return {
@@ -181,7 +185,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     why: "this node is a container that is within its own limit; other processes have used up the host's memory",
   }),
   'pods-hold-little': (skipReason) => ({
-    why: `${diskShareText(skipReason)}; ${diskHolderText(skipReason.holder)}`,
+    why: `${diskShareText(skipReason)}; ${diskConsumerText(skipReason.holder)}`,
   }),
   'no-cause': (skipReason) => ({ why: noGrowingPodText(skipReason) }),
   'bounded-growth': ({ pod }) => ({
@@ -295,7 +299,9 @@ function wordingOf<K extends SkipReason['kind']>(skipReason: SkipReasonOf<K>): W
 }
 
 /** Converts a skip reason to the fields that are recorded for a withheld eviction. */
-export function withheldFor(skipReason: SkipReason): Pick<Withheld, 'reason' | 'why' | 'limit' | 'waitsFor'> {
+export function withheldFor(
+  skipReason: SkipReason,
+): Pick<WithheldEviction, 'reason' | 'why' | 'limit' | 'waitsFor'> {
   const { why, limit, waitsFor } = wordingOf(skipReason);
   return { reason: skipReason.kind, why, limit, waitsFor };
 }
@@ -333,7 +339,8 @@ function noGrowingPodText({
       : `${withinRequest} is growing within its request`;
   const diagnostic = `${growth}, so ${CONSEQUENCES[leftTo]}`;
   const brief = BRIEF_WATCHES.find(({ belowMs }) => watchedMs < belowMs);
-  // The pod that is furthest over its request may be the leak that was missed.
+  // Do not advise raising a request after such a short time, since the pod that is furthest over its request may be the missed
+  // leak.
   if (brief !== undefined)
     return `${diagnostic}; nodeqos has watched the pods for less than ${brief.text}, and may have missed a slow leak`;
   return furthestOver === undefined
@@ -347,7 +354,7 @@ function diskShareText({ signal, held, needed }: SkipReasonOf<'pods-hold-little'
   return `the evictable pods hold ${share} on this filesystem, less than half of the threshold (${amountText(signal, needed)})`;
 }
 
-function diskHolderText(holder: DiskHolder): string {
+function diskConsumerText(holder: DiskConsumer): string {
   switch (holder.kind) {
     case 'skipped-pod':
       return `${holder.pod} holds the most of the other pods, but is skipped: ${skipText(holder.behind)}`;

@@ -1,11 +1,17 @@
-// The table of reasons to skip a pod, and what follows from it. reasons.ts has the messages.
+// The table of reasons to skip a pod, and the effect of each reason. reasons.ts has the messages.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { type Candidate, isWithinRequest } from '../ranking/candidate.ts';
+import { isWithinRequest, type RankedCandidate } from '../ranking/candidate.ts';
 import { hasLowerPriority } from '../ranking/rank.ts';
 import type { EvictionPolicy } from '../state/policy.ts';
-import { type Context, type PodContext, type RankingContext, TRIGGERS, type Trigger } from './context.ts';
+import {
+  type Context,
+  type RankingContext,
+  type SkipCheckContext,
+  TRIGGERS,
+  type Trigger,
+} from './context.ts';
 import * as ofPod from './pod-checks.ts';
 import * as ofRanking from './ranking-checks.ts';
 import type { PodSkipReason } from './reasons.ts';
@@ -17,12 +23,12 @@ import type { PodSkipReason } from './reasons.ts';
 interface Check<Inputs> {
   readonly pod?: (pod: Pod, context: Inputs) => PodSkipReason | undefined;
   readonly triggers?: readonly Trigger[];
-  readonly ranking?: (candidate: Candidate, context: RankingContext) => PodSkipReason | undefined;
+  readonly ranking?: (candidate: RankedCandidate, context: RankingContext) => PodSkipReason | undefined;
   readonly kubelet?: true;
 }
 
 /** Whether `later` must not be evicted in place of `skipped`, which ranks before it. */
-type HoldsBack = (later: Candidate, skipped: Candidate, policy: EvictionPolicy) => boolean;
+type HoldsBack = (later: RankedCandidate, skipped: RankedCandidate, policy: EvictionPolicy) => boolean;
 
 /**
  * What a reason means for the pod:
@@ -33,7 +39,7 @@ type HoldsBack = (later: Candidate, skipped: Candidate, policy: EvictionPolicy) 
  */
 type Row = { readonly holdsBack: HoldsBack } & (
   | { readonly effect: 'exempt' | 'blocked'; readonly check: Check<Context> }
-  | { readonly effect: 'skipped' | 'skipped-within-priority'; readonly check: Check<PodContext> }
+  | { readonly effect: 'skipped' | 'skipped-within-priority'; readonly check: Check<SkipCheckContext> }
 );
 
 const noPod: HoldsBack = () => false;
@@ -41,11 +47,17 @@ const everyPod: HoldsBack = () => true;
 const podsWithinRequest: HoldsBack = (later) => isWithinRequest(later);
 const podsWithinRequestIfItExceeds: HoldsBack = (later, skipped) => skipped.exceeds && isWithinRequest(later);
 
-/** PIDs have no request, so in a PID shortage a later pod must use more of them than the refused one. */
+/**
+ * Holds back pods within their requests. PIDs have no request, so in a PID shortage it holds back pods that use no more than the
+ * refused one.
+ */
 const podsThatUseLittle: HoldsBack = (later, skipped) =>
   later.request === undefined ? later.over <= skipped.over : isWithinRequest(later);
 
-/** `profile: protect` has its own rule for priorities, and must stay free to evict a leaking pod. */
+/**
+ * Holds back every pod except those that are further over their requests and have no higher priority. The priority is ignored under
+ * `profile: protect`, which has its own rule for priorities and must stay free to evict a leaking pod.
+ */
 const allButWorsePodsOfItsPriority: HoldsBack = (later, skipped, { evictsGrowingPod }) =>
   isWithinRequest(later) ||
   later.over <= skipped.over ||
@@ -121,15 +133,15 @@ const SKIP_TABLE: Readonly<Record<PodSkipReason['kind'], Row>> = {
 };
 
 const ROWS = Object.values(SKIP_TABLE);
-/** A check that several rows share runs once. */
+/** The distinct checks, so that a check that several rows share runs only once. */
 const CHECKS = [...new Set(ROWS.map(({ check }) => check))];
 
 /** Why a pod is not evicted for this trigger. A threshold also needs the pod's place in the ranking. */
 export function podSkipReason(
   trigger: Trigger,
   pod: Pod,
-  context: PodContext,
-  ranked?: [Candidate, RankingContext],
+  context: SkipCheckContext,
+  ranked?: [RankedCandidate, RankingContext],
 ): PodSkipReason | undefined {
   for (const check of CHECKS) {
     if (context.policy.compat === 'kubelet' && check.kubelet !== true) continue;
@@ -162,7 +174,7 @@ export function isSkippedWithinPriority({ kind }: PodSkipReason): boolean {
 }
 
 /** Keeps `next` from being evicted in place of a higher-ranked pod whose eviction is blocked or under way. */
-function standIn(next: Candidate, context: RankingContext): PodSkipReason | undefined {
+function standIn(next: RankedCandidate, context: RankingContext): PodSkipReason | undefined {
   const ahead = context.skipped.find(
     ({ candidate, skipReason: { kind } }) =>
       ofRanking.checkUnmeasured(candidate, context) === undefined &&

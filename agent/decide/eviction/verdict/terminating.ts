@@ -13,8 +13,8 @@ import { hasExited, mayShortenGrace } from './pod-checks.ts';
 import { isBlocked } from './skip-table.ts';
 
 /**
- * Whether a threshold waits for what this pod will free. If the pod's grace period can be shortened, it is awaited only after that
- * is done.
+ * Whether a threshold waits for the resources that this pod will free. If the pod's grace period can be shortened, it is awaited
+ * only after that is done.
  */
 export function isAwaited(
   eviction: PendingEviction,
@@ -36,7 +36,7 @@ export function isAwaited(
   return comesInTime(eviction, threshold, { history, atMs });
 }
 
-/** Whether the pod keeps its grace period because it is blocked, or within a request that protects it. */
+/** Whether the pod keeps its grace period because it is blocked, or is within its request while eviction.withinRequests is `never`. */
 function isSpared(pod: Pod, signal: Signal, context: Context): boolean {
   const { policy, observation } = context;
   const { layout, usage = new Map<string, never>() } = observation;

@@ -1,7 +1,7 @@
 import { byContainer, joinHistories } from '#agent/decide/sizing/history.ts';
 import { joinedReplicas, startMs } from '#agent/decide/sizing/listed-pods.ts';
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
-import { type Advice, type ContainerHistory, SEVERITIES } from '#agent/model/sizing.ts';
+import { type ContainerHistory, SEVERITIES, type SizingAdvice } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import type { PodMemory } from '#agent/tools/shared/outside-containers.rules.ts';
@@ -16,7 +16,7 @@ export const MIN_WATCHED_MS = 86_400_000;
 /** The advice, and how much data it is based on. */
 export interface AdviceReport {
   /** Worst first. */
-  readonly advice: readonly Advice[];
+  readonly advice: readonly SizingAdvice[];
   /** The total rise and the total fall in requests over all running replicas, if the advice is followed. */
   readonly totals: { readonly addBytes: bigint; readonly freeBytes: bigint };
   readonly basis: {
@@ -39,7 +39,7 @@ export interface AdviceReport {
 /** `others` is advice about the node or a whole workload. `kubectlFlags` select the cluster in the suggested commands. */
 export function adviceReport(
   histories: readonly ContainerHistory[],
-  others: readonly Advice[],
+  others: readonly SizingAdvice[],
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
   pods: readonly PodMemory[] = [],
@@ -50,7 +50,7 @@ export function adviceReport(
   const changes = advised.map(requestChangeBytes);
   const sum = (all: readonly bigint[]): bigint => all.reduce((total, bytes) => total + bytes, 0n);
   const workloads = groupedBy(histories, (one) => workloadKey({ ...one, container: '' }));
-  const subjectOf = ({ namespace, workload }: Advice): string =>
+  const subjectOf = ({ namespace, workload }: SizingAdvice): string =>
     JSON.stringify([namespace, workload?.kind, workload?.name]);
   const named = new Set(advised.map(subjectOf));
   return {
@@ -75,7 +75,7 @@ export function adviceReport(
   };
 }
 
-function requestChangeBytes({ suggested, evidence: { requestBytes, replicas = 0 } }: Advice): bigint {
+function requestChangeBytes({ suggested, evidence: { requestBytes, replicas = 0 } }: SizingAdvice): bigint {
   if (suggested?.requestBytes === undefined || typeof requestBytes !== 'bigint') return 0n;
   return (suggested.requestBytes - requestBytes) * BigInt(Math.trunc(Number(replicas)));
 }
@@ -84,7 +84,7 @@ function requestChangeBytes({ suggested, evidence: { requestBytes, replicas = 0 
  * Merges the histories of several nodes by workload, taking requests and limits from the newest pod. The nodes were watched at the
  * same time, so `watchedMs` is their maximum, not their sum.
  */
-export function acrossNodes(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
+export function mergeAcrossNodes(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
   const oldestFirst = histories.toSorted(
     orderedBy(
       byNumber(({ listed }) => (listed === undefined ? -1 : startMs(listed))),
@@ -103,8 +103,8 @@ export function acrossNodes(histories: readonly ContainerHistory[]): readonly Co
   return [...byContainer(oldestFirst, join).values()];
 }
 
-/** By how much a request or limit has to rise; negative if it falls. */
-function changeBytes({ evidence, suggested }: Advice): bigint {
+/** The largest suggested change to a request or limit. It is negative if all of them fall. */
+function changeBytes({ evidence, suggested }: SizingAdvice): bigint {
   const changes = (['requestBytes', 'limitBytes'] as const).flatMap((key) => {
     const [from, to] = [
       evidence[key],
@@ -115,7 +115,7 @@ function changeBytes({ evidence, suggested }: Advice): bigint {
   return greatest(changes[0] ?? 0n, ...changes);
 }
 
-const worstFirst = orderedBy<Advice>(
+const worstFirst = orderedBy<SizingAdvice>(
   byNumber(({ severity }) => SEVERITIES.indexOf(severity)),
   reversed(byNumber(({ code }) => Number(code === 'oom-killed'))),
   byNumber(({ code }) => Number(code === UNPROVEN)),

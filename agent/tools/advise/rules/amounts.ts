@@ -1,11 +1,14 @@
-import type { ContainerHistory, Size } from '#agent/model/sizing.ts';
+import type { ContainerHistory, ContainerSize } from '#agent/model/sizing.ts';
 import { GIB, greatest, least, MIB, roundedUpTo } from '#config/numbers/bytes.ts';
 
-/** In percent: `request` and `limit` are relative to the memory needed, `afterOomKill` to the limit at which the kill happened. */
+/**
+ * Safety margins in percent. `request` and `limit` apply to the memory needed, and `afterOomKill` to the limit at which the
+ * container was OOM-killed.
+ */
 export const MARGINS = { request: 115n, limit: 130n, afterOomKill: 150n } as const;
 
 /** The new request and limit; an absent one stays unchanged. */
-export type Resize = Pick<Size, 'requestBytes' | 'limitBytes'>;
+export type Resize = Pick<ContainerSize, 'requestBytes' | 'limitBytes'>;
 
 const LEAST_BYTES = 16n * MIB;
 const LEAST_STEP_BYTES = 2n * MIB;
@@ -22,8 +25,11 @@ export function roundedUp(bytes: bigint): bigint {
   return greatest(roundedUpTo(bytes, stepBytes), LEAST_BYTES);
 }
 
-/** Caps the page cache that is presumed to be in use, since a file that was read only once looks the same as a data set. */
-const PRESUMED_CACHE_CAP = { roomDivisor: 8n, withoutRoomBytes: 256n * MIB } as const;
+/**
+ * Caps the page cache that is presumed to be in use, since a file that was read only once looks the same as a data set. The cap is
+ * a share of the largest request that fits the node, or a fixed amount if that is unknown.
+ */
+const PRESUMED_CACHE_CAP = { nodeShareDivisor: 8n, fallbackBytes: 256n * MIB } as const;
 
 /**
  * Page cache that has stopped growing, and that the request should cover on top of the measured need. 0 if including it would keep
@@ -31,12 +37,12 @@ const PRESUMED_CACHE_CAP = { roomDivisor: 8n, withoutRoomBytes: 256n * MIB } as 
  */
 export function presumedCacheBytes({ neededBytes, settledBytes = 0n, listed }: ContainerHistory): bigint {
   const cacheBytes = greatest(settledBytes - neededBytes, 0n);
-  if (listed?.roomBytes === undefined) return least(cacheBytes, PRESUMED_CACHE_CAP.withoutRoomBytes);
-  const bytes = least(cacheBytes, listed.roomBytes / PRESUMED_CACHE_CAP.roomDivisor);
+  if (listed?.roomBytes === undefined) return least(cacheBytes, PRESUMED_CACHE_CAP.fallbackBytes);
+  const bytes = least(cacheBytes, listed.roomBytes / PRESUMED_CACHE_CAP.nodeShareDivisor);
   return roundedUp(percentOf(neededBytes + bytes, MARGINS.request)) > listed.roomBytes ? 0n : bytes;
 }
 
-/** An exact quantity, as a manifest takes it. */
+/** Formats bytes as an exact quantity for a manifest. */
 export function quantityText(bytes: bigint): string {
   if (bytes % GIB === 0n) return `${bytes / GIB}Gi`;
   return bytes % MIB === 0n ? `${bytes / MIB}Mi` : String(bytes);

@@ -1,13 +1,13 @@
-// The history of all replicas, from the series that the agents export.
+// Builds the memory history of all replicas from the Prometheus series that the agents export.
 
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { ContainerHistory, WorkloadContainer } from '#agent/model/sizing.ts';
-import type { PEAKS, Sighting, SizeName } from '#agent/model/workload-series.ts';
+import type { PEAKS, SizeName, WorkloadObservation } from '#agent/model/workload-series.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { type NodeOf, oncePerNode } from '#agent/tools/shared/prometheus/nodes.rules.ts';
 import { containerOf, type Row, targetOf } from '#agent/tools/shared/prometheus/queries.rules.ts';
 import { HOUR_MS } from '#config/numbers/duration.ts';
-import { acrossNodes } from './advice.ts';
+import { mergeAcrossNodes } from './advice.ts';
 import { coverageFinder, type Scrape } from './coverage.ts';
 import type { CoverageAnswers } from './coverage-queries.ts';
 import type { HistoryAnswers } from './history-queries.ts';
@@ -15,7 +15,7 @@ import type { HistoryAnswers } from './history-queries.ts';
 export interface ClusterHistory {
   /** Covers CronJobs, and the workloads that currently have a pod. */
   readonly histories: readonly ContainerHistory[];
-  /** Containers that were left out, since the server lacks some of their series. */
+  /** Containers that were left out because Prometheus lacks some of their series. */
   readonly incomplete: readonly WorkloadContainer[];
   /** The number of nodes on which these workloads ran in the last week. */
   readonly nodes: number;
@@ -68,14 +68,14 @@ function bytesOf(row: Row | undefined): bigint | undefined {
     : undefined;
 }
 
-/** undefined if Prometheus lacks one of the series that agents export for every container. */
+/** Returns undefined if Prometheus lacks one of the series that agents export for every container. */
 function historyOf(
   container: WorkloadContainer,
   own: OwnAnswers,
   { nodeOf, nowSeconds }: Scrape,
 ): ContainerHistory | undefined {
   const onNodes = own.starts.flatMap((start) => newestPodOn(container, start, own, nodeOf) ?? []);
-  const [newest] = onNodes.length === own.starts.length ? acrossNodes(onNodes) : [];
+  const [newest] = onNodes.length === own.starts.length ? mergeAcrossNodes(onNodes) : [];
   const rows = [...own.needed, ...own.most, ...own.kernel, ...own.occasional, ...own.unjudged];
   const peak = (of: keyof typeof PEAKS): bigint | undefined =>
     bytesOf(rows.find(({ labels }) => labels['of'] === of));
@@ -83,9 +83,9 @@ function historyOf(
   const neededBytes = peak('needed');
   if (newest === undefined || heldBytes === undefined || neededBytes === undefined) return undefined;
   if (newest.isGone === true && container.kind !== 'CronJob') return undefined;
-  const count = (what: Sighting): number =>
+  const count = (what: WorkloadObservation): number =>
     own.seen.reduce((sum, { labels, value }) => sum + (labels['what'] === what ? value : 0), 0);
-  const saw = (what: Sighting): true | undefined => count(what) > 0 || undefined;
+  const saw = (what: WorkloadObservation): true | undefined => count(what) > 0 || undefined;
   return {
     ...newest,
     ...timesOf(newest, own, Math.round(nowSeconds * 1000)),
@@ -156,8 +156,8 @@ function newestPodOn(
 }
 
 /**
- * The watched time is the hours in which any replica ran, so it adds up for a workload that moves between nodes. An agent's own
- * figure is used if it is larger, as in the first hours.
+ * The watched time counts the hours in which any replica ran, so it keeps adding up when a workload moves between nodes. The time
+ * that an agent reports is used instead if it is longer, as it is in the first hours.
  */
 function timesOf(
   { lastSeenMs: lastRunMs }: ContainerHistory,

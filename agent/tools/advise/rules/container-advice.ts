@@ -1,12 +1,12 @@
-// Recommends a container's request and limit from its history. A container that is sized well, or that has followed earlier advice,
-// gets none.
+// Recommends a container's request and limit from its history. A container that is sized well, or that was resized as advised
+// earlier, gets no advice.
 
-import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import type { ContainerHistory, SizingAdvice } from '#agent/model/sizing.ts';
 import { counted, humanDuration, preciseBytes as size } from '#agent/text/human.ts';
 import { least } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes } from './amounts.ts';
 import { adviseLowerRequest, isWatchedEnough } from './lowering.ts';
-import { isInjected, pasteOf } from './paste.ts';
+import { isInjected, resizeSnippet } from './paste.ts';
 import { type Remedy, type SizingProblem, suggestMemoryIncrease, WORTH_RAISING_BYTES } from './raising.ts';
 
 /** The code for a request that looks too high, when the evidence is too weak to suggest a lower one. */
@@ -25,12 +25,12 @@ const CHECKS: readonly ((history: ContainerHistory) => SizingProblem | undefined
   settledCacheNotCovered,
 ];
 
-/** Only a container that was watched for `minWatchedMs` can be said to request too much. */
+/** Advises a lower request only if the container was watched for at least `minWatchedMs`. */
 export function containerAdvice(
   history: ContainerHistory,
   minWatchedMs: number,
   kubectlFlags: readonly string[] = [],
-): Advice | undefined {
+): SizingAdvice | undefined {
   if (history.isRemoved === true) return undefined;
   for (const check of CHECKS) {
     const problem = check(history);
@@ -188,7 +188,7 @@ function adviceOf(
   { code, severity, what }: SizingProblem,
   { resize, notes }: Remedy,
   kubectlFlags: readonly string[],
-): Advice {
+): SizingAdvice {
   const { namespace, kind, workload, container, pod, firstSeenMs, lastSeenMs, listed, ...evidence } = history;
   const basis = history.watchedMs === 0 ? 'one reading' : `watched for ${humanDuration(history.watchedMs)}`;
   const where = resize === undefined ? [] : whereToSet(history);
@@ -209,7 +209,8 @@ function adviceOf(
       since,
       until: since && new Date(lastSeenMs).toISOString(),
     },
-    suggested: resize === undefined ? null : { ...resize, paste: pasteOf(history, resize, kubectlFlags) },
+    suggested:
+      resize === undefined ? null : { ...resize, paste: resizeSnippet(history, resize, kubectlFlags) },
   };
 }
 

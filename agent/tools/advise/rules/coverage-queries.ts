@@ -1,4 +1,4 @@
-// What `advise` asks Prometheus to learn which pods ran during the week, and when the agents were watching them.
+// The Prometheus queries that tell `advise` which pods ran during the week, and when the agents were watching them.
 import { JOB_OF_CRONJOB } from '#agent/decide/sizing/workload.ts';
 import { CONTAINER_LABELS, WORKLOAD_SERIES } from '#agent/model/workload-series.ts';
 import {
@@ -57,10 +57,13 @@ export function coverageQueries(
   };
 }
 
-/** Asks only for the changes, since the answer would otherwise hold every step of every container. */
+/**
+ * Queries only the steps at which reporting began or ceased, since the answer would otherwise contain every step of every
+ * container.
+ */
 function changesQuery(scope: Scope, nowSeconds: number): string {
   const by = `by (${CONTAINER_LABELS.join(', ')}, ${TARGET})`;
-  // The range bridges a restart of the agent.
+  // The 10-minute range hides the gap that a restart of the agent leaves.
   const reported = (offset: string): string =>
     `group ${by} (max_over_time(${selector(WORKLOAD_SERIES.replicas, scope)}[10m]${offset}) > 0)`;
   // Treat the step before the first as empty, so that a container reported at the first step counts as BEGAN.

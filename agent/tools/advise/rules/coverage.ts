@@ -12,7 +12,7 @@ import { type ObservedContainer, otherRevisionFinder } from './revisions.ts';
 export interface Scrape {
   readonly nodeOf: NodeOf;
   readonly nowSeconds: number;
-  /** Each node of the cluster has an agent that is scraped. */
+  /** Whether every node of the cluster has an agent that Prometheus scrapes. */
   readonly isEveryNode: boolean | undefined;
   /** A label that seems to divide the agents into several clusters. */
   readonly mixedBy: string | undefined;
@@ -33,7 +33,7 @@ export function coverageFinder(
     byContainer(answers.changes),
   ];
   const [owners, ran] = [byOwner(answers.owners), byOwner(answers.ran)];
-  const sighted = (one: WorkloadContainer): ObservedContainer => ({
+  const observedContainer = (one: WorkloadContainer): ObservedContainer => ({
     ...one,
     heldBytes: Math.max(0, ...held(one).map(({ value }) => value)),
     sinceSeconds: changes(one).reduce((first, { atSeconds }) => Math.min(first, atSeconds), Infinity),
@@ -43,7 +43,7 @@ export function coverageFinder(
   const watchedOwners = new Set(watched.map(ownerKey));
   const all = [...watched, ...answers.ran.map(ownerOf).filter((one) => !watchedOwners.has(ownerKey(one)))];
   const otherRevision = otherRevisionFinder(
-    [...new Map(all.map((one) => [workloadKey(one), one])).values()].map(sighted),
+    [...new Map(all.map((one) => [workloadKey(one), one])).values()].map(observedContainer),
   );
 
   const ofReplicas = (history: ContainerHistory): Coverage => {
@@ -62,7 +62,7 @@ export function coverageFinder(
         : partial(
             `no agent saw this container in some of the pods that ran on ${truncatedList(nodeNames(missed, nodeOf))} in the last week`,
           );
-    // A short run can fall between two scrapes of kube-state-metrics.
+    // A CronJob's short run can fall between two scrapes of kube-state-metrics, so it is confirmed only if every node has an agent.
     const isConfirmed = isCronJob ? isEveryNode === true : existing > 0 && ran(history).length > 0;
     return isConfirmed
       ? { coverage: 'all' }
@@ -71,7 +71,7 @@ export function coverageFinder(
   return (history) => {
     if (mixedBy !== undefined)
       return unknown(`its history may mix clusters that differ in the label ${mixedBy}`);
-    const other = otherRevision(sighted(history));
+    const other = otherRevision(observedContainer(history));
     if (other !== undefined) return unknown(`${other.kind} ${other.workload} may be another revision of it`);
     return history.isOnlyReplica === true ? { coverage: 'all' } : ofReplicas(history);
   };

@@ -12,7 +12,10 @@ const oldestFirst = orderedBy<ContainerHistory>(
   ),
 );
 
-/** Gives each container the template of its workload's newest pod, and marks those that have been removed from it. */
+/**
+ * Gives each container the pod template of its workload's newest pod, and marks the containers that were removed from that
+ * template.
+ */
 export function withCurrentTemplates(histories: readonly ContainerHistory[]): readonly ContainerHistory[] {
   const keyOf = (one: ContainerHistory): string => workloadKey({ ...one, container: '' });
   const templates = new Map(histories.toSorted(oldestFirst).map((one) => [keyOf(one), one.template]));

@@ -1,4 +1,4 @@
-// What `advise` asks Prometheus. The number of queries is the same for any cluster.
+// The Prometheus queries for the containers' history. Their number does not depend on the size of the cluster.
 import {
   CONTAINER_LABELS,
   WORKLOAD_SERIES as SERIES,
@@ -16,7 +16,10 @@ import {
 
 const CONTAINER = CONTAINER_LABELS.join(', ');
 const CRON_JOBS = 'workload_kind="CronJob"';
-/** An agent exports a container's start for at least an hour. Missing one is safe: the advised size can only be higher. */
+/**
+ * The subquery step for "the container's start was watched". An agent exports that series for at least an hour. Missing it is safe,
+ * since the advised size can then only be higher.
+ */
 const START_STEP = '30m';
 
 type Query =
@@ -48,7 +51,7 @@ export function historyQueries(cluster: Scope, namespace: string | undefined): R
   const byAgent = (query: string, ...labels: readonly string[]): string =>
     `max by (${[CONTAINER, TARGET, ...labels].join(', ')}) (${query})`;
   const start = series(SERIES.seen, 'what="start"');
-  const sightings = [
+  const observations = [
     highest(SERIES.seen, 'what!~"growing|start"'),
     latest(SERIES.seen, 'what="growing"'),
     `max_over_time(${start}[${WEEK}:${START_STEP}])`,
@@ -61,7 +64,7 @@ export function historyQueries(cluster: Scope, namespace: string | undefined): R
     kernel: peaks('kernel'),
     occasional: peaks('settled|thrashing|oom-limit|hugetlb'),
     unjudged: `max by (${CONTAINER}, of) (${latest(SERIES.peak, 'of="unjudged-cache"')})`,
-    seen: byAgent(sightings.join(' or '), 'what'),
+    seen: byAgent(observations.join(' or '), 'what'),
     hours: `count_over_time((max by (${CONTAINER}) (${series(SERIES.replicas, 'workload_kind!="CronJob"')}) > 0)[${WEEK}:1h])`,
     watched: `max by (${CONTAINER}) (${latest(SERIES.watched)})`,
     firstRuns: `min by (${CONTAINER}) (min_over_time(${series(SERIES.podStart, CRON_JOBS)}[${WEEK}]))`,

@@ -1,4 +1,5 @@
-// A size that is too high wastes memory, and one that is too low kills. So a size is lowered only as far as the evidence reaches.
+// Advises lower requests and limits. A size that is too high only wastes memory, but one that is too low gets the container killed,
+// so a size is lowered only as far as the evidence supports.
 
 import { isJob } from '#agent/decide/sizing/workload.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
@@ -7,12 +8,13 @@ import { greatest, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
 import { isVirtualMachine } from './paste.ts';
 
-/** Less than this is not worth a rollout. */
+/** A lower request is worth a rollout only if it saves at least `bytes`, and is at most `toPercent` of the current request. */
 const WORTH_LOWERING = { bytes: 32n * MIB, toPercent: 80n } as const;
 
 /**
- * What a lowered limit leaves for the program's code. Page cache is charged to whoever read it first, so a container that starts while
- * its image is cached shows none of it. On a node that has not run it yet, that code has to fit within the limit.
+ * The memory that a lowered limit must leave for the program's code. Page cache is charged to the cgroup that read it first, so a
+ * container that starts while its image is cached is charged nothing for its code. On a node that has not run the image yet, that
+ * code has to fit within the limit.
  */
 const PROGRAM_BYTES = 128n * MIB;
 
@@ -25,7 +27,7 @@ export type LowerRequestAdvice = { readonly forBytes: bigint } & (
   | { readonly because: string }
 );
 
-/** undefined unless the container requests far more than it was seen to need. */
+/** Returns undefined unless the container requests far more than it was seen to need. */
 export function adviseLowerRequest(history: ContainerHistory): LowerRequestAdvice | undefined {
   const { neededBytes, mostBytes, peakBytes, hasStart, isGuaranteed } = history;
   const coveredBytes = neededBytes + presumedCacheBytes(history);
@@ -71,7 +73,7 @@ function missingEvidence(history: ContainerHistory): string | undefined {
   return 'the limit of a Guaranteed pod would have to fall too, and its start was not watched';
 }
 
-/** The kinds that are known to keep their name from one revision to the next. */
+/** The workload kinds that are known to keep their name from one revision to the next. */
 const STABLE_NAME_KINDS: readonly string[] = [
   'Deployment',
   'StatefulSet',
@@ -81,7 +83,7 @@ const STABLE_NAME_KINDS: readonly string[] = [
   'Pod',
 ];
 
-/** Why the history may lack a replica or a revision; undefined if it has them all. */
+/** Explains why the history may lack a replica or a revision. Returns undefined if the history is complete. */
 function unseenPods({
   kind,
   ownerGroup,
@@ -100,11 +102,11 @@ function mainReasonNotToLower(forBytes: bigint, history: ContainerHistory): stri
   if (sizeFor(mostBytes, history) !== undefined)
     return `its memory.peak is ${size(forBytes)}${history.hasStart === true ? '' : ', and its start was not watched'}`;
   return unjudgedCacheBytes * 2n >= mostBytes - neededBytes
-    ? unjudgedCache(unjudgedCacheBytes)
+    ? unjudgedCacheText(unjudgedCacheBytes)
     : `it took up to ${size(mostBytes)} with memory that may be in use, such as what earlier containers have left in its pod`;
 }
 
-export function unjudgedCache(bytes: bigint): string {
+export function unjudgedCacheText(bytes: bigint): string {
   return `it had up to ${size(bytes)} more of page cache, and only the classic LRU shows whether that is in use`;
 }
 

@@ -1,25 +1,25 @@
-// Whether a node's reservations and thresholds fit what runs on it.
+// Checks whether a node's reservations and eviction thresholds suit what runs on it.
 
 import type { UselessThreshold } from '#agent/decide/node/behind-kubelet.ts';
 import { headroomRemedy, headroomText, type MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
-import type { Advice } from '#agent/model/sizing.ts';
+import type { SizingAdvice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import {
-  holderText,
-  isOfContainers,
+  consumerText,
+  isContainerEngineCgroup,
   type OutsidePods,
   unaccountedText,
 } from '#agent/tools/shared/outside-containers.rules.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { percentOf, roundedUp } from './amounts.ts';
-import { type ReservingNode, raisedReservation } from './reservation.ts';
+import { type ReservationInputs, raisedReservation } from './reservation.ts';
 
 const RESERVATION_MARGIN_PERCENT = 125n;
 const WORTH_RESERVING_BYTES = 64n * MIB;
 
-/** An absent amount is not known. */
-export interface NodeSizes extends ReservingNode, OutsidePods {
-  /** The sum of the running containers' peak unreclaimable memory, plus what their pods hold outside the containers. */
+/** The inputs of the advice about a node. An absent amount is unknown. */
+export interface NodeSizes extends ReservationInputs, OutsidePods {
+  /** The sum of the running containers' peak unreclaimable memory, plus what their pods use outside the containers. */
   readonly peaksBytes: bigint;
   /**
    * The configured reservations or, if those are unknown, the Node's capacity minus allocatable, which includes the hard threshold.
@@ -32,9 +32,9 @@ export interface NodeSizes extends ReservingNode, OutsidePods {
   readonly uselessThresholds: readonly UselessThreshold[];
 }
 
-export function nodeAdvice(node: NodeSizes): readonly Advice[] {
+export function nodeAdvice(node: NodeSizes): readonly SizingAdvice[] {
   const useless = node.uselessThresholds.map(
-    ({ path, message }): Advice => ({
+    ({ path, message }): SizingAdvice => ({
       code: 'threshold-useless',
       severity: 'medium',
       sentence: `In ${path}, ${message}.`,
@@ -47,7 +47,7 @@ export function nodeAdvice(node: NodeSizes): readonly Advice[] {
   );
 }
 
-function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): Advice | undefined {
+function overcommitted({ peaksBytes, allocatableBytes }: NodeSizes): SizingAdvice | undefined {
   if (allocatableBytes === undefined || peaksBytes <= allocatableBytes) return undefined;
   return {
     code: 'overcommitted',
@@ -64,17 +64,21 @@ function reservedInAll(reserved: NonNullable<NodeSizes['reserved']>): bigint {
     : reserved.kubeReservedBytes + reserved.systemReservedBytes;
 }
 
-function reservation(node: NodeSizes): Advice | undefined {
+function reservation(node: NodeSizes): SizingAdvice | undefined {
   const { outsideBytes, holder, reserved } = node;
   if (outsideBytes === undefined || reserved === undefined) return undefined;
   const bothBytes = reservedInAll(reserved);
   if (outsideBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
-  const entry = (reserves: string, note: string, suggested: Advice['suggested'] = null): Advice => ({
+  const entry = (
+    reserves: string,
+    note: string,
+    suggested: SizingAdvice['suggested'] = null,
+  ): SizingAdvice => ({
     code: 'reservation-too-low',
     severity: 'medium',
     sentence: [
       `Programs outside pods hold at least ${size(outsideBytes)}, and ${reserves} are promised more memory than is available (one reading).`,
-      ...(holder === undefined ? [] : [holderText(holder)]),
+      ...(holder === undefined ? [] : [consumerText(holder)]),
       note,
     ].join(' '),
     evidence: {
@@ -92,7 +96,7 @@ function reservation(node: NodeSizes): Advice | undefined {
       "The value to set depends on the kubelet's configuration, which is not known.",
     );
   const reserves = `the kubelet reserves ${bothBytes === 0n ? 'nothing' : size(bothBytes)} for them, so pods`;
-  if (holder !== undefined && isOfContainers(holder))
+  if (holder !== undefined && isContainerEngineCgroup(holder))
     return entry(reserves, 'Reserve memory for them only if they are meant to run beside the pods.');
   const reservedBytes = roundedUp(
     percentOf(outsideBytes, RESERVATION_MARGIN_PERCENT) - reserved.kubeReservedBytes,
@@ -101,8 +105,11 @@ function reservation(node: NodeSizes): Advice | undefined {
   return entry(reserves, note, paste === undefined ? null : { reservedBytes, paste });
 }
 
-/** Suggests no value: a driver may hold the memory on behalf of a pod, in which case it moves with that pod. */
-function unaccounted({ unaccountedBytes, outsideBytes = 0n, reserved }: NodeSizes): Advice | undefined {
+/**
+ * Reports memory that the kernel does not account for. It suggests no value, since a driver may have allocated the memory on behalf
+ * of a pod, in which case it moves with that pod.
+ */
+function unaccounted({ unaccountedBytes, outsideBytes = 0n, reserved }: NodeSizes): SizingAdvice | undefined {
   if (unaccountedBytes === undefined) return undefined;
   const bothBytes = reserved === undefined ? 0n : reservedInAll(reserved);
   if (outsideBytes + unaccountedBytes - bothBytes < WORTH_RESERVING_BYTES) return undefined;
@@ -115,7 +122,7 @@ function unaccounted({ unaccountedBytes, outsideBytes = 0n, reserved }: NodeSize
   };
 }
 
-function threshold({ headroom }: NodeSizes): Advice | undefined {
+function threshold({ headroom }: NodeSizes): SizingAdvice | undefined {
   const remedy =
     headroom === null
       ? "set memory.available in the kubelet's evictionHard, or in eviction.thresholds.hard of nodeqos.yaml if nodeqos does the evicting"

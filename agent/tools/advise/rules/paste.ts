@@ -1,11 +1,11 @@
 import { templateContainers } from '#agent/decide/sizing/template.ts';
-import type { Size, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { ContainerSize, WorkloadContainer } from '#agent/model/sizing.ts';
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import { shellWord } from '#agent/text/shell-word.ts';
 import { visible } from '#agent/text/visible.ts';
 import { quantityText, type Resize } from './amounts.ts';
 
-/** The kinds whose template kubectl can change. */
+/** The workload kinds whose pod template kubectl can change. */
 const SETTABLE_KINDS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet', 'CronJob'];
 
 /** Containers that well-known webhooks inject. Used only if the pod template is unknown. */
@@ -34,7 +34,7 @@ export function isInjected(target: Target): boolean {
   return list === undefined ? INJECTED.includes(target.container) : !list.includes(target.container);
 }
 
-/** KubeVirt sizes the pod from the machine's `resources`, which can also set the memory that the guest gets. */
+/** KubeVirt sizes such a pod from the virtual machine's `resources`, which can also set the guest's memory. */
 export function isVirtualMachine({ kind }: WorkloadContainer): boolean {
   return kind === 'VirtualMachineInstance';
 }
@@ -44,7 +44,7 @@ export function kubectlIn(namespace: string, flags: readonly string[]): string {
   return visible(['kubectl', ...flags.map(shellWord), '-n', namespace].join(' '));
 }
 
-type Target = WorkloadContainer & Pick<Size, 'ownerGroup' | 'template' | 'isInit' | 'isFromHelm'>;
+type Target = WorkloadContainer & Pick<ContainerSize, 'ownerGroup' | 'template' | 'isInit' | 'isFromHelm'>;
 
 /**
  * Whether `kubectl set resources` can resize the container. Invalid names are rejected, since kubectl could read one as an option
@@ -57,7 +57,7 @@ export function isSettable(target: Target): boolean {
 }
 
 /** A kubectl command that sets the request and limit, or a YAML snippet if kubectl should not be used. */
-export function pasteOf(
+export function resizeSnippet(
   target: Target,
   { requestBytes, limitBytes }: Resize,
   kubectlFlags: readonly string[] = [],

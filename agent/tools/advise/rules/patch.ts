@@ -1,7 +1,7 @@
-// The advice as strategic merge patches, for a repository that GitOps applies.
+// Turns the advice into strategic merge patches, for a GitOps repository.
 import { templateContainers } from '#agent/decide/sizing/template.ts';
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
-import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import type { ContainerHistory, SizingAdvice } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { quantityText } from './amounts.ts';
@@ -12,19 +12,19 @@ import { isAboutPod } from './pod-advice.ts';
 /** A container's history and the advice for it. */
 interface Advised {
   readonly history: ContainerHistory;
-  readonly advice: Advice;
+  readonly advice: SizingAdvice;
 }
 
 export interface Patches {
   /** One patch per workload, sorted by name, with the advice that it applies. */
-  readonly patches: readonly { readonly document: object; readonly entries: readonly Advice[] }[];
+  readonly patches: readonly { readonly document: object; readonly entries: readonly SizingAdvice[] }[];
   /** The advice about pods and containers that no patch can apply. */
-  readonly others: readonly Advice[];
+  readonly others: readonly SizingAdvice[];
 }
 
 const UNKNOWN_TEMPLATE = 'Its current pod template is not known, so a patch could add or reorder containers.';
 
-export function patchesOf(histories: readonly ContainerHistory[], entries: readonly Advice[]): Patches {
+export function patchesOf(histories: readonly ContainerHistory[], entries: readonly SizingAdvice[]): Patches {
   const all = advisedOf(withCurrentTemplates(histories), entries).toSorted(
     byText(({ history }) => workloadKey(history)),
   );
@@ -48,14 +48,20 @@ export function patchesOf(histories: readonly ContainerHistory[], entries: reado
   };
 }
 
-/** A workload that has left the node may have changed its template since. For a CronJob, the last run is the best evidence. */
+/**
+ * A workload that has left the node may have changed its template since, so that template counts as unknown. A CronJob is the
+ * exception, since its last run is the best evidence there is.
+ */
 function isTemplateKnown(history: ContainerHistory): boolean {
   return (
     templateContainers(history) !== undefined && (history.isGone === undefined || history.kind === 'CronJob')
   );
 }
 
-function advisedOf(histories: readonly ContainerHistory[], entries: readonly Advice[]): readonly Advised[] {
+function advisedOf(
+  histories: readonly ContainerHistory[],
+  entries: readonly SizingAdvice[],
+): readonly Advised[] {
   const byKey = new Map(histories.map((one) => [workloadKey(one), one]));
   return entries.flatMap((advice) => {
     const { namespace = '', container = '', workload: { kind = '', name = '' } = {} } = advice;
@@ -80,7 +86,10 @@ function patchOf(containers: readonly Advised[]): object {
   };
 }
 
-/** kustomize moves the containers that a patch names to the front, so the patch also names all that precede a changed one. */
+/**
+ * kustomize moves the containers that a patch names to the front. To keep their order, the patch also names every container that
+ * precedes a changed one.
+ */
 function inTemplateOrder(advised: readonly Advised[]): readonly object[] {
   const names = (advised[0] && templateContainers(advised[0].history)) ?? [];
   const changes = new Map(advised.map((one) => [one.history.container, resourcesOf(one)]));

@@ -3,7 +3,7 @@
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
 import { podMemoryLimitBytes, podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import { sizeOf, workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
-import type { Advice } from '#agent/model/sizing.ts';
+import type { SizingAdvice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { BECOMES_BURSTABLE } from '#agent/text/qos-change.ts';
@@ -12,14 +12,14 @@ import { least, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, quantityText, roundedUp } from './amounts.ts';
 import { NEAR_LIMIT_PERCENT } from './container-advice.ts';
 
-interface PodSizingProblem extends Pick<Advice, 'code' | 'severity'> {
-  /** Continues "The pod as a whole ...". */
+interface PodSizingProblem extends Pick<SizingAdvice, 'code' | 'severity'> {
+  /** The problem, worded to follow "The pod as a whole ...". */
   readonly what: string;
   readonly remedy: string;
 }
 
 /** One entry per workload, for the replica that uses the most memory. It suggests no value, since no single container is at fault. */
-export function podAdvice(pods: readonly PodMemory[]): readonly Advice[] {
+export function podAdvice(pods: readonly PodMemory[]): readonly SizingAdvice[] {
   const entries = pods
     .toSorted(byNumber(({ heldBytes, workingSetBytes }) => workingSetBytes ?? heldBytes))
     .flatMap((one) => {
@@ -30,11 +30,11 @@ export function podAdvice(pods: readonly PodMemory[]): readonly Advice[] {
 }
 
 /** Whether an entry is about a pod as a whole. */
-export function isAboutPod({ pod, container }: Advice): boolean {
+export function isAboutPod({ pod, container }: SizingAdvice): boolean {
   return pod !== undefined && container === undefined;
 }
 
-function adviceOf(memory: PodMemory): Advice | undefined {
+function adviceOf(memory: PodMemory): SizingAdvice | undefined {
   const { pod, heldBytes, workingSetBytes, outside } = memory;
   const isShared = pod.containers.some((one) => sizeOf(pod, one).requestBytes === undefined);
   const [requestBytes, limitBytes] = [podMemoryRequestBytes(pod), podMemoryLimitBytes(pod) ?? undefined];
@@ -119,7 +119,8 @@ function overRequest(memory: PodMemory, requestBytes: bigint): PodSizingProblem 
 function raiseText({ pod, heldBytes }: PodMemory, setting: 'request' | 'limit'): string {
   const wantedBytes = roundedUp(percentOf(heldBytes, MARGINS[setting]));
   const limitBytes = podMemoryLimitBytes(pod);
-  // A request above the limit is invalid, and an equal one can change the QoS class. A limit that the pod is near rises too.
+  // Keep the request below the limit: a higher one is invalid, and an equal one can change the QoS class. If the pod is near its
+  // limit, that limit is raised too, so it does not cap the request.
   const staysBelowLimit = setting === 'request' && limitBytes !== null && !isNear(heldBytes, limitBytes);
   const amount = quantityText(staysBelowLimit ? least(wantedBytes, limitBytes - MIB) : wantedBytes);
   return pod.podLevel?.[`${setting}s`].has('memory') === true

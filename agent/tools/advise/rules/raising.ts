@@ -1,14 +1,14 @@
 // Computes the higher request and limit that fix a sizing problem.
 
-import type { Advice, ContainerHistory } from '#agent/model/sizing.ts';
+import type { ContainerHistory, SizingAdvice } from '#agent/model/sizing.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import { qosChangeNotes } from '#agent/text/qos-change.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MARGINS, percentOf, presumedCacheBytes, type Resize, roundedUp } from './amounts.ts';
-import { unjudgedCache } from './lowering.ts';
+import { unjudgedCacheText } from './lowering.ts';
 import { isVirtualMachine } from './paste.ts';
 
-/** Less than this is not worth a rollout. */
+/** A smaller increase is not worth a rollout. */
 export const WORTH_RAISING_BYTES = 8n * MIB;
 
 /** The amounts to set, if any, and the sentences that go with them. */
@@ -17,8 +17,8 @@ export interface Remedy {
   readonly notes: readonly string[];
 }
 
-export interface SizingProblem extends Pick<Advice, 'code' | 'severity'> {
-  /** Continues "It ...". */
+export interface SizingProblem extends Pick<SizingAdvice, 'code' | 'severity'> {
+  /** The problem, worded to follow "It ...". */
   readonly what: string;
   readonly limitBytes?: bigint;
 }
@@ -79,14 +79,14 @@ function classNotes(
 function cacheNotes(history: ContainerHistory): readonly string[] {
   const { neededBytes, unjudgedCacheBytes = 0n } = history;
   const presumedBytes = presumedCacheBytes(history);
-  const doubtfulBytes = unjudgedCacheBytes - presumedBytes;
+  const uncertainBytes = unjudgedCacheBytes - presumedBytes;
   const notes: string[] = [];
   if (presumedBytes >= WORTH_RAISING_BYTES)
     notes.push(
       `This advice counts ${size(presumedBytes)} of inactive page cache that had stopped growing, and so may be in use.`,
     );
-  if (doubtfulBytes >= greatest(WORTH_RAISING_BYTES, neededBytes / 8n))
-    notes.push(`It may need even more: ${unjudgedCache(doubtfulBytes)}.`);
+  if (uncertainBytes >= greatest(WORTH_RAISING_BYTES, neededBytes / 8n))
+    notes.push(`It may need even more: ${unjudgedCacheText(uncertainBytes)}.`);
   return notes;
 }
 

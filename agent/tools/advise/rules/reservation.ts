@@ -1,4 +1,4 @@
-// How to raise systemReserved so that the kubelet still starts, and keeps its pods.
+// Suggests a higher systemReserved with which the kubelet still starts and keeps its pods.
 
 import { preciseBytes as size } from '#agent/text/human.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
@@ -13,19 +13,22 @@ import {
 } from '#config/numbers/quantity.ts';
 import { quantityText } from './amounts.ts';
 
-/** A reservation that cuts allocatable to a quarter or less would hide a problem rather than fix it. */
+/** No reservation is suggested that cuts allocatable to a quarter or less, since it would hide a problem rather than fix it. */
 const LEAST_LEFT_DIVISOR = 4n;
 
-export interface ReservingNode {
+export interface ReservationInputs {
   readonly kubelet: Pick<KubeletSettings, 'systemReserved' | 'reservedMemory' | 'enforceNodeAllocatable'>;
   readonly allocatableBytes?: bigint;
   /** The sum of the pods' requests. */
   readonly requestedBytes: bigint;
 }
 
-/** `paste` holds complete fields, so it can replace the old ones or serve as a drop-in. It is absent if no value is safe. */
+/**
+ * `paste` contains complete KubeletConfiguration fields, so it can replace the old ones or serve as a drop-in. It is absent if no
+ * value is safe.
+ */
 export function raisedReservation(
-  { kubelet, allocatableBytes, requestedBytes }: ReservingNode,
+  { kubelet, allocatableBytes, requestedBytes }: ReservationInputs,
   reservedBytes: bigint,
 ): { readonly note: string; readonly paste?: string } {
   const { systemReserved, reservedMemory = [], enforceNodeAllocatable } = kubelet;
@@ -68,7 +71,7 @@ export function raisedReservation(
   };
 }
 
-/** The kubelet wants strings, so whatever YAML could read as a number is quoted. */
+/** The kubelet expects strings, so any amount that YAML could read as a number is quoted. */
 function amountsText(amounts: ReadonlyMap<string, Quantity>): string {
   const entries = [...amounts].map(([name, amount]) => {
     const bytes = quantityToInteger(amount);

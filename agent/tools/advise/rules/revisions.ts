@@ -1,21 +1,25 @@
-// Knative, blue-green releases and many operators make a whole new Deployment for each revision. Nothing in its pods says so, and
-// so other revisions can only be suspected. A wrong suspicion delays a lower size by a week.
+// Finds workloads that may be other revisions of the same application. Knative, blue-green releases and many operators create a new
+// Deployment for each revision. Nothing in the pods links these, so this is a heuristic. A false match delays the advice to lower a
+// size by a week.
 import { isJob } from '#agent/decide/sizing/workload.ts';
 import type { WorkloadContainer } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 
-/** What the agents saw of a container during the week. `hasPods` is false for a workload that they never saw. */
+/** A container as the agents observed it during the week. `hasPods` is false for a workload that they never saw. */
 export interface ObservedContainer extends WorkloadContainer {
   readonly heldBytes: number;
   readonly sinceSeconds: number;
   readonly hasPods: boolean;
 }
 
-/** A part of a name that is a number, a version, a hash or the colour of a release. */
+/** Matches a part of a name that is a number, a version, a hash or the colour of a release. */
 const REVISION =
   /[-.](?:[a-z]*\d[a-z\d]*|[b-df-hj-np-tv-xz]{5,}|blue|green|canary|primary|stable|preview)(?=[-.]|$)/g;
-/** The agents of one installation do not all start at once. */
+/**
+ * Containers that were first seen within this time count as equally old, since the agents of one installation do not all start at
+ * once.
+ */
 const SAME_START_SECONDS = 3600;
 
 /** Returns a function that finds a workload which may be another revision of the given one. */
@@ -30,7 +34,7 @@ export function otherRevisionFinder(
       one.workload.replace(REVISION, ''),
     ].join('\0');
   const roleOf = (one: ObservedContainer): string => [one.namespace, one.kind, one.container].join('\0');
-  // A CronJob exists between its runs too.
+  // A CronJob that has run counts as existing between its runs, although it then has no pods.
   const existing = new Set(
     all.filter((one) => one.hasPods || (one.kind === 'CronJob' && one.heldBytes > 0)).map(nameOf),
   );

@@ -1,6 +1,6 @@
 // `trial` points users to `advise`, so each workload that it lists gets an entry, even if none of its containers has advice.
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
-import type { Advice, WorkloadContainer } from '#agent/model/sizing.ts';
+import type { SizingAdvice, WorkloadContainer } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { preciseBytes as size } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
@@ -10,7 +10,7 @@ import type { HistoryAnswers } from './history-queries.ts';
 export function trialAdvice(
   { evicted, needed, replicas }: HistoryAnswers,
   passes: (one: WorkloadContainer) => boolean,
-): readonly Advice[] {
+): readonly SizingAdvice[] {
   const keyOf = (row: Row): string => workloadKey({ ...containerOf(row), container: '' });
   const peaks = groupedBy(
     needed.filter(({ value }) => Number.isFinite(value)),

@@ -14,7 +14,7 @@ import { type Io, interruptibly, reportWarnings } from '#agent/io.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
-import { withHonestMemory } from '#agent/observe/node/honest-memory.ts';
+import { withKernelAvailableMemory } from '#agent/observe/node/kernel-availability.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
 import { countingOwnPages, readHiddenMemory } from '#agent/observe/node/own-memory.ts';
 import { withReclaimCounts } from '#agent/observe/node/reclaim-counts.ts';
@@ -85,7 +85,7 @@ function durationOf(option: string, text: string): number {
 
 /** Samples a node repeatedly. */
 interface Recorder {
-  /** undefined if the statistics could not be read this time; a warning has been logged. */
+  /** Returns undefined, and logs a warning, if the statistics could not be read this time. */
   sample(nowMs: number): Observation | undefined;
   /** Stops the watches and closes the clients. */
   close(): void;
@@ -213,11 +213,15 @@ type Sampler = (
   nowMs: number,
 ) => Pick<Observation, 'readings' | 'usage' | 'layout' | 'unlistedPods'>;
 
-/** Samples the same way as the agent. */
+/** Samples /proc and the cgroup tree in the same way as the agent. */
 function treeSampler(root: NodeRoot, setup: NodeSetup, pods: PodCache): Sampler {
   const node = { root, layout: setup.layout, machine: setup.machine, policy: setup.policy };
   const rules = { ...policyOf(setup, new Map(), 'nodeqos'), isTraced: true };
-  const honest = withHonestMemory(countingOwnPages(nodeReader({ ...node, pods }), root), node, rules);
+  const honest = withKernelAvailableMemory(
+    countingOwnPages(nodeReader({ ...node, pods }), root),
+    node,
+    rules,
+  );
   const reader = withReclaimCounts(honest, root, setup.layout);
   return (list, nowMs) => {
     const { readings, layout: filesystems } = reader.signals(nowMs);

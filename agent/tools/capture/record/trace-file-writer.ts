@@ -50,13 +50,13 @@ export class TraceFileWriter {
     const bytes = Buffer.from(line);
     try {
       for (let written = 0; written < bytes.length; ) {
-        // A full pipe must not block the thread that handles signals.
+        // Write to a pipe asynchronously, so that a full pipe does not block the thread that handles signals.
         written += this.#isRegular
           ? writeSync(this.#descriptor, bytes, written)
           : (await promisify(write)(this.#descriptor, bytes, written)).bytesWritten;
       }
     } catch (error) {
-      // A full disk can leave a partial line.
+      // A full disk can leave a partial line, so cut the file back to the last whole one.
       if (this.#isRegular) ftruncateSync(this.#descriptor, this.#bytes);
       throw failureOf(this.#path, error);
     }
@@ -72,8 +72,8 @@ export class TraceFileWriter {
 }
 
 /**
- * An existing file or symlink is replaced, since it would keep its mode, owner and open readers. Pipes, devices and
- * descriptors that the shell opened are written to directly.
+ * Opens a file that only its owner can read. An existing file or symlink is replaced, since it would keep its mode, owner and open
+ * readers. Pipes, devices and descriptors that the shell opened are written to directly.
  */
 function openPrivate(path: string): number {
   const isStream =

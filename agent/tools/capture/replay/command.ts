@@ -60,7 +60,7 @@ export const replayCommand = defineCommand({
 
 async function runReplay(args: ReplayArguments, io: Io): Promise<ExitStatus> {
   const printer = args.output === 'jsonl' ? linePrinter(io) : tablePrinter(args, io);
-  // JSON lines on a terminal show the progress themselves.
+  // JSON lines on a terminal already show progress, so they need no progress indicator.
   const showsProgress = args.output === 'table' || !io.isTerminal;
   const progress = new Progress(io, 'Replaying', () => performance.now());
   const flush = (done: number | undefined): void => {
@@ -82,7 +82,10 @@ interface Printer {
   end(): void;
 }
 
-/** A line per observation; when comparing, a line per difference and a summary. Buffered: a write costs more than a decision. */
+/**
+ * Prints a line per observation or, when comparing, a line per difference and a summary. Output is buffered, since a write costs
+ * more than a decision.
+ */
 function linePrinter(io: Io): Printer {
   const buffer: string[] = [];
   let summary: ComparisonSummary | undefined;

@@ -14,7 +14,7 @@ import { impossibleAmountText, withReadings } from '#agent/inputs/possible-amoun
 import type { Io } from '#agent/io.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { type Capacities, withinCapacity } from '#config/eviction/capacity.ts';
-import { hasLadder } from '#config/nodeqos/mitigation-settings.ts';
+import { hasPreEvictionReclaim } from '#config/nodeqos/mitigation-settings.ts';
 import { isDiskThresholdMet } from './compare.rules.ts';
 import { LazyMap } from './lazy-map.ts';
 import { Replay, type ReplayedTick } from './replay.rules.ts';
@@ -36,7 +36,7 @@ export interface ReplayOutput {
   add(tick: ReplayedTick, compared: ReplayedTick | undefined): void;
   /** Called before `add`, with the inputs of the first configuration's decision. */
   readonly onDecided?: Parameters<Replay['tick']>[1];
-  /** Called after each chunk of the trace, with the share that has been read if its size is known. */
+  /** Called after each chunk of the trace. `done` is the fraction read so far, or undefined if the trace's size is unknown. */
   flush(done: number | undefined): void;
 }
 
@@ -48,7 +48,7 @@ const NO_GARBAGE_COLLECTION =
 const TOO_COARSE =
   'the observations are too far apart for eviction.lookahead, so the agent may evict earlier or more than is shown; record with an --interval of at most a quarter of it';
 
-const NO_HONEST_NUMBERS =
+const NO_KERNEL_AVAILABILITY =
   "the trace lacks the numbers for eviction.availability and eviction.swap, so thresholds use the kubelet's; record a new one on the node";
 
 /** `nodeqos replay`. Stops early when stdout is closed. A truncated last line is skipped. Throws Failure. */
@@ -75,14 +75,14 @@ export async function replayTrace(params: ReplayParams, output: ReplayOutput, io
       output.add(tick, compared);
       observations += 1;
     }
-    output.flush(chunk.bytesInAll === undefined ? undefined : chunk.bytesRead / chunk.bytesInAll);
+    output.flush(chunk.totalBytes === undefined ? undefined : chunk.bytesRead / chunk.totalBytes);
     if (io.readerGone?.aborted === true) return;
   }
   if (observations === 0)
     throw new Failure(EXIT.badData, `${trace}: contains no observations; create a trace with nodeqos record`);
 }
 
-/** Decides on one observation after another under the configuration in `files`. */
+/** Returns a function that decides on successive observations under the configuration in `files`. */
 function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, io: Io): Replay['tick'] {
   const configuration = loadConfiguration(files, undefined, io);
   const { nodeqos } = configuration;
@@ -93,23 +93,27 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, 
   }
   const policyAt = policies(configuration, compat, io);
   const policy = policyAt({ readings: new Map() });
-  const hasMitigations = hasLadder(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
+  const hasMitigations =
+    hasPreEvictionReclaim(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasMitigations && compat === 'nodeqos') io.warn(NO_MITIGATIONS);
   const replay = new Replay(policy, nodeqos.forecast);
   return (observation, onDecided) => {
     replay.use(policyAt(observation));
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
-    if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_HONEST_NUMBERS);
+    if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_KERNEL_AVAILABILITY);
     if (replay.isTooCoarse(observation)) io.warn(TOO_COARSE);
     if (isDiskThresholdMet(tick)) io.warn(NO_GARBAGE_COLLECTION);
     return tick;
   };
 }
 
-/** The policy for each observation. Like the agent's, it follows the node's capacities and leaves out amounts above them. */
+/**
+ * Returns a function that gives the policy for each observation. As in the agent, the policy tracks the node's capacities, and
+ * ignores configured amounts that exceed them.
+ */
 function policies(
-  stated: Configuration,
+  configured: Configuration,
   compat: Compatibility,
   io: Io,
 ): (observation: Pick<Observation, 'readings' | 'node'>) => EvictionPolicy {
@@ -121,10 +125,10 @@ function policies(
     const facts = withCapacities(node, readings);
     const key = [...Object.entries(facts), ...capacities.bySignal].join();
     if (key === last?.key) return last.policy;
-    const { kubelet, nodeqos, impossible } = withinCapacity(stated, capacities);
+    const { kubelet, nodeqos, impossible } = withinCapacity(configured, capacities);
     for (const problem of impossible.filter(({ id }) => !reported.has(id))) {
       reported.add(problem.id);
-      io.warn(impossibleAmountText(problem, stated.texts));
+      io.warn(impossibleAmountText(problem, configured.texts));
     }
     last = { key, policy: evictionPolicy(kubelet, nodeqos, compat, facts) };
     return last.policy;
@@ -133,7 +137,7 @@ function policies(
 
 /** Throws Failure 65 for a line that is not an observation. */
 function* observationsIn(
-  { lines, firstNumber, isTorn }: TraceLines,
+  { lines, firstNumber, isUnterminated: isTorn }: TraceLines,
   reader: TraceReader,
   io: Io,
 ): Generator<Observation> {
@@ -144,7 +148,7 @@ function* observationsIn(
       const { unlistedPods = 0 } = reading.value;
       if (unlistedPods > 0) io.warn(`when it was recorded: ${incompleteList(unlistedPods)}`);
       yield reading.value;
-    } else if (reading.isNoJson && isTorn) {
+    } else if (reading.isInvalidJson && isTorn) {
       io.warn(`${reading.place}: the last line is truncated and was skipped`);
     } else {
       throw new Failure(EXIT.badData, reading.message);

@@ -12,12 +12,12 @@ import { isSignal } from '#config/signal.ts';
 import { type ComparisonSummary, isSameTick, NOTHING_COMPARED, withComparedTick } from './compare.rules.ts';
 import { evictionsOf, type ReplayedEviction, type ReplayedTick } from './replay.rules.ts';
 
-/** More rows than a person reads; -o jsonl has them all. */
+/** Limits the table to what a person would read. `-o jsonl` prints everything. */
 const MAX_ROWS = 500;
 const HEAD = ['AT', 'PRESSURE', 'THRESHOLDS', 'EVICTED'];
 const COMPARED_HEAD = ['AT', '', ...HEAD.slice(1)];
 
-/** A row for each change, with its time, and the totals. */
+/** The table for one configuration: a row for each change, with its time, followed by the totals. */
 export class ReplayTable {
   readonly #rows = new Rows();
   #last: ReplayedTick | undefined;
@@ -90,7 +90,10 @@ export class ComparisonTable {
 /** The state before the first observation: no pressure and no eviction. */
 const NOTHING: ReplayedTick = { atMs: 0, conditions: [], thresholdsMet: [], evict: null };
 
-/** Collects the replay's assumptions, and each reason why no pod was evicted with the time it first applied. Waits are left out. */
+/**
+ * Collects the replay's assumptions, and each reason why no pod was evicted, with the time at which it first applied. Reasons that
+ * only mean waiting for something are left out.
+ */
 class Notes {
   readonly #lines = new Map<string, string>();
   #assumes: readonly Assumption[] = [];
@@ -111,7 +114,7 @@ class Notes {
   }
 }
 
-/** Timed rows, up to a limit. */
+/** Table rows with their times, up to MAX_ROWS. */
 class Rows {
   readonly #rows: (readonly string[])[] = [];
   #firstMs: number | undefined;

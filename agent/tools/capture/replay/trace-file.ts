@@ -9,17 +9,20 @@ export interface TraceLines {
   /** The 1-based number of the first line. */
   readonly firstNumber: number;
   /** Whether the last line is unterminated: the file is still being written, or its writer was killed. */
-  readonly isTorn: boolean;
+  readonly isUnterminated: boolean;
   readonly bytesRead: number;
-  /** undefined for a pipe. */
-  readonly bytesInAll: number | undefined;
+  /** The size of the file, or undefined for a pipe. */
+  readonly totalBytes: number | undefined;
 }
 
-/** Each chunk costs a round trip to the thread pool and a write of its results; larger ones only raise peak memory. */
+/**
+ * Each chunk costs a round trip to the thread pool and a write of its results. A larger chunk than this would only raise peak
+ * memory.
+ */
 const CHUNK_BYTES = 1 << 19;
 /** About ten times the size of a line for a node with thousands of complete v1 Pods. */
 const MAX_LINE_BYTES = 128 << 20;
-/** Blank lines are skipped, so nothing else would end an endless stream of them. */
+/** Ends an endless stream of blank lines, which would otherwise be skipped for ever. */
 const MAX_BLANK_LINES = 1_000_000;
 const LINE_FEED = 10;
 const GZIP_MAGIC = 0x1f8b;
@@ -41,7 +44,7 @@ export async function* traceLines(file: string): AsyncGenerator<TraceLines> {
 async function* linesOf(
   file: string,
   handle: FileHandle,
-  bytesInAll: number | undefined,
+  totalBytes: number | undefined,
 ): AsyncGenerator<TraceLines> {
   const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   const rest = new PartialLine();
@@ -62,10 +65,11 @@ async function* linesOf(
         `${file}:${firstNumber}: a million blank lines in a row; a trace has one observation per line`,
       );
     }
-    if (lines.length > 0) yield { lines, firstNumber, isTorn: false, bytesRead, bytesInAll };
+    if (lines.length > 0) yield { lines, firstNumber, isUnterminated: false, bytesRead, totalBytes };
     firstNumber += lines.length;
   }
-  if (rest.bytes > 0) yield { lines: [rest.take()], firstNumber, isTorn: true, bytesRead, bytesInAll };
+  if (rest.bytes > 0)
+    yield { lines: [rest.take()], firstNumber, isUnterminated: true, bytesRead, totalBytes };
 }
 
 /** The beginning of a line whose end was not read yet. */

@@ -6,10 +6,10 @@ import { podsOfNode } from '#agent/decide/pods/pods-of-node.ts';
 import { MEMORY_DETAILS, type MemoryDetails, type Readings, type SignalReading } from '#agent/model/node.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import type { Pod, UsageByUid } from '#agent/model/pod.ts';
-import { Fields, InvalidFieldError, SharedAmounts, shown } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields, SharedAmounts, shown } from '#agent/observe/files/fields.ts';
 import { PodGroupCollector } from '#agent/observe/pods/pod-groups.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
-import { signedInteger } from '#agent/observe/summary/summary-shape.ts';
+import { signedInteger } from '#agent/observe/summary/summary-fields.ts';
 import { instantOf } from '#agent/text/instant.ts';
 import { cacheKey } from '#agent/text/json-text.ts';
 import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
@@ -20,7 +20,7 @@ import { asRecord, type PlainValue, valueAt } from '#config/text/plain-value.ts'
 import { DEEPEST_LEVEL, formatPath, isDeeperThan, TOO_DEEP } from '#config/text/position.ts';
 import { readUsage, splitOffUsage } from './trace-usage.ts';
 
-/** An observation, or what is wrong with its line as a message with file, line and, if it is known, column. */
+/** Either an observation, or an error message with the file, the line and, if it is known, the column. */
 export type TraceReading =
   | { readonly ok: true; readonly value: Observation }
   | {
@@ -29,7 +29,7 @@ export type TraceReading =
       /** `file:line`. */
       readonly place: string;
       /** Whether the line is invalid JSON, as a truncated line is. */
-      readonly isNoJson: boolean;
+      readonly isInvalidJson: boolean;
     };
 
 export interface TraceReaderOptions {
@@ -48,7 +48,7 @@ export class TraceReader {
   readonly #options: TraceReaderOptions;
   #lastMs: number | undefined;
   #podsByText: ReadonlyMap<string, Pod> = new Map();
-  /** undefined until a line lists them. */
+  /** undefined until a line of the trace lists the pods. */
   #pods: readonly Pod[] | undefined;
   #usage: UsageByUid | undefined;
 
@@ -57,7 +57,7 @@ export class TraceReader {
     this.#options = options;
   }
 
-  /** Reads the next line; `number` is its place in the file, from 1. */
+  /** Reads the next line. `number` is its 1-based line number. */
   read(line: string, number: number): TraceReading {
     const text = number === 1 && line.startsWith('\ufeff') ? line.slice(1) : line;
     const split = splitOffUsage(text);
@@ -80,13 +80,17 @@ export class TraceReader {
     if (this.#pods === undefined) this.#options.warn(`${this.#file}: ${NO_PODS_YET}`);
   }
 
-  #refused(diagnostic: Omit<Diagnostic, 'file' | 'line'>, line: number, isNoJson: boolean): TraceReading {
+  #refused(
+    diagnostic: Omit<Diagnostic, 'file' | 'line'>,
+    line: number,
+    isInvalidJson: boolean,
+  ): TraceReading {
     const message = formatDiagnostic({ file: this.#file, line, ...diagnostic });
-    return { ok: false, message, place: `${this.#file}:${line}`, isNoJson };
+    return { ok: false, message, place: `${this.#file}:${line}`, isInvalidJson };
   }
 
   #observation(value: PlainValue, usage: UsageByUid | undefined): Observation {
-    const fields = new Fields(value);
+    const fields = new ObjectFields(value);
     const record = asRecord(value);
     const atMs = timeOf(valueAt(record, 'atMs'), ['atMs']);
     if (atMs === undefined && fields.has('time') && fields.has('kind'))
@@ -119,7 +123,7 @@ export class TraceReader {
     };
   }
 
-  #readings(signals: Fields, record: ReturnType<typeof asRecord>): Readings {
+  #readings(signals: ObjectFields, record: ReturnType<typeof asRecord>): Readings {
     const readings = new Map<Signal, SignalReading>();
     for (const name of signals.keys()) {
       if (!isSignal(name)) {
@@ -185,12 +189,12 @@ function podOf(item: PlainValue, index: number, amounts: SharedAmounts): Pod {
   return asAllocated(pod.value);
 }
 
-/** The groups that the pods of a line are in. Throws InvalidFieldError. */
+/** Reads the pod groups that one line of the trace lists. Throws InvalidFieldError. */
 function groupsOf(items: readonly PlainValue[]): GroupTree {
   const groups = new PodGroupCollector();
   items.forEach((value, index) => {
     if (isDeeperThan(value, DEEPEST_LEVEL)) throw new InvalidFieldError(['podGroups', index], TOO_DEEP);
-    const kind = new Fields(value, ['podGroups', index]).text('kind') ?? '';
+    const kind = new ObjectFields(value, ['podGroups', index]).text('kind') ?? '';
     groups.add({ kind, value, path: ['podGroups', index] });
   });
   return groups.tree([]).value;

@@ -1,14 +1,14 @@
 import type { ContainerStorage, PodUsage, UsageByUid } from '#agent/model/pod.ts';
 import { USAGE_NUMBERS } from '#agent/model/pod.ts';
 import { InvalidFieldError } from '#agent/observe/files/fields.ts';
-import { unsignedCount } from '#agent/observe/summary/summary-shape.ts';
+import { unsignedCount } from '#agent/observe/summary/summary-fields.ts';
 import { defined } from '#config/text/defined.ts';
 import { type KeyPath, parseJson } from '#config/text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue, typeName, valueAt } from '#config/text/plain-value.ts';
 import { LazyMap } from './lazy-map.ts';
 
 const USAGE_KEY = ',"usage":';
-/** Limits the stack that RECORDED_USAGE needs. A line with 500 pods is a tenth of this length. */
+/** Longer lines are parsed whole, which limits the stack that RECORDED_USAGE needs. A line with 500 pods is a tenth of this length. */
 const MAX_SPLIT_LENGTH = 1 << 20;
 
 const NAME = String.raw`"[\w.-]*"`;
@@ -20,8 +20,8 @@ const FIELD = `"(?:(?:${USAGE_NUMBERS.join('|')})":${COUNT}|(?:volumeBytes|conta
 const RECORDED_USAGE = new RegExp(String.raw`${mapOf(`${NAME}:${mapOf(FIELD)}`)}\}$`, 'y');
 
 /**
- * Takes the usage off a line, to be parsed only if a decision needs it: it is nearly all of a trace, and most ticks are quiet.
- * Undefined for a line that is invalid or written in any other way, which has to be parsed whole.
+ * Splits the usage off a line, so that it is parsed only if a decision needs it. Usage is nearly all of a trace, and most ticks do
+ * not need it. Returns undefined for a line that is invalid or not formatted as nodeqos writes it, which has to be parsed whole.
  */
 export function splitOffUsage(
   line: string,
@@ -36,7 +36,7 @@ export function splitOffUsage(
 }
 
 /**
- * Reads the usage of one line of a trace, by UID. What is absent or null was not measured; a counter that came out negative is 0.
+ * Reads the usage in one line of a trace, by UID. An absent or null value was not measured, and a negative counter is read as 0.
  * Throws InvalidFieldError with the path of any value that is not a count.
  */
 export function readUsage(value: PlainValue | undefined): UsageByUid {
@@ -52,7 +52,7 @@ function isUsageNumber(key: string): key is (typeof USAGE_NUMBERS)[number] {
   return NUMBERS.has(key);
 }
 
-/** Visits only the fields that are there: a day of a busy node has tens of millions of these numbers. */
+/** Visits only the fields that are present, for speed: a day's trace of a busy node has tens of millions of these numbers. */
 function usageOf(value: PlainValue | undefined, path: KeyPath): PodUsage {
   const record = recordOf(value, path);
   const usage: { -readonly [K in keyof PodUsage]: PodUsage[K] } = {};

@@ -8,35 +8,35 @@ import { DEFAULT_SOCKETS } from '#cgroup/tree/runtimes.ts';
 import type { OwnUser, SocketFacts, StateDirectoryFacts } from '../rules/facts.ts';
 
 /**
- * Returns undefined if a path is writable, else the errno name. access(2) checks the real user and ignores capabilities, so
- * EACCES is disregarded with `overrides` (CAP_DAC_OVERRIDE). Nothing is opened.
+ * Returns undefined if a path is writable, else the errno name. access(2) checks the real user and ignores capabilities, so EACCES
+ * is disregarded if `hasDacOverride` is set. Nothing is opened.
  */
-export function writeAccessError(path: string, overrides: boolean): string | undefined {
-  return accessError(path, constants.W_OK, overrides);
+export function writeAccessError(path: string, hasDacOverride: boolean): string | undefined {
+  return accessError(path, constants.W_OK, hasDacOverride);
 }
 
 /** Like `writeAccessError`, for reading. */
-export function readAccessError(path: string, overrides: boolean): string | undefined {
-  return accessError(path, constants.R_OK, overrides);
+export function readAccessError(path: string, hasDacOverride: boolean): string | undefined {
+  return accessError(path, constants.R_OK, hasDacOverride);
 }
 
-function accessError(path: string, mode: number, overrides: boolean): string | undefined {
+function accessError(path: string, mode: number, hasDacOverride: boolean): string | undefined {
   try {
     accessSync(path, mode);
     return undefined;
   } catch (error) {
     const code = errorCode(error);
-    return code === 'EACCES' && overrides ? undefined : code;
+    return code === 'EACCES' && hasDacOverride ? undefined : code;
   }
 }
 
 /** Whether nodeqos could use or create this state directory. Nothing is created. */
-export function probeStateDirectory(path: string, overrides: boolean): StateDirectoryFacts {
+export function probeStateDirectory(path: string, hasDacOverride: boolean): StateDirectoryFacts {
   const what = kindOf(path);
   if (what === 'folder')
     return {
       path,
-      state: stateOf(writeAccessError(path, overrides), 'writable'),
+      state: stateOf(writeAccessError(path, hasDacOverride), 'writable'),
       ...riskOf(path),
       ownerRemedy: foreignOwnerRemedy(path),
     };
@@ -44,7 +44,7 @@ export function probeStateDirectory(path: string, overrides: boolean): StateDire
   if (what !== 'missing') return { path, state: { code: what.code } };
   let nearest = dirname(path);
   while (kindOf(nearest) === 'missing' && nearest !== dirname(nearest)) nearest = dirname(nearest);
-  return { path, state: stateOf(writeAccessError(nearest, overrides), 'to-be-made') };
+  return { path, state: stateOf(writeAccessError(nearest, hasDacOverride), 'to-be-made') };
 }
 
 /** A different owner alone is no risk: root may be checking the service user's directory. */
@@ -105,16 +105,22 @@ const DEFAULT_CANDIDATES: readonly NamedSocket[] = DEFAULT_SOCKETS.map((socket) 
 }));
 
 /**
- * Checks which sockets exist and whether this user has the write permission needed to connect. No connection is made.
- * `stated` comes first, and default paths among them are not repeated.
+ * Checks which sockets exist and whether this user has the write permission needed to connect. No connection is made. The
+ * `configured` sockets come first, followed by any default paths that are not among them.
  */
-export function runtimeSockets(stated: readonly NamedSocket[], overrides: boolean): readonly SocketFacts[] {
-  const named = stated.map((socket) => ({
+export function runtimeSockets(
+  configured: readonly NamedSocket[],
+  hasDacOverride: boolean,
+): readonly SocketFacts[] {
+  const named = configured.map((socket) => ({
     ...socket,
     runtime: DEFAULT_CANDIDATES.find((one) => isSameSocket(one, socket))?.runtime ?? socket.runtime,
   }));
   const others = DEFAULT_CANDIDATES.filter((one) => !named.some((socket) => isSameSocket(one, socket)));
-  return [...named, ...others].map((socket) => ({ ...socket, state: socketState(socket.path, overrides) }));
+  return [...named, ...others].map((socket) => ({
+    ...socket,
+    state: socketState(socket.path, hasDacOverride),
+  }));
 }
 
 /** /var/run is a link to /run. */
@@ -122,12 +128,12 @@ function isSameSocket(a: NamedSocket, b: NamedSocket): boolean {
   return a.path.replace(/^\/var(?=\/run\/)/, '') === b.path.replace(/^\/var(?=\/run\/)/, '');
 }
 
-function socketState(path: string, overrides: boolean): SocketFacts['state'] {
+function socketState(path: string, hasDacOverride: boolean): SocketFacts['state'] {
   try {
     const found = statSync(path, { throwIfNoEntry: false });
     if (found === undefined) return 'missing';
     if (!found.isSocket()) return 'no-socket';
-    return writeAccessError(path, overrides) === undefined ? 'open' : 'denied';
+    return writeAccessError(path, hasDacOverride) === undefined ? 'open' : 'denied';
   } catch (error) {
     const code = errorCode(error);
     return code === 'ENOTDIR' ? 'missing' : 'denied';

@@ -3,8 +3,8 @@ import {
   cgroup2MountAt,
   cgroup2Problem,
   isNestedRoot,
-  type Mount,
   memoryIsOnV1,
+  type ProcMountEntry,
   parseMounts,
 } from '#agent/observe/node/cgroup2.ts';
 import { cgroupMountPoint } from '#agent/observe/node/machine.ts';
@@ -26,8 +26,8 @@ import type {
 } from '../rules/facts.ts';
 import { writeAccessError } from './access.ts';
 
-/** The cgroup v2 facts of a root. `overrides`: this user has CAP_DAC_OVERRIDE. Throws nothing. */
-export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boolean): CgroupFacts {
+/** The cgroup v2 facts of a root. Never throws. */
+export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, hasDacOverride: boolean): CgroupFacts {
   const { cgroups } = root;
   const { kubepods } = layout;
   const read = root.files.readFile('proc/mounts');
@@ -44,14 +44,14 @@ export function cgroupFacts(root: NodeRoot, layout: CgroupLayout, overrides: boo
     levels: levelsOf(cgroups, layout),
     kubepods,
     files: rootRead.kind === 'read' ? filesOf(root, kubepods) : {},
-    limitWrite: limitWrite(root, kubepods, overrides),
+    limitWrite: limitWrite(root, kubepods, hasDacOverride),
     ancestors: layout.ancestors.map((cgroup) => protectionOf(cgroups, cgroup)),
     stray: findStrayProcesses(cgroups),
     placements: countPlacements(cgroups, layout),
   };
 }
 
-function hierarchyOf(mounts: readonly Mount[], mount: Mount | undefined): Hierarchy {
+function hierarchyOf(mounts: readonly ProcMountEntry[], mount: ProcMountEntry | undefined): Hierarchy {
   if (memoryIsOnV1(mounts)) return mounts.some(({ type }) => type === 'cgroup2') ? 'hybrid' : 'v1';
   return mount === undefined ? 'none' : 'unified';
 }
@@ -84,7 +84,10 @@ function wordsOf(tree: FileTree, path: string): readonly string[] | undefined {
   return read.kind === 'read' ? read.text.split(/\s+/).filter((word) => word !== '') : undefined;
 }
 
-/** Checked in kubepods, or any other non-root cgroup. A capture without cgroup.freeze is from a release that omitted these files. */
+/**
+ * Checks which of the newer interface files exist in kubepods, or else in another non-root cgroup. A capture without cgroup.freeze
+ * gives no answer, since it is from a nodeqos release that did not capture these files.
+ */
 function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts['files'] {
   const here = cgroups.readDirectory(kubepods);
   const top = here.kind === 'read' ? undefined : cgroups.readDirectory('');
@@ -99,10 +102,10 @@ function filesOf({ cgroups, capture }: NodeRoot, kubepods: string): CgroupFacts[
 function limitWrite(
   { cgroupMountPath, capture }: NodeRoot,
   kubepods: string,
-  overrides: boolean,
+  hasDacOverride: boolean,
 ): CgroupFacts['limitWrite'] {
   if (cgroupMountPath === undefined || capture !== undefined) return undefined;
-  const code = writeAccessError(`${cgroupMountPath}/${kubepods}/memory.low`, overrides);
+  const code = writeAccessError(`${cgroupMountPath}/${kubepods}/memory.low`, hasDacOverride);
   if (code === undefined) return 'allowed';
   return code === 'ENOENT' || code === 'ENOTDIR' ? undefined : { code };
 }

@@ -65,7 +65,7 @@ const UNIT_DIRECTORIES = [
   'usr/lib/systemd/system',
 ] as const;
 
-/** Slices of pods under any cgroupRoot, and scopes of containers. */
+/** Matches the slices of pods under any cgroupRoot, and the scopes of containers. */
 function isUnitOfPods(unit: string): boolean {
   return /^(?:.+-)?kubepods(?:-.+)?\.slice$/.test(unit) || isContainerScope(unit);
 }
@@ -118,7 +118,10 @@ export function unitDropIns(files: FileTree, isOwn: (unit: string, key: string) 
   return { units: inForce(settings).toSorted(byText(({ file }) => file)), hidden: hidden.toSorted() };
 }
 
-/** `systemctl set-property` clears a limit with a drop-in that has the default, and leaves the unit's own file as it is. */
+/**
+ * Keeps only the non-default limits that are in effect. `systemctl set-property` clears a limit by adding a drop-in with the
+ * default value, and leaves the old value in the unit's own file.
+ */
 function inForce(settings: readonly Assignment[]): readonly UnitSetting[] {
   const isDropIn = ({ file }: Assignment): boolean => file.endsWith('.conf');
   const propertyOf = ({ unit, key }: Assignment): string => `${unit} ${key}`;

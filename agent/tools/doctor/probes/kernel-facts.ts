@@ -1,10 +1,11 @@
 import { closeSync } from 'node:fs';
 import { isNative, type Native, type NativeUnavailable } from '#agent/native/native.ts';
+import { LRU_MIN_TTL_FILE } from '#agent/observe/node/lru.ts';
 import type { MachineObservation } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import { PRESSURE_TRIGGERS } from '#agent/observe/wake/psi.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { parsePressure } from '#cgroup/tree/parse.ts';
+import { parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import type { KernelFacts, PressureFacts } from '../rules/facts.ts';
 
 export interface KernelFactsInputs {
@@ -28,6 +29,7 @@ export function kernelFacts(
     nesting: machine.nesting,
     pageSizeBytes: isKnown ? machine.pageSizeBytes : undefined,
     lru: machine.lru,
+    lruMinTtlMs: parseCounter(textOf(root.files, LRU_MIN_TTL_FILE)),
     swapTotalBytes: readSwapTotal(root.files),
     pidfd: root.kind === 'host' && isNative(native) ? tryPidfd(native) : undefined,
   };

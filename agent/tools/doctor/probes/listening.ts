@@ -26,7 +26,7 @@ function probeUnix(files: FileTree, path: string): ListenFacts | undefined {
   return { isTaken, isOpen: false };
 }
 
-/** Addresses in /proc/net/tcp are hexadecimal, in the order of bytes of the machine; IPv6 is looked up by its port alone. */
+/** Addresses in /proc/net/tcp are hexadecimal, in host byte order. An IPv6 address is matched by its port alone. */
 function probeTcp(
   files: FileTree,
   { host, port }: Extract<ListenAddress, { kind: 'tcp' }>,

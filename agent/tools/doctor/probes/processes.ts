@@ -53,7 +53,7 @@ export async function runningNodeqos(processes: readonly ProcessInfo[]): Promise
 const SILENT = { columns: 100, env: {}, out: (): void => undefined, warn: (): void => undefined };
 
 async function isRun(words: readonly string[]): Promise<boolean> {
-  // Not parsed, since the agent may be of a release with other options.
+  // Accept `run` without parsing its options, since the agent may be another release with different ones.
   if (words[0] === 'run') return true;
   try {
     return (await parseArguments(words, [runCommand], SILENT)) !== undefined;

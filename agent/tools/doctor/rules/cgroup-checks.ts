@@ -227,7 +227,10 @@ export const NEWER_FILES = [
   },
 ] as const;
 
-/** Where no cgroup shows it, a kernel's version can vouch for a file but not rule it out, since distributions backport them. */
+/**
+ * Checks that an interface file exists. If no cgroup can be inspected, a new kernel version proves that it does, but an old one
+ * proves nothing, since distributions backport these files.
+ */
 function fileCheck(
   { file, since, consequence }: (typeof NEWER_FILES)[number],
   { files }: CgroupFacts,

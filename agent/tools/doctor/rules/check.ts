@@ -30,18 +30,35 @@ export interface DoctorCheck {
   readonly remedy: string | null;
 }
 
-/** What a check is about. */
+/** A check before it is reported. */
+export interface EvaluatedCheck extends DoctorCheck {
+  /** It passed only because the settings do not need its subject. */
+  readonly isNotNeeded?: true;
+}
+
+/** Identifies a check. */
 export type Subject = Pick<DoctorCheck, 'id' | 'group' | 'title'>;
 
 /** The consequence of a finding, and its fix. */
-export interface Advice {
+export interface CheckAdvice {
   readonly consequence: string;
   readonly remedy: string;
 }
 
+/** The advice for when the running agent reports a state or reason that this version does not know. */
+export const NEWER_AGENT: CheckAdvice = {
+  consequence: 'the agent is newer than this command, which cannot tell whether that needs your attention',
+  remedy: "run doctor with the agent's own version of nodeqos",
+};
+
 /** A check that passed. */
 export function ok(subject: Subject, found: string): DoctorCheck {
   return { ...subject, state: 'ok', found, consequence: null, remedy: null };
+}
+
+/** A check of something that the settings do not need. */
+export function notNeeded(subject: Subject, because: string): EvaluatedCheck {
+  return { ...ok(subject, `not needed: ${because}`), isNotNeeded: true };
 }
 
 /** A check that failed or was inconclusive. */
@@ -49,7 +66,7 @@ export function problem(
   subject: Subject,
   state: Exclude<CheckState, 'ok'>,
   found: string,
-  { consequence, remedy }: Advice,
+  { consequence, remedy }: CheckAdvice,
 ): DoctorCheck {
   return { ...subject, state, found, consequence, remedy };
 }
@@ -99,7 +116,7 @@ export function no(feature: Feature, because: string): DoctorFeature {
 /** The messages that differ between configuration files. */
 export interface ConfigurationMessages {
   /** Advice for a missing file; omitted if the file is optional. */
-  readonly absent?: Advice;
+  readonly absent?: CheckAdvice;
   /** The consequence of a rejected file. */
   readonly refused: string;
 }

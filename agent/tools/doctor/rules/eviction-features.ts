@@ -39,10 +39,10 @@ export function evictionFeatures(facts: DoctorFacts, blocker: string | undefined
 }
 
 /**
- * The one row that stands for the eviction features while nodeqos evicts no pod. Undefined if it does, or if the settings opt in
- * beside a kubelet: each feature matters then.
+ * A single row that replaces the eviction features while nodeqos evicts no pod. Undefined if it does evict, or if the settings opt
+ * in to evicting beside a kubelet, since each feature matters then.
  */
-export function idleEvictions(facts: DoctorFacts): DoctorFeature | undefined {
+export function inactiveEvictionsRow(facts: DoctorFacts): DoctorFeature | undefined {
   const { own, kubelet } = facts;
   const { eviction, mode } = own.settings;
   if (own.agent?.evictions === 'on') return undefined;
@@ -60,7 +60,7 @@ export function idleEvictions(facts: DoctorFacts): DoctorFeature | undefined {
   };
 }
 
-/** The evictor that the agent would take, and whether it has an endpoint, as far as can be told without connecting. */
+/** The evictor that the agent would choose, and whether its endpoint is available, as far as can be told without connecting. */
 export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
   const { own, kubelet } = facts;
   return chooseEvictor(

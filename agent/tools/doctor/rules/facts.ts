@@ -1,12 +1,13 @@
-import type { Obstacle } from '#agent/decide/memory-qos/lru-leak.ts';
+import type { KeepFreeObstacle } from '#agent/decide/memory-qos/lru-leak.ts';
 import type { Confinement } from '#agent/decide/node/confinement.ts';
 import type { MemoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
-import type { Misplaced } from '#agent/decide/node/misplaced-pods.ts';
+import type { MisplacedPods } from '#agent/decide/node/misplaced-pods.ts';
 import type { StrayProcesses } from '#agent/decide/pods/stray-processes.ts';
 import type { AgentView, MemoryQosOutcome } from '#agent/model/agent-state.ts';
 import type { Lru, Nesting } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import type { Shortfall } from '#cgroup/memory-qos/ancestors.ts';
+import type { ContainerHistory } from '#agent/model/sizing.ts';
+import type { AncestorShortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
@@ -31,7 +32,13 @@ export interface DoctorFacts {
 
 /** The plan that `apply` would write. */
 export type PlanFacts =
-  | { readonly warnings: readonly Warning[]; readonly pods: readonly Pod[]; readonly podSource?: string }
+  | {
+      readonly warnings: readonly Warning[];
+      readonly pods: readonly Pod[];
+      /** Each container's memory need, as measured now or recorded in the agent's history. */
+      readonly histories: readonly ContainerHistory[];
+      readonly podSource?: string;
+    }
   | { readonly whyUnavailable: string };
 
 /** What was inspected: this host, a directory laid out like a node, or a capture. */
@@ -47,6 +54,8 @@ export interface KernelFacts {
   readonly nesting?: Nesting;
   readonly pageSizeBytes?: number;
   readonly lru?: Lru;
+  /** lru_gen/min_ttl_ms; absent if the kernel has no such file. */
+  readonly lruMinTtlMs?: bigint;
   /** SwapTotal of /proc/meminfo. */
   readonly swapTotalBytes?: bigint;
   /** Whether pidfd_open(2) succeeded on the doctor's own process, else the error code. */
@@ -78,14 +87,14 @@ export interface CgroupFacts {
   readonly limitWrite?: 'allowed' | { readonly code: string };
   /** memory.min and memory.low of the ancestors of kubepods, outermost first, in bytes; absent if not read. */
   readonly ancestors: readonly AncestorProtection[];
-  /** Ancestors with less protection than kubepods has, or than the reserved cgroups are to have. */
-  readonly shortfalls?: readonly Shortfall[];
+  /** Ancestors with less protection than kubepods currently has, or than the reserved cgroups should get. */
+  readonly shortfalls?: readonly AncestorShortfall[];
   /** Set if a runtime keeps processes of pods outside kubepods. */
   readonly stray?: StrayProcesses;
   readonly placements?: NonstandardCgroupPodCounts;
 }
 
-/** The pods whose processes are not in the cgroups that bear their containers' names. */
+/** Counts of the pods whose processes are not directly in their containers' cgroups. */
 export interface NonstandardCgroupPodCounts {
   readonly podsWithSubgroups: number;
   readonly sandboxedPods: number;
@@ -126,10 +135,10 @@ export interface SystemdFacts {
     readonly found?: CgroupDriver;
     /** The driver in the KubeletConfiguration, or the kubelet's default. */
     readonly configured: CgroupDriver;
-    readonly isStated: boolean;
+    readonly isExplicit: boolean;
     /** The driver nodeqos uses. */
     readonly used: CgroupDriver;
-    readonly misplaced?: Misplaced;
+    readonly misplaced?: MisplacedPods;
   };
   /** Whether systemd answers on the system bus. Absent: not asked. */
   readonly bus?: { readonly version: string } | { readonly error: string };
@@ -153,7 +162,7 @@ export type ConfigurationFacts =
 export interface KubeletFacts {
   /** How to stop the kubelet from writing Memory QoS values; set if its configuration makes it write them. */
   readonly handOver?: string;
-  /** Why the node is a kubelet's, running or not; absent if nothing shows that. */
+  /** The evidence that a kubelet manages this node, whether or not it is running; absent if there is none. */
   readonly evidence?: string;
   /** How a running kubelet was detected; null: none is running. */
   readonly alive?: string | null;
@@ -165,7 +174,7 @@ export interface KubeletFacts {
   readonly hasEvictionHardFlag?: boolean;
   /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
   readonly version?: string;
-  /** featureGates.MemoryQoS; absent: not stated. */
+  /** featureGates.MemoryQoS; absent if it is not set explicitly. */
   readonly gate?: boolean;
   /** Whether the kubelet's memoryReservationPolicy is other than None; absent if its configuration could not be read. */
   readonly reservesMemory?: boolean;
@@ -240,21 +249,21 @@ export interface NodeqosFacts {
   readonly podsSource: string;
   readonly podsProbe: SourceFacts;
   readonly statsProbe: SourceFacts;
-  /** Why no runtime is usable when the root is a directory; absent: the sockets decide. */
+  /** Why no runtime is usable when the root is a directory. If absent, the state of the sockets decides that. */
   readonly runtimeError?: string;
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
   /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
   readonly policy: { readonly throttles: boolean; readonly protects: boolean };
-  /** Why nothing keeps memory free, on a node whose protection needs that. */
-  readonly lruLeak?: Obstacle;
+  /** Why no memory is kept free, on a node where memory.low does not hold without that. */
+  readonly lruLeak?: KeepFreeObstacle;
   /** Whether every top-level cgroup of system services has a memory.low. */
   readonly areServicesProtected?: boolean;
   /** Signals that have a threshold, and signals that could be observed; both sorted. */
   readonly signals: { readonly wanted: readonly Signal[]; readonly observed: readonly Signal[] };
   /** The settings give containers swap. */
   readonly podsMaySwap?: boolean;
-  /** Pods may swap, and `protect` does not count that. */
+  /** Pods may swap, and the profile `protect` does not count that swap as available memory. */
   readonly ignoresUsableSwap?: boolean;
   /** null: there is no hard memory threshold. Absent: the node's memory is not known. */
   readonly memoryRoom?: MemoryHeadroom | null;
@@ -263,7 +272,7 @@ export interface NodeqosFacts {
   readonly lock?:
     | { readonly kind: 'free' | 'unknown' }
     | { readonly kind: 'taken'; readonly pid: number; readonly command: string; readonly since: string };
-  /** What the running agent reports; absent if none answers. */
+  /** The running agent's report of itself; absent if no agent answers. */
   readonly agent?: AgentView;
   readonly outcome?: MemoryQosOutcome;
   /** Set if a running agent has settings that cannot be read from here. */
@@ -285,7 +294,7 @@ export interface OwnUser {
   readonly capabilities: readonly string[];
 }
 
-/** Whether a source in nodeqos.yaml appears usable, without connecting to it; `none`: only --pods helps. */
+/** Whether a source in nodeqos.yaml appears usable, without connecting to it. With `none`, pods must be given with --pods. */
 export type SourceFacts =
   | { readonly kind: 'there'; readonly found: string; readonly takes?: string }
   | { readonly kind: 'lacking'; readonly found: string; readonly remedy: string }

@@ -1,5 +1,5 @@
 import { lruConsequence, lruRemedy } from '#agent/decide/memory-qos/lru-leak.ts';
-import { EXPOSED, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
+import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
@@ -13,13 +13,20 @@ const MEMORY: Subject = { id: 'memory-capacity', group, title: 'Memory' };
 const CONTAINER: Subject = { id: 'node-container', group, title: 'Node in a container' };
 const PAGE_SIZE: Subject = { id: 'page-size', group, title: 'Page size' };
 const LRU: Subject = { id: 'lru', group, title: 'LRU' };
+const MIN_TTL: Subject = { id: 'lru-min-ttl', group, title: 'Minimum age of page cache' };
+const REFAULTS: Subject = { id: 'refault-counts', group, title: 'Refault counts' };
 const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
 const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
 
 /** From this version memory.high no longer stalls a process indefinitely (kernel b3ff92916af3; required by KEP-2570). */
 export const WITHOUT_LIVELOCK: KernelVersion = [5, 9];
-/** The first version with what nodeqos needs of cgroup v2: oom_kill in memory.events, and the freezer. */
+/** The first version with the cgroup v2 features that nodeqos needs: oom_kill in memory.events, and the freezer. */
 const OLDEST: KernelVersion = [5, 2];
+/** In these versions, the multi-generational LRU drops its shadow entries early (kernel 7404bd37cfbe), and so misses refaults. */
+const MISSES_REFAULTS: Readonly<Record<'from' | 'fixedIn', KernelVersion>> = {
+  from: [7, 1],
+  fixedIn: [7, 4],
+};
 /** The kernels every nodeqos version is tested on. */
 const TESTED: readonly KernelVersion[] = [
   [6, 1],
@@ -34,6 +41,8 @@ export function kernelChecks({ kernel, own, root }: DoctorFacts): readonly Docto
     ...containerChecks(kernel, own),
     pageSizeCheck(kernel),
     ...lruChecks(kernel, own),
+    ...minTtlChecks(kernel),
+    ...refaultChecks(kernel),
     swapCheck(kernel, own),
     pidfdCheck(kernel, own.nativeError !== undefined, root.kind === 'host'),
   ];
@@ -86,7 +95,7 @@ function containerChecks(
 ): readonly DoctorCheck[] {
   if (nesting === undefined) return [];
   if (own.policy.protects && isExposedToHostReclaim(nesting))
-    return [problem(CONTAINER, 'warning', EXPOSED.found, EXPOSED)];
+    return [problem(CONTAINER, 'warning', HOST_RECLAIM_WARNING.found, HOST_RECLAIM_WARNING)];
   const { limitBytes } = nesting;
   if (limitBytes === undefined) return [ok(CONTAINER, 'it shows no memory limit')];
   const found = `it has a memory limit of ${humanBytes(limitBytes)}`;
@@ -126,6 +135,33 @@ function lruChecks({ lru, release }: KernelFacts, own: NodeqosFacts): readonly D
     problem(LRU, 'warning', `${found}, and no memory is kept free because ${lruLeak.because}`, {
       consequence: 'a pod that reads or writes many files can push out the page cache of protected pods',
       remedy: lruRemedy(lruLeak, areServicesProtected),
+    }),
+  ];
+}
+
+/** Warns if lru_gen/min_ttl_ms is set. It has no effect under the classic LRU (kernel: admin-guide/mm/multigen_lru.rst). */
+function minTtlChecks({ lru, lruMinTtlMs = 0n }: KernelFacts): readonly DoctorCheck[] {
+  if (lru !== 'multi-generational' || lruMinTtlMs === 0n) return [];
+  return [
+    problem(MIN_TTL, 'warning', `lru_gen/min_ttl_ms is ${lruMinTtlMs}`, {
+      consequence: `on a full node, the kernel OOM-kills a process rather than reclaim page cache that was used in the last ${lruMinTtlMs} ms`,
+      remedy:
+        "unless you want that, write 0 to /sys/kernel/mm/lru_gen/min_ttl_ms, and remove the setting from the node's configuration",
+    }),
+  ];
+}
+
+function refaultChecks({ lru, release }: KernelFacts): readonly DoctorCheck[] {
+  const version = kernelVersion(release);
+  if (lru !== 'multi-generational' || version === undefined) return [];
+  if (!isAtLeast(version, MISSES_REFAULTS.from) || isAtLeast(version, MISSES_REFAULTS.fixedIn)) return [];
+  const found = `the multi-generational LRU of Linux ${version.join('.')} counts far too few refaults`;
+  return [
+    problem(REFAULTS, 'warning', found, {
+      consequence:
+        'nodeqos misses most rereads, so the verdict on protection and a dry run understate losses, and the agent may reclaim page cache that is in use beyond a request',
+      remedy:
+        'use Linux 7.4 or newer, or a kernel before 7.1; until then, do not rely on a report of no rereads',
     }),
   ];
 }

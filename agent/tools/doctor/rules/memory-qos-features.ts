@@ -1,6 +1,8 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
-import { EXPOSED, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
+import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
+import { PROTECTION_STATES } from '#agent/model/rereads.ts';
 import { protectionText } from '#agent/text/rereads.ts';
+import { isKnown } from '#agent/text/unrecognised.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
@@ -97,30 +99,32 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
     : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
 }
 
-const OTHER_OBSTACLES =
-  'if no check below has a warning, look for a pod that is leaking memory, file I/O above 2 GiB/s, or an agent that is short of CPU';
-
-/** An enforcing agent gives the verdict. Without one, the node and the settings only show what would stand in the way. */
+/**
+ * Whether protection holds, according to an enforcing agent. Without such an agent, this reports only the obstacles that the node
+ * and the settings show.
+ */
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const outcome = facts.own.outcome?.protection;
-  const hindered = hinderedProtection(facts, writes);
-  if (outcome === undefined || outcome.state === 'none')
+  const hindered = protectionObstacle(facts, writes);
+  if (outcome === undefined || (outcome.state === 'none' && outcome.lastFailure === undefined))
     return (
       hindered ??
       yes(PROTECTION, 'the node supports it; run the agent in enforce mode to see whether it holds')
     );
   const verdict = protectionText(outcome);
+  if (!isKnown(PROTECTION_STATES, outcome.state)) return partly(PROTECTION, verdict);
   if (outcome.reason !== undefined) return no(PROTECTION, verdict);
-  if (outcome.state === 'fails') return no(PROTECTION, `${verdict}; ${hindered?.because ?? OTHER_OBSTACLES}`);
-  // An agent that says since when it has been watching has also checked that its values are in force.
-  if (outcome.watchingSince !== undefined)
+  if (outcome.state === 'fails')
+    return no(PROTECTION, hindered === undefined ? verdict : `${verdict}; also, ${hindered.because}`);
+  // An agent that reports `watchingSince` has also checked that its values are in effect.
+  if (outcome.state === 'holds' && outcome.watchingSince !== undefined)
     return hindered?.works === 'partly'
       ? partly(PROTECTION, `${verdict}; however, ${hindered.because}`)
       : yes(PROTECTION, verdict);
   return hindered ?? (outcome.state === 'unknown' ? partly : yes)(PROTECTION, verdict);
 }
 
-function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
+function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
   if (!own.policy.protects) return no(PROTECTION, `it is off; to turn it on, set ${recommendedSettings()}`);
   if (writes.works === 'no') return no(PROTECTION, writes.because);
@@ -132,15 +136,14 @@ function hinderedProtection(facts: DoctorFacts, writes: DoctorFeature): DoctorFe
     );
   }
   if (isExposedToHostReclaim(facts.kernel.nesting))
-    return no(PROTECTION, `${EXPOSED.found}, so ${EXPOSED.consequence}`);
+    return no(PROTECTION, `${HOST_RECLAIM_WARNING.found}, so ${HOST_RECLAIM_WARNING.consequence}`);
   const [short] = cgroup.shortfalls ?? [];
   if (short !== undefined)
     return partly(
       PROTECTION,
       `${short.cgroup} has less ${short.file} than ${short.claimants.join(' and ')} below it`,
     );
-  if (own.agent?.troubles?.some((trouble) => trouble.includes(REQUESTS_DO_NOT_FIT.message)) === true)
-    return partly(PROTECTION, REQUESTS_DO_NOT_FIT.message);
+  if (own.agent?.requestsDoNotFit === true) return partly(PROTECTION, REQUESTS_DO_NOT_FIT.message);
   if (cgroup.options === undefined)
     return partly(PROTECTION, 'it is not known whether the cgroup mount has memory_recursiveprot');
   return cgroup.options.includes('memory_recursiveprot')

@@ -1,8 +1,17 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { missingApiRemedy } from '#agent/decide/node/eviction-mode.ts';
 import type { AgentView } from '#agent/model/agent-state.ts';
+import { unrecognisedText } from '#agent/text/unrecognised.ts';
 import { parseListen } from '#config/nodeqos/listen-address.ts';
-import { configurationCheck, type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import {
+  configurationCheck,
+  type DoctorCheck,
+  NEWER_AGENT,
+  ok,
+  onlyOnNode,
+  problem,
+  type Subject,
+} from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
 import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';
 
@@ -51,7 +60,7 @@ export function runningAgent({ agent, lock }: NodeqosFacts): AgentView | undefin
   return agent ?? (isHeld ? { pid: lock.pid, startedAt: lock.since } : undefined);
 }
 
-/** A running agent's own word counts, since its settings need not be those on disk. */
+/** Reports the mode. A running agent's answer takes precedence, since its settings may differ from those on disk. */
 function modeCheck(facts: DoctorFacts): DoctorCheck {
   const { agent, settings } = facts.own;
   if (agent === undefined && runningAgent(facts.own) !== undefined) {
@@ -65,10 +74,14 @@ function modeCheck(facts: DoctorFacts): DoctorCheck {
       },
     );
   }
-  if ((agent?.mode ?? settings.mode) === 'dry-run')
-    return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
-  const evicts = (agent ?? enforcedMode(facts, chosenEvictor(facts))).evictions === 'on';
-  return ok(MODE, `enforce: nodeqos run ${evicts ? 'writes and evicts' : 'writes, but evicts no pod'}`);
+  const mode = agent?.mode ?? settings.mode;
+  if (mode === 'dry-run') return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
+  if (mode !== 'enforce') return problem(MODE, 'not-known', unrecognisedText(mode), NEWER_AGENT);
+  const { evictions = 'off' } = agent ?? enforcedMode(facts, chosenEvictor(facts));
+  if (evictions === 'on') return ok(MODE, 'enforce: nodeqos run writes and evicts');
+  if (evictions === 'dry' || evictions === 'off')
+    return ok(MODE, 'enforce: nodeqos run writes, but evicts no pod');
+  return problem(MODE, 'not-known', `enforce; evictions are ${unrecognisedText(evictions)}`, NEWER_AGENT);
 }
 
 function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string): DoctorCheck {
@@ -104,7 +117,7 @@ function evictorCheck(facts: DoctorFacts): DoctorCheck {
     });
   return problem(EVICTOR, 'missing', because, {
     consequence: 'no pod is evicted, however low memory is',
-    // A kubelet would restart what the cgroup evictor kills.
+    // Suggest the cgroup evictor only without a kubelet, which would restart the containers that it kills.
     remedy: !hasKubelet && alive === null ? `${remedy}, or set eviction.evictor: cgroup` : remedy,
   });
 }

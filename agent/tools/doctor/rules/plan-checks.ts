@@ -5,7 +5,7 @@ import type { DoctorFacts } from './facts.ts';
 
 const PLAN: Subject = { id: 'plan', group: 'nodeqos', title: 'Memory QoS plan' };
 
-/** The warnings of a plan that another check gives in more detail. */
+/** Plan warnings that another check reports in more detail. */
 const CHECKED_ELSEWHERE: ReadonlySet<string> = new Set([
   'kernel-too-old',
   'kubepods-not-found',

@@ -1,8 +1,7 @@
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
-import { criticalPodChecks } from './critical-pod-checks.ts';
-import { EVICTION_FEATURES, evictionFeatures, idleEvictions } from './eviction-features.ts';
+import { EVICTION_FEATURES, evictionFeatures, inactiveEvictionsRow } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
 import { keepFreeChecks } from './keep-free-checks.ts';
 import { kernelChecks } from './kernel-checks.ts';
@@ -11,6 +10,7 @@ import { memoryQosFeatures } from './memory-qos-features.ts';
 import { nodeqosChecks, runningAgent } from './nodeqos-checks.ts';
 import { planChecks } from './plan-checks.ts';
 import { pressureChecks } from './pressure-checks.ts';
+import { requestChecks } from './request-checks.ts';
 import { reservationChecks } from './reservation-checks.ts';
 import { runtimeChecks } from './runtime-checks.ts';
 import { systemdChecks } from './systemd-checks.ts';
@@ -61,7 +61,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
     ...planChecks(facts),
-    ...criticalPodChecks(facts),
+    ...requestChecks(facts),
     ...keepFreeChecks(facts),
   ].map((check) => checkUnlessUnread(check, facts));
   const because = blockerText(missingOf(checks, NEEDED));
@@ -73,7 +73,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)].map((feature) =>
       featureUnlessUnread(feature, facts),
     ),
-    evictions: noEvictions === undefined ? idleEvictions(facts) : undefined,
+    evictions: noEvictions === undefined ? inactiveEvictionsRow(facts) : undefined,
     summary: {
       ok: count('ok'),
       warning: count('warning'),

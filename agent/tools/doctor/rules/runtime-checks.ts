@@ -1,7 +1,7 @@
 import { isClusterSource } from '#agent/model/pod.ts';
 import { counted } from '#agent/text/human.ts';
 import { SOCKET_OWNERS } from '#cgroup/tree/runtimes.ts';
-import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { type DoctorCheck, notNeeded, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, SocketFacts } from './facts.ts';
 
 const group = 'runtime' as const;
@@ -34,7 +34,7 @@ function socketChecks({ runtime, own }: DoctorFacts): readonly DoctorCheck[] {
   if (sockets === undefined) return [SOCKET, ACCESS].map((subject) => onlyOnNode(subject, NO_RUNTIME));
   const chosen = chosenSocket(sockets);
   if (chosen?.state !== 'open' && chosen?.from !== 'nodeqos.yaml' && !needsRuntime(own))
-    return [SOCKET, ACCESS].map((subject) => ok(subject, `not needed: pods come from ${own.podsSource}`));
+    return [SOCKET, ACCESS].map((subject) => notNeeded(subject, `pods come from ${own.podsSource}`));
   return [socketCheck(chosen, sockets), accessCheck(chosen)];
 }
 

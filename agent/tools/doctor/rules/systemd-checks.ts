@@ -1,7 +1,7 @@
 import { misplacedText } from '#agent/decide/node/misplaced-pods.ts';
 import { strayText } from '#agent/decide/pods/stray-processes.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
-import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { type DoctorCheck, notNeeded, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 
 const group = 'systemd' as const;
@@ -38,12 +38,12 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
     const { found: where, ...advice } = strayText(cgroup.stray);
     return problem(DRIVER, 'warning', where, advice);
   }
-  const { found, configured, isStated, used, misplaced } = systemd.driver;
+  const { found, configured, isExplicit, used, misplaced } = systemd.driver;
   if (misplaced !== undefined) {
     const text = misplacedText(misplaced);
     return problem(DRIVER, 'warning', text.found, text);
   }
-  if (found !== undefined && isStated && found !== configured) {
+  if (found !== undefined && isExplicit && found !== configured) {
     return problem(
       DRIVER,
       'warning',
@@ -59,7 +59,7 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
     return problem(
       DRIVER,
       'not-known',
-      `${used} by ${isStated ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
+      `${used} by ${isExplicit ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
       {
         consequence: 'under another driver the pod cgroups have other names, and none would be found',
         remedy: 'start the kubelet, and run nodeqos doctor again',
@@ -68,7 +68,7 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
   }
   return ok(
     DRIVER,
-    isStated
+    isExplicit
       ? `${found}, according to the cgroup tree and KubeletConfiguration`
       : `${found}, according to the cgroup tree`,
   );
@@ -82,12 +82,12 @@ function busCheck({ systemd, own, cgroup, root }: DoctorFacts): DoctorCheck {
     return onlyOnNode(BUS, 'whether limits can be set through systemd is not known');
   }
   if (unitNameOf(cgroup.kubepods) === undefined) {
-    return ok(BUS, `not needed: ${cgroup.kubepods} is not a systemd unit`);
+    return notNeeded(BUS, `${cgroup.kubepods} is not a systemd unit`);
   }
-  if (writer === 'cgroupfs') return ok(BUS, 'not needed: memoryQos.writer is cgroupfs');
+  if (writer === 'cgroupfs') return notNeeded(BUS, 'memoryQos.writer is cgroupfs');
   // systemd is used only for the host's own cgroup mount; in a pod, the node's cgroups are mounted elsewhere.
   if (bus === undefined && writer === 'auto')
-    return ok(BUS, `not needed: limits are written to the files in ${cgroup.mountPoint}`);
+    return notNeeded(BUS, `limits are written to the files in ${cgroup.mountPoint}`);
   return problem(BUS, writer === 'systemd' ? 'missing' : 'warning', bus?.error ?? 'it was not asked', {
     consequence: withoutSystemd(writer),
     remedy:

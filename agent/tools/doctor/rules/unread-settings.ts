@@ -1,8 +1,9 @@
-// Where a configuration cannot be read, the doctor goes on with the defaults. What follows from those is no finding about the node.
-import { type DoctorCheck, type DoctorFeature, no, problem } from './check.ts';
+// If a configuration cannot be read, the doctor continues with the defaults. Results that depend on those defaults say nothing
+// about the node, so this file replaces them.
+import { type DoctorCheck, type DoctorFeature, type EvaluatedCheck, no, problem } from './check.ts';
 import type { ConfigurationFacts, DoctorFacts } from './facts.ts';
 
-/** The IDs of the checks and features that follow from the settings of both files, or of one. */
+/** The IDs of the checks and features that depend on both configuration files, on nodeqos.yaml alone, or on the kubelet's alone. */
 const OF_BOTH = ['memory-room', 'pods-source', 'evictor', 'kubelet-memory-qos', 'throttling', 'protection'];
 const OF_NODEQOS = [
   'mode',
@@ -14,12 +15,12 @@ const OF_NODEQOS = [
   'evictor-api',
 ];
 const OF_KUBELET = ['kubelet-node', 'kubelet-version', 'kubelet-read-only-port'];
-/** These follow from settings only where they find nothing, and pass because nothing is needed. */
-const IF_NOT_NEEDED = ['runtime-socket', 'runtime-access', 'systemd-bus'];
 
-/** The check, or `not-known` if it follows from settings that could not be read. */
-export function checkUnlessUnread(check: DoctorCheck, facts: DoctorFacts): DoctorCheck {
-  const isNotNeeded = IF_NOT_NEEDED.includes(check.id) && check.found.startsWith('not needed');
+/** Returns the check unchanged, or as `not-known` if it depends on settings that could not be read. */
+export function checkUnlessUnread(
+  { isNotNeeded, ...check }: EvaluatedCheck,
+  facts: DoctorFacts,
+): DoctorCheck {
   const file = isNotNeeded ? unreadFileFor('pods-source', facts) : unreadFileFor(check.id, facts);
   if (file === undefined || isObserved(check.id, facts)) return check;
   return problem(check, 'not-known', `depends on ${file}, which cannot be used`, {
@@ -40,7 +41,7 @@ function unreadFileFor(id: string, { own, kubelet }: DoctorFacts): string | unde
   return undefined;
 }
 
-/** Whether the running agent, its lock or the Node has answered the check, so that no setting had to. */
+/** Whether the check's result comes from the running agent, its lock or the Node, and so does not depend on the settings. */
 function isObserved(id: string, { own, kubelet }: DoctorFacts): boolean {
   return (
     (id === 'mode' && own.agent !== undefined) ||

@@ -45,8 +45,8 @@ function isOffByVersion({ gate, version }: KubeletFacts): boolean {
 }
 
 /**
- * Whether a kubelet with the gate on rewrites the sums every minute: from 1.37, only under TieredReservation. A kubelet
- * of unknown version can be older only if the gate is set explicitly.
+ * Whether a kubelet with the gate on rewrites the protection of kubepods and its QoS tiers every minute. From 1.37 it does so only
+ * under TieredReservation. A kubelet of unknown version is assumed to be older only if the gate is set explicitly.
  */
 export function kubeletRewrites({ gate, version, reservesMemory }: KubeletFacts): boolean {
   const mayBeOlder = gate === true && (minorOf(version) ?? 0) < ON_FROM_MINOR;

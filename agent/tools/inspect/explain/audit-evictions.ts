@@ -17,10 +17,10 @@ import { failedRead, HOST_PATHS, STANDARD_INPUT } from '#agent/observe/files/inp
 import { errorCode } from '#cgroup/disk/system-error.ts';
 import { PROFILES, type Profile } from '#config/nodeqos/profile-names.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
-import type { RecordedNode, RecordedWrite } from './rules/pod-past.ts';
+import type { RecordedPastWithWrites, RecordedWrite } from './rules/pod-past.ts';
 
-/** The audit log's records for one pod name. Only the last stall is kept. */
-export interface AuditPast extends RecordedNode {
+/** The audit log's records for one pod name. Of its `stuck` records (stalled containers), only the latest is kept. */
+export interface AuditPast extends RecordedPastWithWrites {
   /** The other pods with an eviction, latest first. */
   readonly otherPods: readonly string[];
   /** `FILE:LINE` of each eviction record that cannot be read, such as one that a crash cut off. */
@@ -113,7 +113,8 @@ class LatestWrites {
     if (write?.pod !== this.#pod) return;
     const key = `${write.cgroup}/${write.file}`;
     const last = this.#byFile.get(key);
-    // An agent that writes the same value again only repairs it. After a restart, the value may have been reset for days.
+    // Keep the first write of a value within an agent run, since later ones only repair drift. After a restart, take the new
+    // write, since the value may have been reset for days.
     if (last?.to !== write.to || last.agentRun !== this.#agentRun)
       this.#byFile.set(key, { ...write, agentRun: this.#agentRun });
   }
@@ -134,7 +135,9 @@ function withForecast(
 function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
   const last = evictions.at(-1);
   const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
-  const { outcome, why, handedOver } = record;
+  const { outcome, why, handedOver, unresumed } = record;
+  // Skip this duplicate: the earlier agent run recorded the outcome, but ended before it had updated pending.json.
+  if (unresumed === true && last?.uid === record.uid && !isOpen) return;
   if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
   // Keep what the earlier agent run did to the pod, but not its reason for handing the eviction over.
   else evictions[evictions.length - 1] = { ...last, ...EVICTION_END.parse(record), why, handedOver };

@@ -41,7 +41,7 @@ export async function printEvictionReport(pod: string, args: EvictionArguments, 
     );
 }
 
-/** Prints the owner's report for a pod that has ended. If the pod was not evicted, the report says only what happened. */
+/** Prints the report that tells a pod's owner how the pod ended. If it was not evicted, the report says only what happened. */
 export function printHistory(history: PodHistory, output: EvictionArguments['output'], io: Io): void {
   const { pod, phase, sentences } = history;
   const report = history.report ?? {

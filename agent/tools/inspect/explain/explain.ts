@@ -4,9 +4,9 @@ import { skipText } from '#agent/decide/eviction/verdict/reasons.ts';
 import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import {
   type EvictionQueue,
+  type EvictionSituation,
   evictionQueue,
   queueEntries,
-  type Situation,
   situationOf,
   verdictEntry,
 } from '#agent/decide/overview/queue.ts';
@@ -48,9 +48,19 @@ import {
   warningConcernsPod,
 } from './rules/explain.ts';
 import { happenedLines } from './rules/happened.ts';
-import { type HiddenUse, hiddenUse, hiddenUseLines } from './rules/outside-containers.ts';
+import {
+  type UsageOutsideContainers,
+  usageOutsideContainers,
+  usageOutsideContainersLines,
+} from './rules/outside-containers.ts';
 import type { PodPast } from './rules/pod-past.ts';
-import { type ContainerRereads, type RereadContext, rereadLines, throttlingRemedy } from './rules/rereads.ts';
+import {
+  type ContainerRereads,
+  type RereadContext,
+  rereadSections,
+  throttlingRemedy,
+} from './rules/rereads.ts';
+import { resizeSections } from './rules/resize.ts';
 import { valuesSinceLines } from './rules/values-since.ts';
 
 /** The signals for which a pod's rank is shown. containerfs is left out, since it ranks like imagefs or nodefs. */
@@ -71,9 +81,9 @@ interface PodExplanation extends PodFacts {
   readonly happened: PodPast;
   /** Absent if no container has reread more than a few pages. */
   readonly rereads?: readonly ContainerRereads[];
-  /** Absent unless the agent has made a container give up page cache within the last minute. */
+  /** Absent unless the agent has reclaimed page cache from a container within the last minute. */
   readonly reclaimedFrom?: readonly ReclaimedFrom[];
-  readonly outsideContainers?: HiddenUse;
+  readonly outsideContainers?: UsageOutsideContainers;
   readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
 }
@@ -103,18 +113,18 @@ export async function explainPod(
   return await explainActive(match, node, params, context);
 }
 
-function hiddenUseOn(node: LoadedNode, pods: readonly Pod[]): HiddenUse | undefined {
-  return hiddenUse(
+function hiddenUseOn(node: LoadedNode, pods: readonly Pod[]): UsageOutsideContainers | undefined {
+  return usageOutsideContainers(
     loadPodMemory(node, pods)[0]?.outside,
     loadOutsidePods(node),
     node.machine.memoryCapacityBytes,
   );
 }
 
-/** Adds the memory that is now held outside pods, since whatever ended the pod may still be on the node. */
+/** Adds the memory that is now in use outside pods, since whatever caused the pod's end may still be on the node. */
 function withHiddenUse(history: PodHistory, node: LoadedNode): PodHistory {
   const { phase, sentences, report } = history;
-  const lines = phase === 'Succeeded' ? [] : hiddenUseLines(hiddenUseOn(node, []));
+  const lines = phase === 'Succeeded' ? [] : usageOutsideContainersLines(hiddenUseOn(node, []));
   if (lines.length === 0) return history;
   const now = `The node now has memory outside its pods. ${lines.join(' ')}`;
   return {
@@ -124,7 +134,10 @@ function withHiddenUse(history: PodHistory, node: LoadedNode): PodHistory {
   };
 }
 
-/** `advise` judges OOM kills, evictions and the limit, but not throttling below that. */
+/**
+ * Whether the pod was throttled but never killed, restarted or evicted. `advise` cannot help then, since it does not judge
+ * throttling below the limit.
+ */
 function isOnlyThrottled({ strain, containers, oomKills, evictions }: PodPast): boolean {
   const hasEnded =
     containers.length + oomKills.length + evictions.length > 0 ||
@@ -132,7 +145,10 @@ function isOnlyThrottled({ strain, containers, oomKills, evictions }: PodPast): 
   return !hasEnded && strain.some(({ highEvents = 0n }) => highEvents > 0n);
 }
 
-/** Where the cause of its rereads is known, that decides the remedy for a throttled pod. */
+/**
+ * Suggests what to do next. A pod that was only throttled gets no suggestion here if the cause of its rereads is known, since the
+ * section on rereads gives the remedy.
+ */
 function nextStep(
   happened: PodPast,
   rereads: readonly ContainerRereads[],
@@ -164,7 +180,7 @@ async function explainActive(
   const events = happenedLines(pod, happened);
   if (events.length === 0 && node.summaryFailure !== undefined) throw node.summaryFailure;
   const hasAgent = await hasEnforcingAgent(node);
-  const { facts, positions, policy, warnings } = presentOf(pod, { ...node, hasAgent }, context);
+  const { facts, positions, policy, warnings } = currentStateOf(pod, { ...node, hasAgent }, context);
   const isHypothetical = await areEvictionsHypothetical(node, policy);
   const agent = await answeringAgent(node);
   const reclaimedFrom = reclaimedFromPod(pod, agent?.state);
@@ -186,7 +202,7 @@ async function explainActive(
   const outsideContainers = hiddenUseOn(node, [pod]);
   const hidden = outsideContainers && {
     heading: 'Memory outside containers',
-    sentences: hiddenUseLines(outsideContainers),
+    sentences: usageOutsideContainersLines(outsideContainers),
   };
   return {
     ...facts,
@@ -196,9 +212,10 @@ async function explainActive(
     outsideContainers,
     sections: [
       past,
-      ...(rereads.length === 0 ? [] : [{ heading: 'Rereads', sentences: rereadLines(rereads, present) }]),
+      ...rereadSections(rereads, present),
       ...reclaimSections(reclaimedFrom),
       ...(hidden === undefined ? [] : [hidden]),
+      ...resizeSections(pod, node.podSnapshot?.pods),
       ...explanationSections({ ...facts, isHypothetical }, positions, node.machine.kernelRelease),
     ],
     warnings: [
@@ -209,7 +226,7 @@ async function explainActive(
   };
 }
 
-function presentOf(
+function currentStateOf(
   pod: Pod,
   node: LoadedNode & { readonly hasAgent: boolean },
   context: LoadContext,
@@ -280,7 +297,7 @@ function unknownPod(wanted: string, { pods, podSnapshot }: LoadedNode, { cluster
 
 function rankingsOf(
   pod: Pod,
-  situation: Situation,
+  situation: EvictionSituation,
 ): Pick<PodFacts, 'rankings' | 'verdicts' | 'next' | 'overStorageLimit'> & {
   readonly positions: readonly QueuePosition[];
 } {

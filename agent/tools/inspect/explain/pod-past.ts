@@ -17,7 +17,13 @@ import { asRecord, asString, isList, valueAt } from '#config/text/plain-value.ts
 import { readAuditPast } from './audit-evictions.ts';
 import { happenedLines, statusPast } from './rules/happened.ts';
 import { kubeletEvictionReport } from './rules/kubelet-eviction.ts';
-import type { ContainerStrain, PodEvent, PodPast, RecordedNode, RecordedPast } from './rules/pod-past.ts';
+import type {
+  ContainerPressureCounters,
+  PodEvent,
+  PodPast,
+  RecordedPast,
+  RecordedPastWithWrites,
+} from './rules/pod-past.ts';
 
 /** Reclaim keeps a throttled container just below its memory.high. */
 const AT_HIGH_PERCENT = 98n;
@@ -41,7 +47,10 @@ interface PastSources {
   readonly recorded?: RecordedPast;
 }
 
-/** What the status, the agent's audit log and the cluster's Events say of a pod name. A source that fails is a warning. */
+/**
+ * Collects the history of a pod name from the pod's status, the agent's audit log and the cluster's Events. A source that fails
+ * causes only a warning.
+ */
 export async function readPodPast(
   name: string,
   pod: Pod | undefined,
@@ -50,10 +59,13 @@ export async function readPodPast(
 ): Promise<PodPast> {
   const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
   const events = await eventsOf(name, pod, params, context);
-  return { ...statusPast(pod), evictions, oomKills, stalls, strain: strainOf(pod, node), events };
+  return { ...statusPast(pod), evictions, oomKills, stalls, strain: pressureCountersOf(pod, node), events };
 }
 
-function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly ContainerStrain[] {
+function pressureCountersOf(
+  pod: Pod | undefined,
+  node: LoadedNode | undefined,
+): readonly ContainerPressureCounters[] {
   if (pod === undefined || node?.root === undefined) return [];
   const sampled = { tree: node.root.cgroups, layout: node.layout, pageSizeBytes: node.machine.pageSizeBytes };
   return readContainers(sampled, [pod], 0).map(({ container, cgroup, latest }) => {
@@ -74,12 +86,12 @@ function strainOf(pod: Pod | undefined, node: LoadedNode | undefined): readonly 
   });
 }
 
-/** An audit log that cannot be read is a warning. */
+/** Reads the audit log's records for a pod name. An unreadable log causes only a warning. */
 export async function recordedPast(
   name: string,
   node: LoadedNode | undefined,
   context: LoadContext,
-): Promise<RecordedNode> {
+): Promise<RecordedPastWithWrites> {
   const stateDirectory = node && stateDirectoryOf(node);
   if (stateDirectory === undefined) return NOTHING_RECORDED;
   const log = node?.nodeqos.audit.file ?? `${stateDirectory}/audit.jsonl`;
@@ -92,7 +104,10 @@ export async function recordedPast(
   }
 }
 
-/** Only regular files: reading a pipe would take records from its real reader. If stat fails, the read reports the error. */
+/**
+ * Accepts only regular files, since reading a pipe would take records from its real reader. If stat fails, the read reports the
+ * error.
+ */
 function isWorthReading(log: string): boolean {
   try {
     return statSync(log, { throwIfNoEntry: false })?.isFile() === true;
@@ -101,7 +116,10 @@ function isWorthReading(log: string): boolean {
   }
 }
 
-/** Events stand in for the audit log, which a laptop cannot read. They are fetched only where they can add to the status. */
+/**
+ * Fetches the pod's Events, which replace the audit log when the command runs outside the node. They are fetched only if they can
+ * add to the pod's status.
+ */
 async function eventsOf(
   name: string,
   pod: Pod | undefined,
@@ -149,7 +167,7 @@ function whereToLook(pod: Pod | undefined, { cluster }: NodeParams): readonly st
 /** The reasons of the Events (from the kubelet, scheduler, taint controller and nodeqos) that say how a pod or container ended. */
 const REASONS = ['Evicted', 'EvictionFailed', 'OOMKilled', 'Preempted', 'Preempting', 'TaintManagerEviction'];
 
-/** The last Event of each such reason about `namespace/name`, oldest first. Events outlast their pod, by default for an hour. */
+/** The last Event about `namespace/name` for each of REASONS, oldest first. Events outlast their pod, by default for an hour. */
 async function podEvents(
   pod: string,
   access: ClusterAccess,

@@ -4,7 +4,9 @@ import type { Pod } from '#agent/model/pod.ts';
 import { reclaimedAmountText } from '#agent/text/reclaimed-from.ts';
 import type { Section } from './rules/explain.ts';
 
-/** The pod's containers that the running agent makes give up page cache. Undefined if there are none, or no agent answers. */
+/**
+ * The pod's containers from which the running agent is reclaiming page cache. Undefined if there are none, or if no agent answers.
+ */
 export function reclaimedFromPod(
   pod: Pod,
   agent: ReportedAgentState | undefined,
@@ -18,7 +20,7 @@ export function reclaimSections(containers: readonly ReclaimedFrom[] | undefined
   const sentences = [
     ...containers.map(
       (one) =>
-        `To keep memory free on the node, nodeqos has been reclaiming page cache from the container ${one.container ?? one.cgroup}: ${reclaimedAmountText(one)}.`,
+        `To keep memory free on the node, nodeqos has been reclaiming page cache from ${one.container === undefined ? 'this pod' : `the container ${one.container}`}: ${reclaimedAmountText(one)}.`,
     ),
     'It takes only unprotected cache, which normally means cache beyond the memory request. That slows a program down only if it needs the same data again, in which case it needs a higher request.',
   ];

@@ -2,21 +2,25 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { Open } from '#config/text/open-enum.ts';
 import { fetchOverview } from '../status/agent-overview.ts';
-import type { ContainerStrain } from './rules/pod-past.ts';
+import type { ContainerPressureCounters } from './rules/pod-past.ts';
 import type { ContainerRereads } from './rules/rereads.ts';
 
 interface PodRereads {
-  /** Of the containers that have reread more than a few pages. */
+  /** One entry for each container that has reread more than a few pages. */
   readonly rereads: readonly ContainerRereads[];
   /** Absent unless a running agent has answered. */
-  readonly agentMode?: AgentMode;
+  readonly agentMode?: Open<AgentMode>;
 }
 
-/** Adds what the running agent knows to the kernel's counts. The agent is not asked about a pod that has reread nothing. */
+/**
+ * Adds the running agent's rates and causes to the kernel's refault counts. The agent is not asked about a pod that has reread
+ * nothing.
+ */
 export async function readPodRereads(
   pod: Pod,
-  strain: readonly ContainerStrain[],
+  strain: readonly ContainerPressureCounters[],
   agentAddress: string | undefined,
   signal: AbortSignal,
 ): Promise<PodRereads> {

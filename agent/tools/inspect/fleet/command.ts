@@ -31,12 +31,13 @@ const OPTIONS = {
   ...WHAT_IF_OPTIONS,
   'throttling-factor': {
     ...WHAT_IF_OPTIONS['throttling-factor'],
-    describe: "memoryThrottlingFactor: above 0, at most 1 [default: each node's own, else 0.9]",
+    describe:
+      "memoryThrottlingFactor: above 0, at most 1 [default: each node's own; 0.9 if it has no reservation policy either]",
   },
   'reservation-policy': {
     ...WHAT_IF_OPTIONS['reservation-policy'],
     describe:
-      'memoryReservationPolicy [default: TieredReservation, or Soft if nodeqos.yaml or its profile says so]',
+      "memoryReservationPolicy [default: each node's own; TieredReservation if it has no throttling factor either]",
   },
   'kubelet-config': {
     ...CONFIGURATION_OPTIONS['kubelet-config'],

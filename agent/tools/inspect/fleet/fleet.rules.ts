@@ -1,30 +1,35 @@
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { availableForThresholds } from '#agent/decide/signals/own-pages.ts';
-import type { Readings } from '#agent/model/node.ts';
+import type { Lru, Readings } from '#agent/model/node.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { formatLimit, kernelDefault } from '#cgroup/tree/memory-files.ts';
 import type { Warning } from '#cgroup/warning.ts';
+import { FORMER_THROTTLING_FACTOR } from '#config/kubelet/defaults.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { amountIn } from '#config/numbers/percent.ts';
+import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import type { NodeCondition, Signal, Threshold } from '#config/signal.ts';
 
 /** How far a signal is from a threshold. */
-export interface Margin {
+export interface ThresholdMargin {
   readonly signal: Signal;
   readonly type: Threshold['type'];
-  /** What the threshold is compared with, by `eviction.availability`. */
+  /** The amount that the threshold is compared with, which depends on `eviction.availability`. */
   readonly available: bigint;
   readonly threshold: bigint;
   /** `available` less `threshold`, as a share of the capacity; negative if the threshold is met. */
   readonly headroom: number;
 }
 
-/** What Memory QoS would do to a node. */
+/** The effect that Memory QoS would have on a node. */
 interface MemoryQosEffect {
   readonly policy: MemoryQosPlan['policy'];
-  /** The sums over its pods. */
+  /** The sums of memory.min and memory.low over the node's pods. */
   readonly minBytes: bigint;
   readonly lowBytes: bigint;
   /** Containers and pods with a memory.high. */
@@ -41,16 +46,18 @@ interface NodeIdentity {
 
 export interface ReadNode extends NodeIdentity {
   readonly conditions: readonly NodeCondition[];
-  /** Whether a threshold is near or met, as `top` has it. */
+  /** Whether a threshold is near or met, by the same rule as in `top`. */
   readonly isNear: boolean;
   /**
    * A threshold that is met as the kubelet counts memory, but not under `eviction.availability: honest`. A running kubelet acts on
    * it.
    */
-  readonly metForKubelet: Margin | null;
+  readonly metForKubelet: ThresholdMargin | null;
   /** null: no threshold has a reading. */
-  readonly closest: Margin | null;
+  readonly closest: ThresholdMargin | null;
   readonly pods: number;
+  /** null if it is not known, as for every node that is read through the API. */
+  readonly lru: Lru | null;
   /** The pod of `verdict`; null if no pod may be evicted. */
   readonly evictedFirst: RankedPod | null;
   /** The verdict for the met threshold that the agent would handle first, else for the signal of `closest`. */
@@ -68,8 +75,8 @@ export function closestThreshold(
   thresholds: readonly Threshold[],
   readings: Readings,
   availableOf: typeof availableForThresholds = availableForThresholds,
-): Margin | null {
-  const margins = thresholds.flatMap(({ signal, type, value }): readonly Margin[] => {
+): ThresholdMargin | null {
+  const margins = thresholds.flatMap(({ signal, type, value }): readonly ThresholdMargin[] => {
     const reading = readings.get(signal);
     if (reading === undefined || reading.capacity <= 0n) return [];
     const { capacity } = reading;
@@ -81,7 +88,7 @@ export function closestThreshold(
   });
   return (
     margins.toSorted(
-      orderedBy<Margin>(
+      orderedBy<ThresholdMargin>(
         whereFirst(isHardMet),
         byNumber(({ headroom }) => headroom),
       ),
@@ -90,7 +97,10 @@ export function closestThreshold(
 }
 
 /** The worst threshold that is met as the kubelet counts memory, but not under `eviction.availability: honest`. */
-export function metOnlyForKubelet(thresholds: readonly Threshold[], readings: Readings): Margin | null {
+export function metOnlyForKubelet(
+  thresholds: readonly Threshold[],
+  readings: Readings,
+): ThresholdMargin | null {
   const disputed = thresholds.filter(({ signal, value }) => {
     const reading = readings.get(signal);
     if (reading === undefined) return false;
@@ -100,11 +110,11 @@ export function metOnlyForKubelet(thresholds: readonly Threshold[], readings: Re
   return closestThreshold(disputed, readings, ({ available }) => available);
 }
 
-function isHardMet(margin: Margin | null): boolean {
+function isHardMet(margin: ThresholdMargin | null): boolean {
   return margin?.type === 'hard' && margin.headroom < 0;
 }
 
-function marginOf(node: FleetNode): Margin | null {
+function marginOf(node: FleetNode): ThresholdMargin | null {
   if ('error' in node) return null;
   return isHardMet(node.closest) ? node.closest : (node.metForKubelet ?? node.closest);
 }
@@ -117,7 +127,35 @@ export const worstFirst = orderedBy<FleetNode>(
   byText(({ capture }) => capture ?? ''),
 );
 
-/** A file whose content is not known is taken to hold the kernel's default, as it does while Memory QoS is off. */
+interface ConfiguredNode {
+  readonly kubelet: KubeletSettings;
+  readonly nodeqos: NodeQosSettings;
+  readonly policy: MemoryQosPolicy;
+}
+
+/**
+ * The policy to preview, which is normally the one that `plan` uses. If neither a reservation policy nor a throttling factor is
+ * configured, there would be nothing to preview, so this turns both on.
+ */
+export function previewedPolicy(
+  { kubelet, nodeqos, policy }: ConfiguredNode,
+  whatIf: WhatIf,
+): MemoryQosPolicy {
+  const isChosen =
+    protectsRequests(policy.scheme) ||
+    policy.memoryThrottlingFactor !== null ||
+    (whatIf.reservationPolicy ?? nodeqos.memoryQos.reservationPolicy) !== undefined;
+  if (isChosen) return policy;
+  return memoryQosPolicy(kubelet, nodeqos, {
+    ...whatIf,
+    reservationPolicy: 'TieredReservation',
+    throttlingFactor: FORMER_THROTTLING_FACTOR,
+  });
+}
+
+/**
+ * Summarises a plan. A file whose content is unknown is assumed to have the kernel's default, as it does while Memory QoS is off.
+ */
 export function memoryQosEffect({ policy, entries, throttling }: MemoryQosPlan): MemoryQosEffect {
   const isDefault = ({ file, desired }: PlanEntry): boolean => desired === formatLimit(kernelDefault(file));
   const limits = entries.filter((entry) => entry.action !== 'missing' && !isDefault(entry));

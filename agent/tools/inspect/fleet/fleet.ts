@@ -6,19 +6,18 @@ import { type ClusterAccess, kubectlFlags, type LoadContext, type NodeParams } f
 import { isDnsSubdomain } from '#agent/text/dns-subdomain.ts';
 import {
   type AdviceReport,
-  acrossNodes,
   adviceReport,
   MIN_WATCHED_MS,
+  mergeAcrossNodes,
 } from '#agent/tools/advise/rules/advice.ts';
-import { planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
 import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { fetchNodeList } from '#agent/tools/shared/from-cluster.ts';
 import { loadHistory, type NodeHistory } from '#agent/tools/shared/history.ts';
 import { loadNode } from '#agent/tools/shared/load-node.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/diagnostic.ts';
-import { atRest } from '#config/eviction/derived.ts';
-import { memoryQosPolicy } from '#config/policy.ts';
+import { idleThreshold } from '#config/eviction/derived.ts';
 import { rankingWarnings } from '../rank/rank.ts';
 import { conditionsOf } from '../status/status.rules.ts';
 import {
@@ -26,6 +25,7 @@ import {
   type FleetNode,
   memoryQosEffect,
   metOnlyForKubelet,
+  previewedPolicy,
   type ReadNode,
   worstFirst,
 } from './fleet.rules.ts';
@@ -43,10 +43,8 @@ interface Member {
   readonly params: NodeParams;
 }
 
-/** Nodes that are fetched at once. Captures are read one by one, since each is held in memory. */
+/** The number of nodes that are fetched concurrently. Captures are read one by one, since each is loaded into memory. */
 const CONCURRENT_NODES = 8;
-/** The factor for a node that has none configured; the kubelet's default up to 1.36. */
-const THROTTLING_FACTOR = 0.9;
 
 /** `nodeqos fleet`: all nodes, worst first. `status` reports a failure only if no node could be read. Throws Failure. */
 export async function readFleet(
@@ -63,7 +61,7 @@ export async function readFleet(
   const answers: Answer[] = [];
   const workers = Array.from({ length: 'cluster' in params.from ? CONCURRENT_NODES : 1 }, async () => {
     for (const member of queue) {
-      answers.push(await answerOf(member, context));
+      answers.push(await readMember(member, context));
       onProgress(answers.length / members.length);
     }
   });
@@ -71,7 +69,7 @@ export async function readFleet(
   answers.sort((a, b) => worstFirst(a.node, b.node));
   const deciding = answers.find(({ status }) => status === EXIT.ok) ?? answers[0];
   const sizes = adviceReport(
-    acrossNodes(answers.flatMap(({ history }) => history?.histories ?? [])),
+    mergeAcrossNodes(answers.flatMap(({ history }) => history?.histories ?? [])),
     [],
     MIN_WATCHED_MS,
     kubectlFlags('cluster' in params.from ? params.from.cluster : undefined),
@@ -105,8 +103,11 @@ interface Answer {
   readonly status: ExitStatus;
 }
 
-/** Warnings and kubectl's messages stay with their node: on stderr those of many nodes would be mixed up. */
-async function answerOf(member: Member, { env, signal }: LoadContext): Promise<Answer> {
+/**
+ * Reads one node. Its warnings and kubectl's messages are collected with the result, since on stderr those of many nodes would be
+ * interleaved.
+ */
+async function readMember(member: Member, { env, signal }: LoadContext): Promise<Answer> {
   const capture = member.params.location?.root ?? null;
   const logged: Warning[] = [];
   let stderr = '';
@@ -147,20 +148,16 @@ async function readNode(
   const situation = situationOf(tick);
   const isShort = situation.outlooks.some(({ severity }) => severity === 'met');
   const queue = evictionQueue(situation, isShort ? undefined : closest?.signal);
-  const reservationPolicy = params.policy.reservationPolicy ?? 'TieredReservation';
-  const policy =
-    node.nodeqos.profile === 'protect' || node.nodeqos.memoryQos.reservationPolicy === 'Soft'
-      ? node.policy
-      : memoryQosPolicy(node.kubelet, node.nodeqos, { ...params.policy, reservationPolicy });
-  const memoryThrottlingFactor = policy.memoryThrottlingFactor ?? THROTTLING_FACTOR;
-  const { plan } = planOfNode({ ...node, policy: { ...policy, memoryThrottlingFactor } });
+  const previewed = { ...node, policy: previewedPolicy(node, params.policy) };
+  const { plan } = planOfNode({ ...previewed, hasAgent: await hasEnforcingAgent(previewed) });
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
-    conditions: conditionsOf(thresholdsMet(thresholds.map(atRest), readings)),
+    conditions: conditionsOf(thresholdsMet(thresholds.map(idleThreshold), readings)),
     isNear: situation.outlooks.some(({ severity }) => severity !== 'ok'),
     metForKubelet: metOnlyForKubelet(thresholds, readings),
     closest,
     pods: node.pods.length,
+    lru: node.machine.lru ?? null,
     evictedFirst:
       queue.skipReason === undefined
         ? (queueEntries(queue).find(({ evictable }) => evictable) ?? null)

@@ -13,7 +13,7 @@ import { limitValueText } from '#agent/text/limit-change.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { assumptionLines, verdictSentence } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
-import { usageCell, verdictLines } from '#agent/tools/limits/outlook-text.rules.ts';
+import { throttlingVerdictLines, usageCell } from '#agent/tools/limits/outlook-text.rules.ts';
 import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FleetNode, ReadNode } from './fleet.rules.ts';
@@ -29,8 +29,10 @@ const HEAD = [
   'POD LOW',
   'HIGH',
   'AT ONCE',
+  'LRU',
   'EVICTED FIRST',
 ];
+const LRU_CELLS = { classic: 'classic', 'multi-generational': 'MGLRU' } as const;
 const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'NOW', 'WANTED', 'MEMORY.CURRENT'];
 /** The most containers of each kind that the throttling verdict lists. */
 const VERDICT_LINES = 10;
@@ -53,6 +55,9 @@ export function fleetText(all: readonly FleetNode[], showsWrites: boolean, scree
       .join(''),
     read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),
+    lruNotes(read)
+      .map((line) => paragraph(line, screen))
+      .join(''),
     writes.length === 0
       ? ''
       : drawTable(WRITES_HEAD, writes, { right: [3, 4, 5], fit: { column: 1, screen } }),
@@ -82,11 +87,11 @@ function throttlingVerdict(nodes: readonly ReadNode[]): readonly string[] {
       throttling.cgroups.map((one) => ({ ...one, node: name, hasRelief: throttling.relief })),
     )
     .sort(worstOutcomeFirst);
-  // Relief is promised only if every node that needs it has it.
+  // Say that stalled containers will be relieved only if relief is enabled on every node that has one.
   const relief = nodes.every(
     ({ memoryQos: { throttling } }) => throttling.relief || !throttling.cgroups.some(isStalling),
   );
-  return verdictLines({ cgroups, relief }, VERDICT_LINES);
+  return throttlingVerdictLines({ cgroups, relief }, VERDICT_LINES);
 }
 
 /** Several captures of one node are told apart by their paths. */
@@ -112,6 +117,7 @@ function row({
   closest,
   metForKubelet,
   pods,
+  lru,
   memoryQos,
   verdict: { pod, reason },
 }: ReadNode): readonly string[] {
@@ -134,6 +140,7 @@ function row({
     bytesText(memoryQos.lowBytes),
     String(memoryQos.throttled),
     atOnceCell(memoryQos.throttling),
+    lru === null ? '?' : LRU_CELLS[lru],
     pod ?? `none (${reason ?? '-'})`,
   ];
 }
@@ -150,7 +157,7 @@ function bytesText(bytes: bigint): string {
 function legend(nodes: readonly ReadNode[]): string {
   const policies = nodes.map(
     ({ memoryQos: { policy } }) =>
-      `${policy.memoryReservationPolicy}, throttling factor ${String(policy.memoryThrottlingFactor)}`,
+      `${policy.memoryReservationPolicy}, throttling factor ${policy.memoryThrottlingFactor ?? 'none'}`,
   );
   return `With Memory QoS on (${[...new Set(policies)].join('; ')}):
   WRITES   cgroup files that would change; --writes lists them
@@ -159,6 +166,20 @@ function legend(nodes: readonly ReadNode[]): string {
   HIGH     containers and pods that would have a memory.high
   AT ONCE  those that it would throttle at their present usage; ? if some usage is not known
 `;
+}
+
+function lruNotes(nodes: readonly ReadNode[]): readonly string[] {
+  const notes = [
+    [
+      'multi-generational',
+      'LRU MGLRU: after Linux 6.1, memory.low holds on a full node only while the agent keeps memory free.',
+    ],
+    [
+      null,
+      'LRU ?: not known. The API does not show it, so use a new capture, or the metric nodeqos_node_lru_info of an agent in dry-run.',
+    ],
+  ] as const;
+  return notes.filter(([about]) => nodes.some(({ lru }) => lru === about)).map(([, note]) => note);
 }
 
 function writeRows({ name, memoryQos }: ReadNode): readonly (readonly string[])[] {

@@ -91,7 +91,7 @@ const NON_CACHE =
 const INCOMPLETE =
   'The pod list is incomplete: a running pod that is missing from it may be evicted first.\n';
 
-/** The numbers of each pod, then the first victim and the pods skipped before it, with reasons. */
+/** Renders each pod's figures, then the first victim and the pods skipped before it, with reasons. */
 function rankingTable(signal: Signal, ranking: Ranking, screen: Screen): string {
   const { order, verdicts, warnings } = ranking;
   const isIncomplete = warnings.some(({ code }) => code === 'pods-not-listed');

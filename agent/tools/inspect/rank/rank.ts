@@ -28,12 +28,15 @@ export interface Ranking {
   readonly skipLabels: readonly string[];
   /** Whether usage leaves out active page cache, and so is not the working set. */
   readonly isWithoutCache: boolean;
-  /** Nobody is known to make these evictions. */
+  /** Neither nodeqos nor a kubelet is known to carry out these evictions. */
   readonly isHypothetical: boolean;
   readonly noThreshold?: VerdictEntry['noThreshold'];
-  /** Set if a pod is named for a filesystem with images. */
+  /** Set if the verdict names a pod for a filesystem that also stores images, where unused images are deleted first. */
   readonly imagesFirst?: true;
-  /** `verdict` is for the signal, `next` for the node's most urgent one. Absent for the kubelet, which takes the first pod. */
+  /**
+   * `verdict` is for the requested signal, and `next` for the node's most urgent one. Absent with `--compat kubelet`, since the
+   * kubelet simply evicts the first pod.
+   */
   readonly verdicts?: {
     readonly verdict: VerdictEntry;
     readonly next: VerdictEntry;

@@ -1,5 +1,5 @@
 import { Failure } from '#agent/exit.ts';
-import { salvagedForUndo } from '#agent/inputs/configuration.ts';
+import { loadUndoSettings } from '#agent/inputs/configuration.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
@@ -7,8 +7,8 @@ import { addressInLock, findRunningAgent } from '#agent/tools/shared/running-age
 import type { StatusParams } from './status.ts';
 
 /**
- * The agent of a node that cannot be loaded, found through its lock. It goes on with its last valid configuration, so an error
- * in a file says nothing about what it does.
+ * Finds the running agent through its lock when the node cannot be loaded. The agent keeps its last valid configuration, so an
+ * error in a file says nothing about its state.
  */
 export async function findAgentAlone({
   location,
@@ -16,7 +16,7 @@ export async function findAgentAlone({
   listen,
 }: StatusParams): Promise<AgentView | undefined> {
   const root = location && (await loadRoot(location).catch(ignoreFailure));
-  const stateDirectory = root && stateDirectoryIn(root, salvagedForUndo(files, root).stateDir);
+  const stateDirectory = root && stateDirectoryIn(root, loadUndoSettings(files, root).stateDir);
   if (stateDirectory === undefined) return undefined;
   const found = await findRunningAgent(stateDirectory, listen ?? addressInLock(stateDirectory) ?? 'none');
   if (found.kind === 'answers') return found.memory.view;

@@ -2,7 +2,7 @@ import { AGENT_OVERVIEW, type NodeOverview } from '#agent/model/overview.ts';
 import { askAgent } from '#agent/tools/shared/running-agent.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 
-/** The agent gathers an overview only in its spare time. */
+/** A long timeout, since the agent builds an overview only when it has no other work. */
 const TIMEOUT_MS = 5000;
 
 /** The overview of the agent at `listen`, or why there is none. */

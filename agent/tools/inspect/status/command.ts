@@ -9,6 +9,7 @@ import { amountText, valueText } from '#agent/decide/signals/usage.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { HostFacts } from '#agent/model/node.ts';
+import { summaryLines } from '#agent/text/configuration-summary.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import {
   assumptionLines,
@@ -19,9 +20,9 @@ import {
 } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { agentLines } from '#agent/tools/shared/agent-text.rules.ts';
-import { basisLines } from '#agent/tools/shared/basis-text.rules.ts';
+import { thresholdBasisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
-  ASK_OPTIONS,
+  AGENT_ADDRESS_OPTIONS,
   CLUSTER_OPTIONS,
   nodeParams,
   OUTPUT_OPTIONS,
@@ -40,7 +41,13 @@ export const statusCommand = defineCommand({
   signature: 'status',
   summary: 'Show the Memory QoS, signals and thresholds of a node',
   positionals: {},
-  options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...STATS_OPTIONS, ...ASK_OPTIONS, ...OUTPUT_OPTIONS },
+  options: {
+    ...NODE_OPTIONS,
+    ...CLUSTER_OPTIONS,
+    ...STATS_OPTIONS,
+    ...AGENT_ADDRESS_OPTIONS,
+    ...OUTPUT_OPTIONS,
+  },
   run: async (args, io) => {
     const params = { ...nodeParams(args), listen: args.listen };
     const report = await readStatusWithHost(params, io).catch(async (error: unknown) => {
@@ -86,7 +93,7 @@ export function statusTable(view: StatusView): string {
     ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
     ...openingLines(view).map((text) => line(view, text)),
     signalTable(view),
-    ...basisLines(status.thresholds).map((text) => line(view, text)),
+    ...thresholdBasisLines(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
     `Conditions: ${status.conditions.length === 0 ? 'none' : status.conditions.join(', ')}\n`,
     ...status.taints.map(
@@ -104,7 +111,12 @@ export function statusTable(view: StatusView): string {
 function openingLines({ status }: StatusView): readonly string[] {
   const { memoryQos, agent, hasKubelet = false } = status;
   if (memoryQos === undefined) return [];
-  return [...memoryQosLines(memoryQos, agent), evictorLine(agent, hasKubelet), ''].map(visible);
+  const state = memoryQosLines(memoryQos, agent);
+  const lines =
+    agent?.summary === undefined
+      ? [...state, evictorLine(agent, hasKubelet)]
+      : [...summaryLines(agent.summary), '', ...state];
+  return [...lines, ''].map(visible);
 }
 
 /** One or more lines of text. */
@@ -195,7 +207,7 @@ function memoryNotes(view: StatusView): readonly string[] {
     memory !== undefined &&
     (memory.isHonest === true || memory.honestBytes !== kernels || memory.swappableBytes !== undefined)
   )
-    notes.push(...honestNotes(memory, view.gapEvidence?.isNested === true));
+    notes.push(...kernelAvailabilityNotes(memory, view.gapEvidence?.isNested === true));
   const hugepages = view.hugepagesBytes ?? 0n;
   if (hugepages > 0n) {
     notes.push(
@@ -205,7 +217,7 @@ function memoryNotes(view: StatusView): readonly string[] {
   return notes;
 }
 
-function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
+function kernelAvailabilityNotes(memory: SignalEntry, isNested: boolean): readonly string[] {
   const { honestBytes, limitBytes, swappableBytes, isHonest } = memory;
   if (honestBytes === undefined) return [];
   const use = isHonest === true ? '; thresholds use this' : '; thresholds do not use this';
@@ -217,9 +229,9 @@ function honestNotes(memory: SignalEntry, isNested: boolean): readonly string[] 
     part('plus', memory.watermarkBytes, 'for vm.watermark_scale_factor') +
     part('plus', memory.cpuListBytes, 'on the per-CPU free lists') +
     part('less', memory.slabInUseBytes, 'of slab in use');
-  const room = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
+  const ceiling = limitBytes === undefined ? 'capacity' : `limit of ${humanBytes(limitBytes)}`;
   const what = isNested
-    ? `the node is a container: what is left of its ${room}, or on its host if that is less`
+    ? `the node is a container: what is left of its ${ceiling}, or on its host if that is less`
     : `MemAvailable${corrections} less protected page cache`;
   return [
     `Free or reclaimable: ${humanBytes(honestBytes)} (${what})${use}`,

@@ -2,7 +2,7 @@ import type { SignalAmounts } from '#agent/model/node.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { magnitude } from '#config/numbers/bytes.ts';
 
-/** What can account for a gap between memory.available and MemAvailable. */
+/** The facts that may explain a gap between memory.available and MemAvailable. */
 export interface GapEvidence {
   /** The numbers of /proc/meminfo, in bytes. */
   readonly meminfo: Pick<ReadonlyMap<string, bigint>, 'get'>;

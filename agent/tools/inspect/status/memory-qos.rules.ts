@@ -9,16 +9,17 @@ import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
 import { memoryQosFacts } from '#agent/text/memory-qos.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { CAUSE_LABELS } from '#agent/text/rereads.ts';
+import { causeLabel } from '#agent/text/rereads.ts';
+import type { Open } from '#config/text/open-enum.ts';
 
 const SHOWN_CONTAINERS = 3;
 
 export interface MemoryQosStatus extends MemoryQosSummary {
   /** The same as `keepFree.keptBytes`. */
   readonly keptFreeBytes?: bigint;
-  /** Counted in times. */
+  /** The containers that were throttled most, by their number of memory.high events. */
   readonly throttledMost?: readonly RankedContainer[];
-  /** Counted in bytes. */
+  /** The containers that reread most, in bytes. */
   readonly rereadMost?: readonly RankedContainer[];
 }
 
@@ -26,16 +27,19 @@ interface RankedContainer {
   /** `namespace/name`. */
   readonly pod: string;
   readonly container: string;
-  /** Since the container started. */
+  /** The total since the container started. */
   readonly total: bigint;
-  /** In about the last minute, which only a running agent knows. */
+  /** The rate over about the last minute. Only a running agent knows it. */
   readonly perMinute?: number;
-  /** Of its latest rereads, which only a running agent knows too. */
-  readonly cause?: RereadCause;
+  /** The cause of the container's latest rereads. Only a running agent knows it. */
+  readonly cause?: Open<RereadCause>;
 }
 
-/** The containers that suffer most now, and then those that have suffered most. `rated` are the pods in the agent's overview. */
-export function strainedContainers(
+/**
+ * The containers with the most throttling and rereads, ordered by current rate and then by total. `rated` are the pods in the
+ * agent's overview, which has the rates.
+ */
+export function mostAffectedContainers(
   containers: readonly WatchedContainer[],
   rated: readonly OverviewPod[] = [],
 ): Pick<MemoryQosStatus, 'throttledMost' | 'rereadMost'> {
@@ -96,16 +100,19 @@ function containerLines(
         : perMinute === 0
           ? ', none in the last minute'
           : `, now ${amountText(BigInt(perMinute))} a minute`;
-    const why = cause === undefined ? '' : ` (reclaimed ${CAUSE_LABELS[cause]})`;
+    const why = cause === undefined ? '' : ` (reclaimed ${causeLabel(cause)})`;
     return `${pod} (${container}) ${amountText(total)}${now}${why}`;
   });
   return [`${title}: ${texts.length === 0 ? 'none' : texts.join('; ')}`];
 }
 
-/** Who would evict a pod in a shortage. `agent` is null if none is seen, and undefined if its lock cannot be read. */
+/**
+ * Says whether nodeqos or the kubelet would evict a pod in a shortage. `agent` is null if none is running, and undefined if its
+ * lock cannot be read.
+ */
 export function evictorLine(agent: AgentView | null | undefined, hasKubelet: boolean): string {
   if (agent?.evictions === 'on') return `Evictions: by nodeqos${hasKubelet ? ', and by the kubelet' : ''}`;
-  if (agent !== null && agent?.evictions === undefined)
+  if (agent !== null && agent?.evictions !== 'dry' && agent?.evictions !== 'off')
     return `Evictions: ${hasKubelet ? 'by the kubelet' : 'no kubelet was found'}; it is not known whether nodeqos evicts`;
   const own =
     agent === null

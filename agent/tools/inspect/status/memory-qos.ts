@@ -7,16 +7,18 @@ import { readContainers } from '#agent/observe/sizing/read-sample.ts';
 import { planOfNode } from '#agent/tools/limits/load-plan.ts';
 import type { LoadedNode } from '#agent/tools/shared/load-node.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { type MemoryQosStatus, strainedContainers } from './memory-qos.rules.ts';
+import { type MemoryQosStatus, mostAffectedContainers } from './memory-qos.rules.ts';
 
-/** What is known of the running agent. */
 interface AgentFacts {
   readonly isRunning: boolean;
   readonly state?: ReportedAgentState;
   readonly pods?: readonly OverviewPod[];
 }
 
-/** The agent knows its setup and its values. What is protected and throttled is read from the cgroup tree. */
+/**
+ * The setup and the counts of values come from the running agent if it answers. Protected memory and throttling are read from the
+ * cgroup tree.
+ */
 export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): MemoryQosStatus {
   const { root, layout, machine } = node;
   const setup = agent.state?.memoryQosSetup ?? memoryQosSetupOf(node);
@@ -32,7 +34,7 @@ export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): Memory
     protection,
     keepFree: keepFree?.keptBytes === undefined ? undefined : keepFree,
     keptFreeBytes: keepFree?.keptBytes,
-    ...(node.podSnapshot && strainedContainers(readContainers(sampled, node.pods, 0), agent.pods)),
+    ...(node.podSnapshot && mostAffectedContainers(readContainers(sampled, node.pods, 0), agent.pods)),
   };
 }
 

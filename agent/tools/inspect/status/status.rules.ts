@@ -10,25 +10,28 @@ import {
 import type { AgentView, ReportedAgentState, ReportedThreshold } from '#agent/model/agent-state.ts';
 import type { ForecastEntry } from '#agent/model/forecast.ts';
 import type { Pressure, Readings, Taint } from '#agent/model/node.ts';
-import type { Assumption, StorageLimitEntry, VerdictEntry } from '#agent/model/verdict.ts';
+import type { Assumption, ReportedVerdict, StorageLimitEntry } from '#agent/model/verdict.ts';
+import { isKnown } from '#agent/text/unrecognised.ts';
 import {
   type Amount,
   conditionOf,
   isProtectThreshold,
+  NODE_CONDITIONS,
   type NodeCondition,
   type Threshold,
 } from '#config/signal.ts';
 import { defined } from '#config/text/defined.ts';
+import type { Open } from '#config/text/open-enum.ts';
 import type { MemoryQosStatus } from './memory-qos.rules.ts';
 
 /** NodeStatus without its envelope, in output order. */
 export interface NodeStatus {
   readonly memoryQos?: MemoryQosStatus;
-  /** Whether the node is a kubelet's, which then evicts whatever nodeqos does. */
+  /** Whether a kubelet manages the node. It then evicts pods regardless of what nodeqos does. */
   readonly hasKubelet?: boolean;
   readonly signals: readonly SignalEntry[];
   readonly thresholds: readonly ThresholdEntry[];
-  readonly conditions: readonly NodeCondition[];
+  readonly conditions: readonly Open<NodeCondition>[];
   readonly taints: readonly Taint[];
   /** null: the kernel has no PSI. Absent: not read. */
   readonly psi?: Pressure | null;
@@ -38,10 +41,10 @@ export interface NodeStatus {
   /** From the running agent; absent if no threshold is being approached. */
   readonly forecasts?: readonly ForecastEntry[];
   /** The running agent's verdict if it gives one, else one computed from the pods. Absent if neither is available. */
-  readonly verdict?: VerdictEntry;
+  readonly verdict?: ReportedVerdict;
   /** From the same source as `verdict`; absent if no pod exceeds a limit on its own storage. */
   readonly overStorageLimit?: readonly StorageLimitEntry[];
-  readonly assumes?: readonly Assumption[];
+  readonly assumes?: readonly Open<Assumption>[];
 }
 
 /** Memory indicators other than the eviction signals. */
@@ -99,7 +102,7 @@ export function withAgentState(status: NodeStatus, memory: ReportedAgentState): 
     ...status,
     thresholds: status.thresholds.map((entry) => withReportedState(entry, memory.thresholds)),
     conditions: memory.conditions,
-    taints: pressureTaints(memory.conditions),
+    taints: pressureTaints(memory.conditions.filter((one) => isKnown(NODE_CONDITIONS, one))),
     agent: memory.view,
     ...defined({ forecasts: memory.forecasts }),
   };

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { learnedFrom, lruWarnings } from '#agent/decide/memory-qos/lru-leak.ts';
+import { lruWarnings, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
 import { reservationWarnings } from '#agent/decide/memory-qos/parent-limits.ts';
 import { overStorageLimit } from '#agent/decide/overview/over-storage-limit.ts';
 import { evictionQueue, situationOf, verdictEntry } from '#agent/decide/overview/queue.ts';
-import { kubeletOf } from '#agent/inputs/kubelet-signs.ts';
+import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { parseStatsSource } from '#agent/inputs/stats-source.ts';
 import type { ReportedAgentState } from '#agent/model/agent-state.ts';
@@ -60,7 +60,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
   const ofLru = lruWarnings({
     ...node,
     isUnattended: hasUnattendedValues(node, known.status.agent),
-    ...learnedFrom(known.state),
+    ...swappinessSupportOf(known.state),
   });
   const answer = known.address === undefined ? undefined : await fetchOverview(known.address, context.signal);
   const overview = typeof answer === 'string' ? undefined : answer;
@@ -75,7 +75,7 @@ export async function readNodeStatus(params: StatusParams, context: LoadContext)
       ...(verdictOfAgent(overview, known.status, replacesInputs(params, context.env)) ??
         ownVerdict(node, tick)),
       memoryQos: readMemoryQosStatus(node, agent),
-      hasKubelet: (kubeletOf(node) ?? node.summary) !== undefined,
+      hasKubelet: (kubeletEvidenceOf(node) ?? node.summary) !== undefined,
     },
     warnings: [
       ...node.warnings,
@@ -149,7 +149,7 @@ function verdictOfAgent(
   };
 }
 
-/** `status` needs no pods, and without them has no verdict. */
+/** Computes the eviction verdict locally. `status` also works without pods, but then has no verdict. */
 function ownVerdict({ podSnapshot }: LoadedNode, tick: FirstTick): StatusVerdict {
   if (podSnapshot === undefined) return {};
   const situation = situationOf(tick);
@@ -177,7 +177,7 @@ async function withAgent(
         status: withAgentState(status, found.memory),
         address,
         state: found.memory,
-        warnings: found.doubt === undefined ? [] : [warning('agent-without-lock', found.doubt)],
+        warnings: found.lockWarning === undefined ? [] : [warning('agent-without-lock', found.lockWarning)],
       };
     case 'silent':
       return {
@@ -197,8 +197,8 @@ function withoutAgent(status: NodeStatus): NodeStatus {
 }
 
 /**
- * Whether the options select other inputs than the agent's. Neither `--config`, which is how the agent is found, nor inputs named
- * by the environment of the agent's pod count.
+ * Whether the options select inputs other than the agent's. `--config` does not count, since it is how the agent is found. Nor do
+ * inputs that the environment of the agent's pod sets.
  */
 export function replacesInputs(
   { files, machine, pods, stats }: NodeParams,

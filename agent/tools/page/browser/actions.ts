@@ -9,7 +9,7 @@ const NO_DECISIONS = {
   trace: 'This configuration meets no threshold in the trace.',
 } as const;
 
-/** What was decided, newest first. */
+/** Shows the decisions, newest first. */
 export function showDecisions({ decisions, origin }: PageSnapshot): void {
   const items = decisions.map((decision) => decisionItem(decision, origin));
   show('decisions', items.length === 0 ? h('p.note', NO_DECISIONS[origin.kind]) : h('ol', ...items));
@@ -35,7 +35,7 @@ function decisionItem({ atMs, text, eviction }: PageDecision, origin: PageOrigin
   );
 }
 
-/** What Memory QoS has yet to write, as a diff. */
+/** Shows the pending Memory QoS writes as a diff. */
 export function showPlan({ plan }: PageSnapshot): void {
   if ('unavailable' in plan) {
     show('plan', h('p.note', plan.unavailable));
@@ -63,7 +63,7 @@ export function showPlan({ plan }: PageSnapshot): void {
 }
 
 function hunk({ target, file, from, to, reason }: PlannedWrite): HTMLElement {
-  // Rounding would hide a small change.
+  // Show exact bytes if rounding would hide the change.
   const text = bytes(from) === bytes(to) ? String : bytes;
   return h(
     'div.hunk',

@@ -179,7 +179,7 @@ function drawMarks(plot: uPlot, { thresholds, evictions, origin, atMs }: ChartDa
   ctx.restore();
 }
 
-/** What is under the pointer, or else the chart in words. */
+/** Describes the sample under the pointer, or else summarises the chart. */
 function caption(plot: uPlot, { signal, samples, evictions, origin }: ChartData): string {
   const describe = ({ atMs, availableBytes }: Point): string =>
     `${bytes(availableBytes)} at ${time(atMs, origin)}`;

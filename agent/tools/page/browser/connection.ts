@@ -8,7 +8,7 @@ import { showOutdated } from './summary.ts';
 type Render = (snapshot: PageSnapshot) => void;
 
 const RETRY_MS = 2000;
-/** A forwarded port can fall silent without closing. */
+/** The connection counts as lost after this long without a message, since a forwarded port can fall silent without closing. */
 const SILENCE_MS = 15_000;
 
 /** Retries until the server returns a snapshot. */
@@ -21,8 +21,8 @@ export async function firstSnapshot(): Promise<PageSnapshot> {
   }
 }
 
-/** Follows an agent's updates. A paused page or a hidden tab disconnects, so that it costs the agent nothing. */
-export function followAgent(first: PageSnapshot, render: Render): void {
+/** Subscribes to an agent's updates. A paused page or a hidden tab disconnects, so that it costs the agent nothing. */
+export function watchAgent(first: PageSnapshot, render: Render): void {
   const pause = byId('pause', HTMLButtonElement);
   let last = first;
   let isPaused = false;
@@ -68,7 +68,7 @@ export function followAgent(first: PageSnapshot, render: Render): void {
 }
 
 /** Lets a slider choose the time of a trace that the page shows. */
-export function followTrace(
+export function attachTraceSlider(
   origin: PageSnapshot['origin'] & { readonly kind: 'trace' },
   render: Render,
 ): void {

@@ -1,7 +1,12 @@
 import type { OverviewCgroup, OverviewLimit, OverviewPod, Severity } from '#agent/model/overview.ts';
-import { containersOf, type NamedContainer, percentText, strainOf } from '#agent/text/highlights.ts';
+import {
+  containersOf,
+  type NamedContainer,
+  percentText,
+  pressureSeveritiesOf,
+} from '#agent/text/highlights.ts';
 import { counted } from '#agent/text/human.ts';
-import { CAUSE_LABELS } from '#agent/text/rereads.ts';
+import { causeLabel } from '#agent/text/rereads.ts';
 import { byId, type Child, h, show } from './dom.ts';
 import { filtered, onFilterChange } from './filter.ts';
 import { bytes } from './format.ts';
@@ -12,7 +17,10 @@ const MIB = 1 << 20;
 type Cells = Partial<Record<(typeof COLUMNS)[number], readonly Child[]>>;
 type Values = Partial<OverviewCgroup>;
 
-/** Every container with its Memory QoS values and what a lack of memory costs it. Returns the function that updates them. */
+/**
+ * Sets up the table of containers, with their Memory QoS values, stalls, throttling and rereads. Returns the function that updates
+ * it.
+ */
 export function containersPanel(): (pods: readonly OverviewPod[]) => void {
   let all: readonly OverviewPod[] = [];
   const render = (): void => {
@@ -32,7 +40,7 @@ export function containersPanel(): (pods: readonly OverviewPod[]) => void {
   onFilterChange(render);
   return (pods) => {
     all = pods;
-    // A trace and a summary have no cgroups.
+    // Hide the table for a trace or a kubelet summary, which have no cgroups.
     byId('strain', HTMLElement).hidden = pods.every(({ cgroup }) => cgroup === null);
     render();
   };
@@ -40,7 +48,7 @@ export function containersPanel(): (pods: readonly OverviewPod[]) => void {
 
 function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
   const { requestBytes = 0, limitBytes, stallPercent, highHits, highHitsPerMinute } = one;
-  const { stall, throttling } = strainOf(one);
+  const { stall, throttling } = pressureSeveritiesOf(one);
   const sizes = [
     requestBytes === 0 ? 'no request' : `request ${bytes(requestBytes)}`,
     limitBytes === null ? 'no limit' : `limit ${bytes(limitBytes)}`,
@@ -55,7 +63,7 @@ function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
       stall !== 'ok' && note(`stalled ${percentText(stallPercent)} of the time`, stall),
     ],
     Protection: protectionCell(
-      protectionText(one) ?? (requestBytes === 0 ? shared(protectionText(ofPod)) : undefined),
+      protectionText(one) ?? (one.sharesPodRequest === true ? shared(protectionText(ofPod)) : undefined),
       ofPod,
     ),
     Throttling: [
@@ -68,8 +76,8 @@ function containerRow(one: NamedContainer, ofPod: Values): HTMLElement {
 
 function rereadCells(one: NamedContainer): Cells {
   const { refaultedBytes = 0, refaultedBytesPerMinute: perMinute, rereadCause: cause } = one;
-  const { rereads } = strainOf(one);
-  const why = cause === undefined ? 'not known' : `reclaimed ${CAUSE_LABELS[cause]}`;
+  const { rereads } = pressureSeveritiesOf(one);
+  const why = cause === undefined ? 'not known' : `reclaimed ${causeLabel(cause)}`;
   return {
     Rereads: [
       h(refaultedBytes < MIB ? 'span.muted' : 'span', bytes(refaultedBytes)),
@@ -104,7 +112,10 @@ function row(name: readonly Child[], cells: Cells): HTMLElement {
   return h('tr', h('td', ...name), ...COLUMNS.map(cell));
 }
 
-/** A written value counts only as far as the pod and its parents cover it. A parent's value follows usage, so it may lag a little. */
+/**
+ * Shows the effective protection, since a written value counts only as far as the pod and its parents cover it. A small gap is
+ * tolerated, because a parent's usage-based value may lag.
+ */
 function protectionCell(written: string | undefined, ofPod: Values): readonly Child[] {
   const { currentBytes = null, effectiveMinBytes = null, effectiveLowBytes = null } = ofPod;
   if (

@@ -17,7 +17,10 @@ export function protectionAlarm(memoryQos: PageMemoryQos | undefined): string | 
   return state === 'fails' || state === 'not-in-force' ? HEADLINES[state][0] : undefined;
 }
 
-/** The setup in force and whether it holds. It leads the page, unless a threshold is near or met, or nothing is known of it. */
+/**
+ * Shows the Memory QoS setup and whether protection holds. It comes first on the page, unless it is unknown or a threshold is near
+ * or met.
+ */
 export function showMemoryQos({ memoryQos, overview }: PageSnapshot): void {
   const card = byId('memory-qos', HTMLElement);
   card.hidden = memoryQos === undefined;
@@ -46,7 +49,10 @@ export function showMemoryQosUnknown(snapshot: PageSnapshot): void {
   showMemoryQos({ ...snapshot, memoryQos: facts && { state: 'unknown', facts } });
 }
 
-/** The elements are moved, so that the keyboard and a screen reader follow the same order. The sliders stay, and keep their focus. */
+/**
+ * Reorders the two parts in the DOM, so that the keyboard and a screen reader follow the same order. Only the Memory QoS part is
+ * moved, so the sliders keep their focus.
+ */
 function putFirst(part: 'qos' | 'evictions'): void {
   const [qos, evictions] = [byId('qos', HTMLElement), byId('evictions', HTMLElement)];
   const isQosFirst = qos.nextElementSibling === evictions;

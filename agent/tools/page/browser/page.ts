@@ -1,7 +1,7 @@
 import type { PageSnapshot } from '#agent/model/page.ts';
 import { showDecisions, showPlan } from './actions.ts';
 import { chartPanel } from './chart.ts';
-import { firstSnapshot, followAgent, followTrace, showStatus } from './connection.ts';
+import { attachTraceSlider, firstSnapshot, showStatus, watchAgent } from './connection.ts';
 import { containersPanel } from './containers.ts';
 import { byId } from './dom.ts';
 import { captureTime } from './format.ts';
@@ -33,6 +33,6 @@ function render(snapshot: PageSnapshot): void {
 }
 
 render(first);
-if (origin.kind === 'agent') followAgent(first, render);
-else if (origin.kind === 'trace') followTrace(origin, render);
+if (origin.kind === 'agent') watchAgent(first, render);
+else if (origin.kind === 'trace') attachTraceSlider(origin, render);
 else showStatus('muted', `Capture ${origin.file}, ${captureTime(origin)}`);

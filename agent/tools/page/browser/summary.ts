@@ -3,6 +3,7 @@ import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/mod
 import type { PageSnapshot } from '#agent/model/page.ts';
 import { conditionLabels, growingPods, isBlind, slowedContainers } from '#agent/text/highlights.ts';
 import { humanDuration } from '#agent/text/human.ts';
+import { labelOf } from '#agent/text/unrecognised.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
@@ -22,7 +23,9 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
   showTitle((next.severity === 'ok' ? protectionAlarm(memoryQos) : undefined) ?? urgency, name);
   show('node', name);
   const modes =
-    agent === null ? [] : [agent.mode, ...(agent.mode === 'enforce' ? [EVICTIONS[agent.evictions]] : [])];
+    agent === null
+      ? []
+      : [agent.mode, ...(agent.mode === 'enforce' ? [labelOf(EVICTIONS, agent.evictions)] : [])];
   show(
     'badges',
     ...modes.map((mode) => h('span.badge', mode)),
@@ -30,14 +33,14 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
       h(isClearing ? 'span.badge' : 'span.badge.met', label),
     ),
   );
-  const quiet = quietText(overview);
-  show('announcement', `${urgency}. ${quiet ?? `${nextHeading(overview)}: ${next.pod ?? 'no pod'}`}.`);
+  const instead = quietText(overview) ?? next.underWay;
+  show('announcement', `${urgency}. ${instead ?? `${nextHeading(overview)}: ${next.pod ?? 'no pod'}`}.`);
   byId('next', HTMLElement).className = `card wide ${isBlind(next) ? 'near' : next.severity}`;
   show(
     'next',
     h(
       'div.heading',
-      h('h2', quiet === undefined ? nextHeading(overview) : 'Evictions'),
+      h('h2', instead === undefined ? nextHeading(overview) : 'Evictions'),
       h('span.badge', urgency),
     ),
     ...nextEviction(overview),
@@ -46,7 +49,7 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
   show('warnings', ...warnings.map((warning) => h('li', warning)));
 }
 
-/** A page that no longer follows its agent must not go on claiming calm, least of all in the title of a hidden tab. */
+/** Marks the page as no longer live, so that it does not keep reporting a healthy node, especially in the title of a hidden tab. */
 export function showOutdated(state: 'Disconnected' | 'Paused', snapshot: PageSnapshot): void {
   const { overview } = snapshot;
   const next = { ...overview.next, isCalm: false, blindness: 'the page is disconnected from the agent' };
@@ -69,7 +72,7 @@ function urgencyOf({ signals, next, conditions }: NodeOverview): string {
   return next.severity === 'ok' && conditions.length > 0 ? 'Recovered' : URGENCY[next.severity];
 }
 
-/** Why no eviction is in sight; undefined if one is. */
+/** Why no eviction is expected; undefined if one is. */
 function quietText({ next, verdict }: NodeOverview): string | undefined {
   if (isBlind(next)) return BLIND;
   if (verdict?.noThreshold !== undefined) return `No threshold is set for ${verdict.signal}`;
@@ -78,8 +81,9 @@ function quietText({ next, verdict }: NodeOverview): string | undefined {
 
 function nextEviction(overview: NodeOverview): readonly Child[] {
   const { next, assumes, pods } = overview;
-  const { pod, why, when, caveat, isCalm = false } = next;
+  const { pod, underWay, why, when, caveat, isCalm = false } = next;
   const quiet = quietText(overview);
+  const whyTerm = underWay === undefined ? 'Why' : 'Why no other';
   const occasion = isCalm || isBlind(next) ? 'in a shortage' : 'if a threshold were set';
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
     items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
@@ -96,12 +100,12 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
   const fact = (term: string, text: string | null): readonly Child[] =>
     text === null ? [] : [h('dt', term), h('dd', text)];
   return [
-    h('p.victim', quiet ?? pod ?? 'No pod can be evicted'),
+    h('p.victim', quiet ?? pod ?? underWay ?? 'No pod can be evicted'),
     h(
       'dl',
       ...fact('Unknown', next.blindness ?? null),
       ...fact('First', quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasion}` : null),
-      ...fact(isCalm && pod === null ? 'If short' : 'Why', why),
+      ...fact(isCalm && pod === null ? 'If short' : whyTerm, why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),
       ...list('Growing', growing),
@@ -114,11 +118,11 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
 function signals({
   signals: all,
   kubeletAvailableBytes: kubelet,
-  honestAvailableBytes: honest,
+  honestAvailableBytes: kernelView,
   stallPercent,
 }: NodeOverview): readonly Child[] {
   const notes = [
-    ...(honest === null ? [] : [`${bytes(honest)} free or reclaimable (kubelet: ${bytes(kubelet)})`]),
+    ...(kernelView === null ? [] : [`${bytes(kernelView)} free or reclaimable (kubelet: ${bytes(kubelet)})`]),
     ...(stallPercent === null ? [] : [`${stallPercent.toFixed(1)}% of the time stalled on memory`]),
   ];
   return [

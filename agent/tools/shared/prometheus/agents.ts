@@ -1,4 +1,5 @@
-// The first step of a command that reads Prometheus: which agents does it scrape, and are they all of one cluster?
+// The first step of every command that reads Prometheus: finds the agents that it scrapes, and checks that they all belong to one
+// cluster.
 import type { Options } from 'yargs';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Io } from '#agent/io.ts';
@@ -34,7 +35,7 @@ export const PROMETHEUS_OPTIONS = {
 
 /** Prometheus' own default query timeout. */
 const TIMEOUT_MS = 120_000;
-/** A shorter gap between the start of the agents and their first sample is not worth a warning. */
+/** If Prometheus' data begins this much later than the agents started, a warning says that history is missing. */
 const NOTABLE_GAP_SECONDS = 6 * 3600;
 
 export interface PrometheusArguments {
@@ -47,10 +48,10 @@ export interface PrometheusArguments {
 export interface ScrapedAgents {
   readonly server: Prometheus;
   readonly cluster: Scope;
-  /** By the server's clock. */
+  /** The current time by the Prometheus server's clock. */
   readonly nowSeconds: number;
   readonly nodeOf: NodeOf;
-  /** The agents that export workloads now, each with the label `evictions`. */
+  /** The agents that currently export workload series. Each row has the label `evictions`. */
   readonly agents: readonly Row[];
   /** Whether the agents cover all nodes; undefined without kube-state-metrics. */
   readonly isEveryNode: boolean | undefined;
@@ -105,7 +106,7 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
   const lacking = nodeCount - exporting.size;
   const about = (rows: readonly Row[], what: string): string | false =>
     rows.length > 0 && `the agents on ${truncatedList(nodeNames(rows, nodeOf))} ${what}`;
-  const doubts = {
+  const caveats = {
     'clusters-mixed':
       mixed !== undefined && `this may mix several clusters, since there are ${choiceText(mixed)}`,
     'agents-down': about(answers.down.filter(isSilent), 'do not answer Prometheus'),
@@ -127,7 +128,7 @@ export async function scrapedAgents(args: PrometheusArguments, env: Io['env']): 
     agents: all.filter((row) => !isSilent(row)),
     isEveryNode: nodeCount === 0 ? undefined : lacking <= 0 && full.length === 0,
     mixedBy: mixed?.label,
-    warnings: Object.entries(doubts).flatMap(([code, text]) => (text === false ? [] : warning(code, text))),
+    warnings: Object.entries(caveats).flatMap(([code, text]) => (text === false ? [] : warning(code, text))),
   };
 }
 

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { Io } from '#agent/io.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
-import { contextTrusting, readSystemAuthorities } from '#agent/peers/api/system-authorities.ts';
+import { readSystemAuthorities, tlsContextWithAuthorities } from '#agent/peers/api/system-authorities.ts';
 import { connectionFailure, type Peer } from '#agent/peers/connection-failure.ts';
 import { notPermitted, unavailable } from '#agent/peers/https.ts';
 import { readBody, send, withTimeout } from '#agent/peers/transport.ts';
@@ -16,7 +16,7 @@ import type { Row } from './queries.rules.ts';
 export interface PrometheusAccess {
   readonly url: URL;
   readonly headers: SecretHeaders;
-  /** For each query. */
+  /** The timeout for each query. */
   readonly timeoutMs: number;
 }
 
@@ -45,7 +45,7 @@ const ANSWER = z.discriminatedUnion('status', [
 const CHECK_URL = 'give its base URL with any path prefix, and without a page such as /graph';
 const QUOTED_CHARACTERS = 300;
 
-/** Runs instant queries, all evaluated at the time of the first answer, by the server's clock. */
+/** Runs instant queries. Once the first answer has arrived, later queries are evaluated at its timestamp, by the server's clock. */
 export class Prometheus {
   readonly name: string;
   readonly #access: PrometheusAccess;
@@ -68,7 +68,7 @@ export class Prometheus {
     };
     this.#agent =
       protocol === 'https:'
-        ? new HttpsAgent({ secureContext: contextTrusting(readSystemAuthorities(env), {}) })
+        ? new HttpsAgent({ secureContext: tlsContextWithAuthorities(readSystemAuthorities(env), {}) })
         : new HttpAgent();
   }
 

@@ -22,7 +22,7 @@ export function clusterLabel(
   nodeOf: NodeOf,
 ): ClusterLabel | undefined {
   const agents = [...all, ...targets];
-  // Clusters can have nodes of the same names, or agents at the same addresses, but hardly both.
+  // Identify an agent by its node and address. Two clusters can share node names or agent addresses, but hardly both.
   const agentOf = (row: Row): string => `${nodeOf(row)} ${row.labels['instance'] ?? ''}`;
   const dividesAgents = (label: string): boolean =>
     divides(agents, label, valuesOf(agents, label).length > 1 ? agentOf : nodeOf);

@@ -2,7 +2,7 @@
 import { EXIT, Failure } from '#agent/exit.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 
-/** Values by lowercase name. */
+/** Header values by lowercase name. */
 export type SecretHeaders = ReadonlyMap<string, string>;
 
 const HEADER = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([!-~][\t -~]*)$/;
@@ -35,8 +35,8 @@ function readHeaderFile(path: string): Map<string, string> {
   for (const [index, line] of text.split('\n').entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue;
     const refuse = (why: string): Failure => new Failure(EXIT.badData, `${file}:${index + 1}: ${why}`);
-    const [, stated = '', value] = HEADER.exec(line.trim()) ?? [];
-    const name = stated.toLowerCase();
+    const [, rawName = '', value] = HEADER.exec(line.trim()) ?? [];
+    const name = rawName.toLowerCase();
     if (value === undefined) throw refuse('this is not a header; write one "Name: value" per line, in ASCII');
     if (TRANSPORT_HEADERS.includes(name)) throw refuse(`the header ${name} cannot be set; remove this line`);
     if (headers.has(name)) throw refuse('an earlier line sets the same header; keep only one');
@@ -55,7 +55,10 @@ function readToken(path: string): string {
   );
 }
 
-/** A server may echo a value in its errors: whole, in part, escaped, or decoded from basic authentication. */
+/**
+ * Masks the headers' values in a text. A server may echo a value in its errors: whole, in part, escaped, or decoded from basic
+ * authentication.
+ */
 export function withoutSecrets(text: string, headers: SecretHeaders): string {
   return [...headers.values()]
     .flatMap((value) => [

@@ -1,18 +1,21 @@
-// Which node a series is from. An agent can be scraped by several jobs and servers, and each labels it in its own way.
+// Works out which node a series is from. An agent can be scraped by several jobs and servers, and each labels it in its own way.
 import type { Row } from './queries.rules.ts';
 
 export type NodeOf = (row: Row) => string;
 
-/** The node label in common scrape configurations. `exported_node` is kube-state-metrics' own label after a scrape has renamed it. */
+/**
+ * The names of the node label in common scrape configurations. `exported_node` is kube-state-metrics' own label after a scrape has
+ * renamed it.
+ */
 const NODE_LABELS = ['exported_node', 'node', 'kubernetes_node', 'k8s_node_name', 'node_name', 'nodename'];
 
-function statedNode({ labels }: Row): string | undefined {
+function labelledNode({ labels }: Row): string | undefined {
   return NODE_LABELS.map((label) => labels[label]).find((name) => name !== undefined);
 }
 
 /**
- * A series that names no node gets it from another scrape of the same agent, or from what kube-state-metrics says of the agent's
- * pod or address. Failing that, the address is used as the name.
+ * Returns a function that names a series' node. Without a node label, the name comes from another scrape of the same agent, or from
+ * what kube-state-metrics reports for the agent's pod or address. Failing that, the address is used as the name.
  */
 export function nodeResolver(known: Record<'targets' | 'agentPods' | 'nodes', readonly Row[]>): NodeOf {
   const index = (
@@ -21,7 +24,7 @@ export function nodeResolver(known: Record<'targets' | 'agentPods' | 'nodes', re
   ): ReadonlyMap<string | undefined, string> =>
     new Map(
       rows.flatMap((row) => {
-        const node = statedNode(row);
+        const node = labelledNode(row);
         return node === undefined
           ? []
           : labels.flatMap((label) => row.labels[label] ?? []).map((key) => [key, node] as const);
@@ -30,14 +33,14 @@ export function nodeResolver(known: Record<'targets' | 'agentPods' | 'nodes', re
   const byPod = index([...known.agentPods, ...known.targets], 'pod');
   const byInstance = index(known.targets, 'instance');
   const byHost = new Map([
-    ...known.nodes.flatMap((row) => statedNode(row) ?? []).map((name) => [name, name] as const),
+    ...known.nodes.flatMap((row) => labelledNode(row) ?? []).map((name) => [name, name] as const),
     ...index(known.nodes, 'internal_ip'),
     ...index(known.agentPods, 'pod', 'pod_ip'),
   ]);
   return (row) => {
     const { pod, instance = '' } = row.labels;
     return (
-      statedNode(row) ??
+      labelledNode(row) ??
       byPod.get(pod) ??
       byInstance.get(instance) ??
       byHost.get(instance.replace(/^\[|\]?:\d+$/g, '')) ??
@@ -57,7 +60,7 @@ export function oncePerNode(rows: readonly Row[], nodeOf: NodeOf): readonly Row[
   return [...highest.values()];
 }
 
-/** The distinct nodes of some rows, in order. */
+/** The distinct node names of some rows, sorted. */
 export function nodeNames(rows: readonly Row[], nodeOf: NodeOf): readonly string[] {
   return [...new Set(rows.map(nodeOf))].sort();
 }

@@ -1,8 +1,8 @@
-// What the queries of `advise` and `trial` share.
+// Helpers that the Prometheus queries of `advise` and `trial` share.
 import type { WorkloadContainer } from '#agent/model/sizing.ts';
 import { WORKLOAD_LABELS } from '#agent/model/workload-series.ts';
 
-/** A sample of an answer. A subquery has many for one series, oldest first. */
+/** One sample in a query's result. A subquery returns many for one series, oldest first. */
 export interface Row {
   readonly labels: Readonly<Record<string, string | undefined>>;
   readonly value: number;
@@ -12,7 +12,7 @@ export interface Row {
 export const WEEK = '7d';
 export const WEEK_SECONDS = 7 * 86_400;
 
-/** Label values that every series must have; an undefined one may be anything. */
+/** The label values that every selected series must have. A label whose value is undefined is not constrained. */
 export type Scope = Readonly<Record<string, string | undefined>>;
 
 /** `others` are label matchers in PromQL syntax. */

@@ -17,13 +17,15 @@ import { truncatedList } from '#agent/text/sentences.ts';
 import { podsOnNode } from '#agent/tools/shared/list-pods.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
-import type { Warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { parseMinor } from '#config/kubelet/version.ts';
+import { problemClause, problemSentences } from '../problem-text.ts';
 import { readSnapshotTexts, snapshotFiles } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
 import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../rules/kubelet/admission.ts';
+import { placementProblems } from '../rules/kubelet/placement-problems.ts';
+import { asRemark, type Notice, noticeFields, problemsIn, remarksIn } from '../rules/notice.ts';
 import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
 import { type TaintMatch, taintMatch } from '../rules/taints/taint-match.ts';
@@ -70,8 +72,13 @@ export const admitCommand = defineCommand({
   mergesPods: true,
   run: async (args, io) => {
     const report = await simulateAdmission(args, io);
-    reportWarnings(io, report.warnings);
-    const document = { apiVersion: API_VERSION, kind: 'Admission', ...report };
+    reportWarnings(io, remarksIn(report.warnings));
+    const document = {
+      apiVersion: API_VERSION,
+      kind: 'Admission',
+      ...report,
+      ...noticeFields(report.warnings),
+    };
     printDocument(io, args.output, document, () => admissionText(report, io));
     return report.admit ? EXIT.ok : EXIT.no;
   },
@@ -79,20 +86,27 @@ export const admitCommand = defineCommand({
 
 const HEAD = ['POD', 'CLASS', 'PRIORITY'];
 
-/** The decision and its reason, the pods that would be preempted, and what is not modelled. */
+/** Prints the decision and its reason, the pods that would be preempted, and the features that are not modelled. */
 function admissionText(answer: AdmissionReport, screen: Screen): string {
   const pod = `Pod ${answer.namespace}/${answer.name}`;
+  const problems = problemsIn(answer.warnings);
   const verdict = answer.admit
-    ? `${pod} would be admitted on node ${answer.node}.`
-    : `${pod} would be rejected on node ${answer.node}: ${answer.reason ?? ''}. ${answer.message ?? ''}`;
-  const unseen =
+    ? [
+        `${pod} would be admitted on node ${answer.node}${problemClause('it', problems)}.`,
+        ...problemSentences(problems),
+      ]
+    : [
+        `${pod} would be rejected on node ${answer.node}.`,
+        `The kubelet's reason is ${answer.reason ?? ''}. ${answer.message ?? ''}`,
+      ];
+  const notSimulated =
     answer.notModelled.length === 0
       ? []
       : [`The pod uses features that are not simulated: ${answer.notModelled.join(', ')}`];
   const taints = answer.untolerated.map(
     (match) => `Not tolerated: ${taintText(match.taint)} (${matchText(match)})`,
   );
-  return [verdict, ...taints, ...unseen]
+  return [...verdict, ...taints, ...notSimulated]
     .map((text) => paragraph(text, screen))
     .concat(preempted(answer, screen))
     .join('');
@@ -119,7 +133,7 @@ interface AdmissionReport extends AdmissionAnswer {
   /** The taints that the pod is rejected for; the kubelet's message names none. */
   readonly untolerated: readonly TaintMatch[];
   readonly notModelled: readonly string[];
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 }
 
 /** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
@@ -132,10 +146,13 @@ async function simulateAdmission(args: AdmitArguments, context: LoadContext): Pr
   const allocatable = allocatableOf(node);
   const warnings = [
     ...incoming.warnings,
-    ...read.warnings.filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod)),
-    ...tolerationWarnings(pod),
+    ...read.warnings
+      .filter((one) => one.code !== 'pods-without-node' || one.pod !== podName(pod))
+      .map(asRemark),
+    ...tolerationWarnings(pod).map(asRemark),
     ...affinityWarnings(pod),
     ...nodeWarnings([{ name: node.name, allocatable }]),
+    ...(answer.admit ? placementProblems(pod, node) : []),
   ];
   return {
     namespace: pod.namespace,
@@ -162,13 +179,20 @@ function incomingPod(
   isForNewer: boolean,
 ): {
   readonly pod: SchedulingPod;
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 } {
-  const { snapshot, workloads, warnings } = readSnapshotTexts(
+  const { snapshot, workloads, customWorkloads, warnings } = readSnapshotTexts(
     snapshotFiles([args.pod]).map((file) => ({ ...file, isForNewer })),
     POD_HINT,
   );
   const templates = workloads.map(({ template }) => template);
+  const [custom] = customWorkloads;
+  if (custom !== undefined && snapshot.pods.length + templates.length === 0) {
+    throw new Failure(
+      EXIT.badData,
+      `${args.pod}: the pods of ${custom.kind} ${podName(custom)} come from a controller that nodeqos does not model; pass one of its pods, or a Deployment or Job with the same pod template`,
+    );
+  }
   const pod = onlyPod(args.pod, snapshot.pods, templates);
   if (isFinished(pod)) {
     throw new Failure(
@@ -179,7 +203,7 @@ function incomingPod(
   if (pod.refusal !== undefined) throw new Failure(EXIT.badData, pod.refusal);
   const refusal = args.static ? undefined : whyCreationIsRefused(pod);
   if (refusal !== undefined) throw new Failure(EXIT.badData, `${args.pod}: ${refusal}`);
-  const isAboutTheNode = ({ code }: Warning): boolean => code === 'node-not-in-snapshot';
+  const isAboutTheNode = ({ code }: Notice): boolean => code === 'node-not-in-snapshot';
   return {
     pod: args.static ? { ...pod, isStatic: true } : pod,
     warnings: [

@@ -1,4 +1,4 @@
-// A file with several workloads: what each of them brings to the cluster, and when Helm would create it.
+// Plans for a file with several workloads: which pods each of them adds to the cluster, and when Helm would create it.
 
 import { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { whyCreationIsRefused } from '#agent/decide/pods/priority.ts';
@@ -19,12 +19,14 @@ import type { SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS } from '../rules/preempt/replicas.ts';
 import {
   changeOfPod,
-  isInSteps,
+  dependsOnRolloutProgress,
   noPodReason,
   type WorkloadChange,
 } from '../rules/preempt/workload-change.ts';
-import { beforeRelease, quotaRefusal, withModelLimits } from './model-limits.ts';
+import { whyNotModelled } from './custom-workloads.ts';
+import { withModelLimits } from './model-limits.ts';
 import type { ListedWorkload } from './preemptor.ts';
+import { beforeRelease, quotaRefusal, withAdmissionBlockers } from './quota-admission.ts';
 
 export interface ChartParams {
   /** In the order of the file. */
@@ -61,10 +63,18 @@ export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<C
   );
   const plan = planChart(workloads, snapshot, params.release);
   const assumptions = [...operationAssumption(params.workloads, operation), ...(plan.assumptions ?? [])];
-  return parsed(withModelLimits({ ...plan, assumptions }, placed, read));
+  // Leave hooks out of the combined quota check, since a hook may end and release its quota before the next pods are created.
+  const lasting = [...changes].flatMap(([{ hook }, change]) =>
+    hook === undefined && placed.includes(change) ? change : [],
+  );
+  const limited = withModelLimits({ ...plan, assumptions }, placed, read);
+  return parsed(withAdmissionBlockers(limited, lasting, [...changes.values()], read));
 }
 
-/** An upgrade if the cluster has one of the release's workloads. Hooks do not count, since they can outlive a release. */
+/**
+ * Treats the file as an upgrade if the cluster has one of the release's workloads. Hooks do not count, since they can outlive a
+ * release.
+ */
 function operationOf(listed: readonly ListedWorkload[], read: SnapshotRead): HelmOperation {
   const isInstalled = ({ installed, template }: SnapshotWorkload): boolean =>
     installed !== undefined ||
@@ -110,7 +120,7 @@ function workloadFor(
   );
 }
 
-/** Undefined for a kind whose controller is not modelled. */
+/** The pods that applying this workload creates and replaces; undefined for a kind whose controller is not modelled. */
 function changeFor(
   listed: ListedWorkload,
   read: SnapshotRead,
@@ -148,7 +158,7 @@ function chartWorkload(listed: ListedWorkload, context: ChartContext, stop: Hook
   }
   const change = changes.get(listed);
   if (change === undefined) {
-    const detail = `what the controller of a ${kind} creates is not modelled`;
+    const detail = whyNotModelled(`a ${kind}`);
     return { ...idle, decided: notKnown({ subject: kind, detail }) };
   }
   const { template } = change;
@@ -159,7 +169,7 @@ function chartWorkload(listed: ListedWorkload, context: ChartContext, stop: Hook
   // Helm does not wait for the pods of a hook that it deletes, so they may still be terminating when the release's arrive.
   const isDeleted = hook?.isDeleted === true && own?.isAwaited === false && !own.times.includes('post');
   const mayLeave = [...arrivals.mayLeave, ...(isDeleted ? arrivals.newPods : [])];
-  return { ...idle, ...arrivals, mayLeave, template, isInSteps: isInSteps(change), hook: own };
+  return { ...idle, ...arrivals, mayLeave, template, isInSteps: dependsOnRolloutProgress(change), hook: own };
 }
 
 function hookOf({ kind, name, hook }: ListedWorkload, operation: HelmOperation): Hook | undefined {
@@ -173,7 +183,7 @@ function comesAfter(preHook: Hook, own: Hook | undefined): boolean {
 
 function nothingNew(change: WorkloadChange): WorkloadOutcome {
   const isExcluded = change.template.controllerKind === 'DaemonSet' && daemonWorkOf(change) !== undefined;
-  const reason = noPodReason(isExcluded ? { ...change, heldBy: 'no node is eligible' } : change);
+  const reason = noPodReason(isExcluded ? { ...change, whyNoNewPods: 'no node is eligible' } : change);
   return { outcome: 'not-needed', reason, victims: [] };
 }
 

@@ -6,8 +6,8 @@ import type { ClusterAccess, LoadContext } from '#agent/inputs/params.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { ListFile } from '#agent/observe/files/list-file.ts';
 import { fetchKinds } from '#agent/tools/shared/from-cluster.ts';
-import { warning } from '#cgroup/warning.ts';
 import { readSnapshotTexts, type SnapshotFile, type SnapshotRead } from '../read/read-snapshot.ts';
+import { remark } from '../rules/notice.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 
 /** Kinds needed for default topology spreading. `--pod` can also name a workload of one of these kinds. */
@@ -16,21 +16,35 @@ const WORKLOADS = 'services,deployments,replicasets,statefulsets';
 /** Kinds that decide which pods are created. Each is fetched separately, since a role may allow only some. */
 const FOR_NEW_PODS = ['horizontalpodautoscalers', 'resourcequotas', 'limitranges', 'jobs'];
 
-/** Kinds that are fetched only if a pod needs them. Those that a cluster may not serve have a request of their own. */
+/**
+ * Kinds that are fetched only if a pod needs them, or if a file applies an object of a kind in `updated`. Each entry of `lists` is
+ * one request, so that a kind that the cluster does not serve cannot fail the others.
+ */
 const FOR_PODS: readonly {
   readonly lists: readonly string[];
+  readonly updated: readonly string[];
   readonly isNeeded: (pod: SchedulingPod) => boolean;
 }[] = [
   {
     lists: ['pvc,pv,storageclasses,csinodes,volumeattachments,csidrivers,csistoragecapacities'],
+    updated: ['PersistentVolumeClaim', 'PersistentVolume', 'StorageClass', 'CSIDriver'],
     isNeeded: (pod) => pod.nodeName === undefined && (pod.volumeClaims ?? pod.inlineStorage) !== undefined,
   },
   {
     lists: ['resourceclaims,resourceclaimtemplates,resourceslices,deviceclasses', 'devicetaintrules'],
+    updated: ['ResourceClaim', 'ResourceClaimTemplate'],
     isNeeded: (pod) => pod.nodeName === undefined && pod.resourceClaims !== undefined,
   },
-  { lists: ['runtimeclasses'], isNeeded: (pod) => pod.runtimeClassUnknown !== undefined },
-  { lists: ['podgroups', 'compositepodgroups'], isNeeded: (pod) => pod.podGroupName !== undefined },
+  {
+    lists: ['runtimeclasses'],
+    updated: ['RuntimeClass'],
+    isNeeded: (pod) => pod.runtimeClassUnknown !== undefined,
+  },
+  {
+    lists: ['podgroups', 'compositepodgroups'],
+    updated: ['PodGroup', 'CompositePodGroup'],
+    isNeeded: (pod) => pod.podGroupName !== undefined,
+  },
 ];
 
 /** The cluster with the objects of `files` added. Throws Failure 65, 69 and 77. */
@@ -87,9 +101,12 @@ export async function clusterSnapshot(
   // Fetch the installed DaemonSets, to tell whether the manifest changes one.
   if (templates.some(({ controllerKind }) => controllerKind === 'DaemonSet'))
     more.push(...(await inNamespaces('daemonsets', preemptors)));
-  for (const kinds of FOR_PODS.filter(({ isNeeded }) => pods.some(isNeeded)).flatMap(({ lists }) => lists))
-    more.push(...(await optional(kinds)));
+  const needed = FOR_PODS.filter(
+    ({ isNeeded, updated }) => pods.some(isNeeded) || updated.some((kind) => first.appliedKinds.has(kind)),
+  );
+  for (const kinds of needed.flatMap(({ lists }) => lists)) more.push(...(await optional(kinds)));
   const read = more.length === 0 ? first : readSnapshotTexts([...more, ...inputs]);
-  const unread = failures.map(({ message }) => warning('kinds-unavailable', message));
-  return { ...read, warnings: [...unread, ...read.warnings] };
+  const unread = failures.map(({ message }) => remark('kinds-unavailable', message));
+  const snapshot = { ...read.snapshot, hasAllGroups: failures.length === 0 };
+  return { ...read, snapshot, warnings: [...unread, ...read.warnings] };
 }

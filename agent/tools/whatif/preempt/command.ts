@@ -10,7 +10,6 @@ import { truncatedList } from '#agent/text/sentences.ts';
 import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '#agent/tools/shared/options.ts';
 import { printDocument } from '#agent/tools/shared/print.ts';
 import { withProgress } from '#agent/tools/shared/progress.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import {
   readSnapshotTexts,
@@ -19,7 +18,9 @@ import {
   snapshotFiles,
 } from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
+import { type Notice, noticeFields, remark, remarksIn } from '../rules/notice.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
+import { isSuccess } from '../rules/preempt/preemption-plan.ts';
 import { manifestParams, type PreemptionParams, simulatePreemption } from './preempt.ts';
 import { choicesOf, groupIn, resolveNamespace, workloadsIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
@@ -31,7 +32,7 @@ const OPTIONS = {
     array: true,
     requiresArg: true,
     describe:
-      'Files with the output of kubectl get nodes,pods,pdb,priorityclasses,podgroups -A -o yaml (or json); may be repeated',
+      'Files with the output of kubectl get nodes,pods,pdb,priorityclasses -A -o yaml (or json), plus podgroups,compositepodgroups if the cluster has them; may be repeated',
   },
   pod: {
     type: 'string',
@@ -109,21 +110,32 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
     args.compat,
   );
   const plan = { ...simulated, warnings: [...namespaceWarnings(args, asked), ...simulated.warnings] };
-  reportWarnings(io, plan.warnings);
-  const document = { apiVersion: API_VERSION, kind: 'PreemptionPlan', ...plan };
+  reportWarnings(io, remarksIn(plan.warnings));
+  const document = {
+    apiVersion: API_VERSION,
+    kind: 'PreemptionPlan',
+    ...plan,
+    ...noticeFields(plan.warnings),
+  };
   printDocument(io, args.output, document, () => preemptionText(params, plan, io));
-  return plan.outcome === 'planned' || plan.outcome === 'not-needed' ? EXIT.ok : EXIT.no;
+  return isSuccess(plan.outcome) ? EXIT.ok : EXIT.no;
 }
 
-/** Without -n of its own, `helm template` writes `namespace: default` into most charts. */
-function namespaceWarnings({ namespace }: PreemptArguments, params: PreemptionParams): readonly Warning[] {
-  const stated = [...new Set(preemptorsOf(params).map((one) => one.namespace))];
-  if (namespace === undefined || stated.includes(namespace)) return [];
-  const message = `-n ${namespace} has no effect, since the file states the namespace ${truncatedList(stated)}; for a chart, give helm template the same -n`;
-  return [warning('namespace-not-used', message)];
+/**
+ * Warns if -n has no effect because the file declares its namespaces. Without its own -n, `helm template` writes `namespace:
+ * default` into most charts.
+ */
+function namespaceWarnings({ namespace }: PreemptArguments, params: PreemptionParams): readonly Notice[] {
+  const declared = [...new Set(preemptorsOf(params).map((one) => one.namespace))];
+  if (namespace === undefined || declared.includes(namespace)) return [];
+  const message = `-n ${namespace} has no effect, since the file states the namespace ${truncatedList(declared)}; for a chart, give helm template the same -n`;
+  return [remark('namespace-not-used', message)];
 }
 
-/** A pod's name can end in .yaml or .json too, so `namespace/name` is taken for a pod unless that file exists. */
+/**
+ * Whether an argument names a file. A pod's name can end in .yaml or .json too, so `namespace/name` means a pod unless that file
+ * exists.
+ */
 function isManifest(text: string): boolean {
   // A shell passes <(helm template) as a path under /dev or /proc.
   if (text === STANDARD_INPUT || /^\/(?:dev|proc)\/./.test(text)) return true;
@@ -166,8 +178,8 @@ function toApply(file: SnapshotFile): SnapshotFile {
 /** Throws Failure 64 for malformed names, and 65 for a manifest without a pod, or with several for a kubelet. */
 function preemptionParams(args: PreemptArguments, manifest: SnapshotFile | undefined): PreemptionParams {
   const release = args.compat === '1.36' ? '1.36' : '1.37';
-  if (args.group !== undefined) {
-    const group = manifest === undefined ? referenceOf('group', args) : groupIn(manifest);
+  const group = groupOf(args, manifest);
+  if (group !== undefined) {
     const params = { kind: 'group', group, release, schedulerName: args.schedulerName } as const;
     if (args.placement === undefined) return params;
     return { ...params, placement: optionValue('placement', parsePlacement(args.placement)) };
@@ -186,7 +198,15 @@ function preemptionParams(args: PreemptArguments, manifest: SnapshotFile | undef
   );
 }
 
-function withNamespace(params: PreemptionParams, { snapshot, workloads }: SnapshotRead): PreemptionParams {
+function groupOf(args: PreemptArguments, manifest: SnapshotFile | undefined): PodReference | undefined {
+  if (args.group === undefined) return undefined;
+  return manifest === undefined ? referenceOf('group', args) : groupIn(manifest);
+}
+
+function withNamespace(
+  params: PreemptionParams,
+  { snapshot, workloads, customWorkloads }: SnapshotRead,
+): PreemptionParams {
   if (params.kind === 'chart') return params;
   const templates = workloads.map(({ template }) => template);
   return params.kind === 'group'
@@ -194,7 +214,7 @@ function withNamespace(params: PreemptionParams, { snapshot, workloads }: Snapsh
         ...params,
         group: resolveNamespace(params.group, [...snapshot.podGroups, ...snapshot.compositePodGroups]),
       }
-    : { ...params, pod: resolveNamespace(params.pod, [...snapshot.pods, ...templates]) };
+    : { ...params, pod: resolveNamespace(params.pod, [...snapshot.pods, ...templates, ...customWorkloads]) };
 }
 
 function rejectConflicts(args: PreemptArguments): void {

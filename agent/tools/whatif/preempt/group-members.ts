@@ -3,7 +3,7 @@
 import { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { workloadLabel } from '#agent/decide/pods/templates.ts';
-import type { ClusterSnapshot } from '#agent/model/cluster.ts';
+import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
@@ -13,14 +13,15 @@ import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { JUST_CREATED, type Planner } from '../rules/preempt/replicas.ts';
 import {
-  isInSteps,
+  changeOfPod,
+  dependsOnRolloutProgress,
   noPodReason,
   ROLLOUT,
   startOf,
-  type WorkloadChange,
   withPods,
 } from '../rules/preempt/workload-change.ts';
 import { withModelLimits } from './model-limits.ts';
+import { isCreated, withAdmissionBlockers } from './quota-admission.ts';
 
 /** The most members of one workload. It is high, since a gang cannot be judged from only some of its members. */
 const MAX_MEMBERS = 10_000;
@@ -41,20 +42,21 @@ export function planWithMembers(
   planOn: Planner,
 ): Parsed<PreemptionPlan> {
   const tree = new GroupTree(read.snapshot);
-  const workloads = read.workloads.filter(
-    ({ isToApply, template }) =>
-      isToApply && tree.groupsOf(template).some((one) => podName(one) === podName(group)),
-  );
+  const isMember = (pod: SchedulingPod): boolean =>
+    tree.groupsOf(pod).some((one) => podName(one) === podName(group));
+  const workloads = read.workloads.filter(({ isToApply, template }) => isToApply && isMember(template));
   let { snapshot } = read;
   const idle: string[] = [];
-  const changes: WorkloadChange[] = [];
+  const changes = podsToAdmit(read)
+    .filter(isMember)
+    .map((pod) => changeOfPod(pod, read.snapshot));
   for (const workload of workloads) {
     const change = changeOf(workload, snapshot, MAX_MEMBERS);
     const label = workloadLabel(workload.template);
-    if (change.count === 0 && change.heldBy !== undefined) idle.push(noPodReason(change));
+    if (change.count === 0 && change.whyNoNewPods !== undefined) idle.push(noPodReason(change));
     if (change.unknown !== undefined)
       return unknown(change.unknown.subject, `${label}: ${change.unknown.detail}`);
-    if (isInSteps(change))
+    if (dependsOnRolloutProgress(change))
       return unknown(ROLLOUT, `the result depends on the rolling update of ${label}, which is not simulated`);
     if (workload.template.controllerKind === 'DaemonSet' || change.count > MAX_MEMBERS)
       return unknown(
@@ -67,10 +69,17 @@ export function planWithMembers(
   }
   if (idle.length === 0 || idle.length < workloads.length) {
     const plan = planOn(snapshot);
-    return plan.ok ? parsed(withModelLimits(plan.value, changes, read)) : plan;
+    if (!plan.ok) return plan;
+    return parsed(withAdmissionBlockers(withModelLimits(plan.value, changes, read), changes, changes, read));
   }
   const reason = [...new Set(idle)].join('; ');
   return parsed({ ...emptyGroupPlan('not-needed', reason), notModelled: [], warnings: [] });
+}
+
+/** The plain Pods that a quota or a LimitRange may still reject. */
+function podsToAdmit({ snapshot, quotas, limitRanges }: SnapshotRead): readonly SchedulingPod[] {
+  if (quotas.length === 0 && limitRanges.length === 0) return [];
+  return snapshot.pods.filter((pod) => pod.nodeName === undefined && !isCreated(pod));
 }
 
 function unknown(subject: string, reason: string): Parsed<PreemptionPlan> {

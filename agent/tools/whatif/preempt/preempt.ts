@@ -2,7 +2,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
 import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
-import type { Warning } from '#cgroup/warning.ts';
+import { listed } from '#agent/text/sentences.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
 import { isOnlyPreHook } from '../read/helm-hooks.ts';
@@ -11,21 +11,27 @@ import { changeOf, isChanged, oneMorePod } from '../read/workload-change.ts';
 import { type GroupParams, planGroupPreemption } from '../rules/group/plan-group.ts';
 import { hierarchyWarnings } from '../rules/group/warnings.ts';
 import { planKubeletPreemption } from '../rules/kubelet/plan-preemption.ts';
+import { asRemark, blocker, type Notice } from '../rules/notice.ts';
 import {
-  asNewerSchedulerReads,
-  deferredResizePlan,
   hasNewerScheduler,
   newerSchedulerWarnings,
+  withNewerSchedulerRules,
 } from '../rules/preempt/newer-scheduler.ts';
 import { planPodPreemption } from '../rules/preempt/plan-pod.ts';
 import { planWorkload } from '../rules/preempt/plan-workload.ts';
-import { emptyPlan, type PreemptionPlan, type SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
+import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
+import { resizePlan } from '../rules/preempt/resize-plan.ts';
 import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
+import { decidedByBlockers } from './blocked-plan.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
+import { customMembersPlan, customWorkloadPlan } from './custom-workloads.ts';
 import { planWithMembers, rootGroupOf } from './group-members.ts';
-import { beforeRelease, quotaRefusal, withModelLimits } from './model-limits.ts';
+import { limitRangeBlockers } from './limit-range-effect.ts';
+import { withModelLimits } from './model-limits.ts';
+import { placementNotices } from './placement-notices.ts';
 import { findPreemptor, type ListedWorkload, type PreemptorReference } from './preemptor.ts';
+import { beforeRelease, withAdmissionBlockers } from './quota-admission.ts';
 
 /** Preemption by the scheduler for a pod, a group or several workloads, or by the kubelet of one node. */
 export type PreemptionParams = PreemptorParams | ({ readonly kind: 'chart' } & ChartParams);
@@ -55,7 +61,7 @@ export function manifestParams(
     : { kind: 'chart', workloads, ...scheduler };
 }
 
-/** A plan, and the parameters that it answers. For a workload in a pod group, those name the group. */
+/** A plan, and the parameters that it was made for. If the workload is in a pod group, the parameters name the group. */
 export interface Simulation {
   readonly params: PreemptionParams;
   readonly plan: PreemptionPlan;
@@ -71,17 +77,47 @@ export function simulatePreemption(
   source: string,
   compat?: string,
 ): Simulation {
+  const { params, plan } = simulateUnchecked(asked, read, source, compat);
+  const warnings = [
+    ...plan.warnings,
+    ...limitRangeBlockers(plan, read, (other) => simulateUnchecked(asked, other, source, compat).plan),
+    ...defaultClassBlockers(read),
+    ...placementNotices(plan, read.snapshot),
+  ];
+  return { params, plan: decidedByBlockers({ ...plan, placed: undefined, warnings }) };
+}
+
+/**
+ * Blocks a file whose PriorityClasses leave the cluster with several defaults. The outcome is `not-known` and not `not-eligible`,
+ * since a race can leave a cluster with several defaults of its own.
+ */
+function defaultClassBlockers({ snapshot, appliedKinds }: SnapshotRead): readonly Notice[] {
+  const names = snapshot.priorityClasses.filter(({ globalDefault }) => globalDefault).map(({ name }) => name);
+  if (names.length < 2 || !appliedKinds.has('PriorityClass')) return [];
+  const message = `the PriorityClasses ${listed(names.sort())} each set globalDefault, and the API rejects a file that adds a second default; keep it on only one of them`;
+  return [blocker('several-default-classes', 'not-known', message)];
+}
+
+/** The scheduler's plan, before any blocker has overruled it. */
+function simulateUnchecked(
+  asked: PreemptionParams,
+  read: SnapshotRead,
+  source: string,
+  compat?: string,
+): Simulation {
   const { snapshot } = read;
   const { params, workload, warnings } = resolvePreemptor(asked, read);
   const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
   const asRead = (cluster: ClusterSnapshot): ClusterSnapshot =>
-    isNewer ? asNewerSchedulerReads(cluster) : cluster;
+    isNewer ? withNewerSchedulerRules(cluster) : cluster;
   const answer = (): Parsed<PreemptionPlan> => {
     if (params.kind === 'chart') return planWorkloads(params, { ...read, snapshot: asRead(snapshot) });
-    const planOn: Planner = (cluster) => planFor(params, asRead(cluster));
+    const custom = customPlan(params, read, workload);
+    if (custom !== undefined) return parsed(custom);
+    const planOn: Planner = (cluster) => planFor(params, asRead(cluster), isNewer);
     if (params.kind === 'group') return planWithMembers(params.group, read, planOn);
     const pod = snapshot.pods.find((one) => podName(one) === podName(params.pod));
-    const resize = isNewer && params.kind === 'pod' ? deferredResizePlan(pod) : undefined;
+    const resize = params.kind === 'pod' ? pod && resizePlan(pod, isNewer) : undefined;
     if (resize !== undefined) return parsed(resize);
     const change = changeToSimulate(params, workload, snapshot);
     const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn);
@@ -93,15 +129,17 @@ export function simulatePreemption(
   const plan = answer();
   if (!plan.ok) {
     const pods = [...snapshot.pods, ...read.workloads.map(({ template }) => template)];
-    const hasPlace = pods.some(({ refusal }) => refusal === plan.message);
-    throw new Failure(EXIT.badData, hasPlace ? plan.message : `${source}: ${plan.message}`);
+    const isLocatedMessage = pods.some(({ refusal }) => refusal === plan.message);
+    throw new Failure(EXIT.badData, isLocatedMessage ? plan.message : `${source}: ${plan.message}`);
   }
-  const isOneReplica = (one: Warning): boolean => one === ONE_REPLICA;
+  const isOneReplica = (one: Notice): boolean => one === ONE_REPLICA;
   const all = [
     ...plan.value.warnings.filter(isOneReplica),
     ...warnings,
     ...read.warnings,
-    ...(workload?.isToApply === false ? limitRangeWarnings(read.limitRanges, [workload.template]) : []),
+    ...(workload?.isToApply === false
+      ? limitRangeWarnings(read.limitRanges, [workload.template]).map(asRemark)
+      : []),
     ...plan.value.warnings.filter((one) => !isOneReplica(one)),
     ...groupWarnings(params, snapshot),
     ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
@@ -112,7 +150,7 @@ export function simulatePreemption(
 function resolvePreemptor(
   asked: PreemptionParams,
   read: SnapshotRead,
-): { params: PreemptionParams; workload?: SnapshotWorkload; warnings: readonly Warning[] } {
+): { params: PreemptionParams; workload?: SnapshotWorkload; warnings: readonly Notice[] } {
   if (asked.kind === 'group' || asked.kind === 'chart') return { params: asked, warnings: [] };
   const { pod, workload, warnings } = findPreemptor(asked.pod, read);
   const root = workload?.isToApply === true ? rootGroupOf(workload, read.snapshot) : undefined;
@@ -120,6 +158,21 @@ function resolvePreemptor(
     return { params: { ...asked, pod }, workload, warnings };
   const { release, schedulerName } = asked;
   return { params: { kind: 'group', group: root, release, schedulerName }, warnings };
+}
+
+/**
+ * The `not-known` plan if the result depends on the pods of a custom resource. A pod or workload of the same name takes precedence.
+ */
+function customPlan(
+  params: PreemptorParams,
+  read: SnapshotRead,
+  workload: SnapshotWorkload | undefined,
+): PreemptionPlan | undefined {
+  if (params.kind === 'group') return customMembersPlan(params.group, read);
+  // The reference to a pod that was found has no `kind`, so a `kind` here belongs to a custom resource.
+  const isPod =
+    params.pod.kind === undefined && read.snapshot.pods.some((one) => podName(one) === podName(params.pod));
+  return workload !== undefined || isPod ? undefined : customWorkloadPlan(params.pod, read);
 }
 
 interface SimulatedChange {
@@ -153,30 +206,27 @@ function planChange({ change, isOnePod }: SimulatedChange, planOn: Planner): Par
   return plan.ok ? parsed({ ...plan.value, warnings: [ONE_REPLICA, ...plan.value.warnings] }) : plan;
 }
 
-/** The scheduler sees only the pods that the API server has created. */
+/** Adds the effects of API server admission, such as quotas, since the scheduler sees only the pods that were admitted. */
 function withAdmission(plan: PreemptionPlan, change: WorkloadChange, read: SnapshotRead): PreemptionPlan {
-  const refusal = quotaRefusal(change, [change], read);
-  if (refusal === undefined) return withModelLimits(plan, [change], read);
-  return {
-    ...emptyPlan('not-eligible', refusal),
-    workloadVictims: [],
-    notModelled: [],
-    warnings: plan.warnings,
-  };
+  return withAdmissionBlockers(withModelLimits(plan, [change], read), [change], [change], read);
 }
 
-function planFor(params: PreemptorParams, snapshot: ClusterSnapshot): Parsed<PreemptionPlan> {
+function planFor(
+  params: PreemptorParams,
+  snapshot: ClusterSnapshot,
+  isNewer: boolean,
+): Parsed<PreemptionPlan> {
   switch (params.kind) {
     case 'pod':
       return planPodPreemption(snapshot, params.pod, params.release, params.schedulerName);
     case 'group':
-      return planGroupPreemption(snapshot, params);
+      return planGroupPreemption(snapshot, { ...params, isNewer });
     case 'kubelet':
       return planKubeletPreemption(snapshot, params.pod, params.node);
   }
 }
 
 /** Only the 1.37 scheduler honours groups. */
-function groupWarnings(params: PreemptionParams, snapshot: ClusterSnapshot): readonly Warning[] {
+function groupWarnings(params: PreemptionParams, snapshot: ClusterSnapshot): readonly Notice[] {
   return params.kind !== 'kubelet' && params.release === '1.37' ? hierarchyWarnings(snapshot) : [];
 }

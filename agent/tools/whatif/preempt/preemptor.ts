@@ -1,10 +1,10 @@
-// Which pod or workload `--pod` means.
+// Resolves `--pod` to a pod or a workload.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { qualifiedName, workloadLabel } from '#agent/decide/pods/templates.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import { Fields } from '#agent/observe/files/fields.ts';
+import { ObjectFields } from '#agent/observe/files/fields.ts';
 import {
   type ManifestObject,
   namespacedName,
@@ -14,12 +14,12 @@ import {
 import { ManifestCheck } from '#agent/observe/manifests/manifest-check.ts';
 import { hasPodTemplate, ownersOf } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
 import { type HelmHook, helmHookOf, isNeverCreated } from '../read/helm-hooks.ts';
 import { inNamespace } from '../read/precedence.ts';
 import { readSnapshotTexts, type SnapshotFile, type SnapshotRead } from '../read/read-snapshot.ts';
 import { snapshotDocuments } from '../read/snapshot-documents.ts';
+import { type Notice, remark } from '../rules/notice.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 
 export interface PreemptorReference extends PodReference {
@@ -31,7 +31,7 @@ interface Preemptor {
   readonly pod: PodReference;
   /** Set for a workload, whose template then has the name in `pod`. */
   readonly workload?: SnapshotWorkload;
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 }
 
 /** A pod or workload of a manifest. */
@@ -44,50 +44,56 @@ const WORKLOAD_HINT = 'pass the manifest of a pod or a workload';
 
 /**
  * The pods and workloads of a manifest in file order, except those whose owner is in it too. Objects of other kinds count if they
- * have a pod template. Throws Failure 65 if none is of a known kind, or all are hooks that applying the chart does not create.
+ * have a pod template. A custom resource without one counts only if applying the file creates no other pods. Throws Failure 65 if
+ * there is none, or all are hooks that applying the chart does not create.
  */
 export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
-  const { snapshot, workloads } = readSnapshotTexts([allowingUnknownFields(manifest)], WORKLOAD_HINT);
+  const { snapshot, workloads, customWorkloads } = readSnapshotTexts(
+    [allowingUnknownFields(manifest)],
+    WORKLOAD_HINT,
+  );
   const known = new Set([
     ...snapshot.pods.map((pod) => `Pod ${podName(pod)}`),
     ...workloads.map(({ template }) => workloadLabel(template)),
   ]);
-  if (known.size === 0) {
+  if (known.size === 0 && customWorkloads.length === 0) {
     const remedy = 'the file contains no pod or workload; check its apiVersion and kind';
     throw new Failure(EXIT.badData, `${manifest.file}: ${remedy}`);
   }
   const names = new ManifestCheck();
   const found = new Map<string, { readonly listed: ListedWorkload; readonly owners: readonly string[] }>();
   for (const { document, items } of snapshotDocuments(manifest, 'whole')) {
-    for (const stated of objectsOf(document.value, WORKLOAD_HINT, items)) {
-      const object = names.named(inNamespace(stated, manifest));
+    for (const declared of objectsOf(document.value, WORKLOAD_HINT, items)) {
+      const object = names.named(inNamespace(declared, manifest));
       const one = unlessMalformed(() => listing(object));
       if (one !== undefined && (known.has(one.label) || hasPodTemplate(object))) found.set(one.label, one);
     }
   }
   const all = [...found.values()];
-  if (all.length > 0 && all.every(({ listed }) => isNeverCreated(listed.hook))) {
+  if (all.every(({ listed }) => isNeverCreated(listed.hook))) {
+    const operated = customWorkloads.filter((one) => !one.hasPodTemplate);
+    if (operated.length > 0) return operated.map(({ kind, namespace, name }) => ({ kind, namespace, name }));
     const hooks = truncatedList([...found.keys()]);
-    const message = `the file has nothing that nodeqos can place: neither an install nor an upgrade creates the Helm hook ${hooks}, and the pods of custom resources are not modelled; to ask about a hook, pass the file with --snapshot and its name with --pod`;
+    const message = `the file has nothing that nodeqos can place: neither an install nor an upgrade creates the Helm hook ${hooks}; to ask about a hook, pass the file with --snapshot and its name with --pod`;
     throw new Failure(EXIT.badData, `${manifest.file}: ${message}`);
   }
   const unowned = all.filter(({ owners }) => !owners.some((owner) => found.has(owner)));
   return (unowned.length > 0 ? unowned : all).map(({ listed }) => listed);
 }
 
-/** Unknown fields are checked later, once the cluster's release is known. */
+/** Lets the manifest parse despite unknown fields. They are checked later, once the cluster's release is known. */
 function allowingUnknownFields(manifest: SnapshotFile): SnapshotFile {
   return { ...manifest, isForNewer: true };
 }
 
-/** Throws InvalidFieldError. */
+/** Reads an object's label, identity, Helm hook and owners. Throws InvalidFieldError. */
 function listing(listed: ManifestObject): {
   label: string;
   listed: ListedWorkload;
   owners: readonly string[];
 } {
   const { kind, value } = listed;
-  const object = new Fields(value);
+  const object = new ObjectFields(value);
   const id = namespacedName(object, kind);
   const hook = helmHookOf(listed);
   return {
@@ -106,9 +112,12 @@ export function choicesOf(workloads: readonly ListedWorkload[]): readonly string
   );
 }
 
-/** The manifest's only root group. A Job with `spec.scheduling` creates a group too. Throws Failure 65. */
-export function groupIn(manifest: SnapshotFile): PodReference {
-  const { snapshot } = readSnapshotTexts(
+/**
+ * The manifest's only root group. A Job with `spec.scheduling` creates a group too. Undefined if only the controller of a custom
+ * resource can create the group. Throws Failure 65.
+ */
+export function groupIn(manifest: SnapshotFile): PodReference | undefined {
+  const { snapshot, customWorkloads } = readSnapshotTexts(
     [allowingUnknownFields(manifest)],
     'pass the manifest of a group and its members',
   );
@@ -116,6 +125,7 @@ export function groupIn(manifest: SnapshotFile): PodReference {
   const roots = groups.filter(({ parent }) => !groups.some(({ name }) => name === parent));
   const [root] = roots;
   if (root !== undefined && roots.length === 1) return { namespace: root.namespace, name: root.name };
+  if (root === undefined && customWorkloads.length > 0) return undefined;
   const remedy =
     root === undefined
       ? 'the file contains no PodGroup or CompositePodGroup; check its apiVersion and kind, or pass it with --pod'
@@ -160,7 +170,7 @@ function named(wanted: PreemptorReference, read: SnapshotRead): Preemptor | unde
     const messages = workloads.map(
       (one) => `the result is for the Pod; for ${workloadLabel(one.template)}, use ${optionFor(one)}`,
     );
-    return { pod, warnings: messages.map((message) => warning('name-shared', message)) };
+    return { pod, warnings: messages.map((message) => remark('name-shared', message)) };
   }
   const options = workloads.map(optionFor);
   if (options.length > 1)

@@ -3,21 +3,24 @@ import type { Screen } from '#agent/io.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
+import { problemClause, problemSentences } from '../problem-text.ts';
 import type { ChartPlan } from '../rules/chart/plan-chart.ts';
 import type { CheaperPlacement, GroupPreemptionPlan, GroupShortfall } from '../rules/group/group-plan.ts';
+import { problemsIn } from '../rules/notice.ts';
 import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
-import type {
-  ListedPod,
-  PreemptionCandidate,
-  PreemptionOutcome,
-  PreemptionPlan,
-  QueuedPod,
+import {
+  isSuccess,
+  type ListedPod,
+  type PreemptionCandidate,
+  type PreemptionOutcome,
+  type PreemptionPlan,
+  type QueuedPod,
 } from '../rules/preempt/preemption-plan.ts';
 import type { PreemptionParams } from './preempt.ts';
 
 /**
- * The outcome and its reason, the victims, the reprieved pods, the placement of a group, and each node with its cost or
- * why it is infeasible.
+ * The outcome, its placement problems and its reason, the victims, the reprieved pods, the placement of a group, and each node
+ * with its cost or why it is infeasible.
  */
 export function preemptionText(
   params: PreemptionParams,
@@ -32,7 +35,9 @@ export function preemptionText(
   const { victims, advice = [], queue = [], featureGates = [], assumptions = [] } = plan;
   const reprieved = reprievedOf(params, plan);
   return [
-    line(`${preemptorText(params, plan)} ${verdictText(plan)}: ${plan.reason}.`),
+    line(headline(params, plan)),
+    ...problemSentences(problemsIn(plan.warnings)).map(line),
+    line(`Reason: ${plan.reason}.`),
     ...atRiskLines(plan).map(line),
     ...summaryLines(plan).map(line),
     list(
@@ -71,8 +76,21 @@ export function preemptionText(
   ].join('');
 }
 
-function verdictText({ outcome, atRisk }: PreemptionPlan): string {
-  return atRisk?.preempts === true ? 'preempts, but its victims are known only in part' : VERDICTS[outcome];
+function headline(params: PreemptionParams, plan: PreemptionPlan): string {
+  const sentence = `${preemptorText(params, plan)} ${verdictText(plan)}`;
+  if (!isSuccess(plan.outcome)) return `${sentence}.`;
+  const isOnePod = params.kind !== 'chart' && params.kind !== 'group' && (plan.replica?.of ?? 1) === 1;
+  return `${sentence}${problemClause(isOnePod ? 'it' : 'a pod', problemsIn(plan.warnings))}.`;
+}
+
+function verdictText({ outcome, atRisk, victims, nominatedNode, warnings }: PreemptionPlan): string {
+  if (atRisk?.preempts === true) return 'preempts, but its victims are known only in part';
+  if (outcome === 'not-eligible' && warnings.some(({ kind }) => kind === 'blocker'))
+    return 'is blocked, and preempts nothing';
+  const [first] = victims;
+  if (outcome !== 'planned' || first === undefined) return VERDICTS[outcome];
+  const whom = victims.length === 1 ? podName(first) : `${victims.length} pods`;
+  return nominatedNode === null ? `preempts ${whom}` : `preempts ${whom} to make room on ${nominatedNode}`;
 }
 
 /** The lists are never truncated, since the reader may be looking for one particular pod. */
@@ -167,7 +185,7 @@ function scoreLines({ scores = [] }: PreemptionPlan): readonly string[] {
   });
 }
 
-/** Of a long list of a single pod's candidates, only the cheapest are shown. */
+/** The table of candidate nodes. If a single pod has many candidates, only the cheapest are shown. */
 function nodeSections(
   { kind }: PreemptionParams,
   { candidates }: PreemptionPlan,
@@ -252,7 +270,7 @@ const WHY_REPRIEVED: PodColumn = [
   ({ why, violatesPdb }) =>
     why ?? `the preemptor still fits${violatesPdb ? '; it was tried first because of its PDB' : ''}`,
 ];
-/** Shown only where some pod has a value. */
+/** The columns that explain the ranking. Each is shown only if some pod has a value for it. */
 const RANKING: readonly PodColumn[] = [
   [
     'GROUP',

@@ -10,7 +10,7 @@ import type {
   SchedulingPod,
 } from '#agent/model/cluster.ts';
 import { isEmptySelector, type Labels, NAMESPACE_NAME_LABEL } from '#agent/model/selector.ts';
-import { Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
 import { isFromCluster } from '#agent/observe/manifests/manifest-check.ts';
 import { readClusterNode } from '#agent/observe/manifests/node-object.ts';
@@ -18,6 +18,7 @@ import { readCompositePodGroup, readPodGroup } from '#agent/observe/pods/pod-gro
 import { readPriorityClass } from '#agent/observe/pods/priority-classes.ts';
 import { createdClaims, podGroupOf, replicasOf, templatePod } from '#agent/observe/pods/workloads.ts';
 import { withAutomaticTolerations } from '../rules/taints/automatic-tolerations.ts';
+import type { CustomWorkload } from './custom-resources.ts';
 import { DEVICE_KINDS, DeviceCollector } from './device-collector.ts';
 import { helmHookOf, isOnlyPreHook } from './helm-hooks.ts';
 import { isToApply, type Origin, Precedence } from './precedence.ts';
@@ -26,6 +27,7 @@ import { type RuntimeClass, readRuntimeClass } from './runtime-classes.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { readLabelSelector } from './selectors.ts';
 import { checkedClaims, STORAGE_KINDS, StorageCollector } from './storage-collector.ts';
+import { Updates } from './updates.ts';
 
 /** A workload of the input. */
 export interface SnapshotWorkload {
@@ -68,14 +70,16 @@ export class SnapshotCollector {
   readonly quotas = new Map<string, QuotaVersions>();
   /** The `workloadLabel` of each workload that an autoscaler in a manifest targets. */
   readonly scaledByManifests: string[] = [];
-  /** The pods and templates that have not been through RuntimeClass admission yet, and whether they state an overhead. */
-  readonly withRuntimeClass = new Map<SchedulingPod, { readonly statesOverhead: boolean }>();
-  /** Their defaults count only for quotas. For scheduling they just cause a warning. */
+  /** The pods and templates that have not been through RuntimeClass admission yet, and whether they declare an overhead. */
+  readonly withRuntimeClass = new Map<SchedulingPod, { readonly declaresOverhead: boolean }>();
+  /** LimitRange defaults count only for quotas. For scheduling they just cause a warning. */
   readonly limitRanges: ManifestObject[] = [];
   readonly storage = new StorageCollector();
   /** The claims that would be created for the ephemeral volumes of Pod manifests. */
   readonly createdClaims: ManifestObject[] = [];
   readonly devices = new DeviceCollector();
+  readonly customWorkloads: CustomWorkload[] = [];
+  readonly updates = new Updates();
   readonly #precedence = new Precedence();
   /** The pods' names by UID. */
   readonly #uids = new Map<string, string>();
@@ -87,17 +91,18 @@ export class SnapshotCollector {
     const group = API_GROUPS.get(kind);
     if (group !== undefined && apiVersion !== undefined && !isOfGroup(apiVersion, group)) return 'unused';
     const template = templatePod(object);
+    if (template === undefined && group === undefined) return 'unused';
+    const updated = this.updates.add(object, origin);
     if (template !== undefined) return this.#addWorkload(object, template, origin);
-    if (group === undefined) return 'unused';
     if (kind === 'ResourceQuota') return this.#addQuota(object, origin);
-    if (!this.#precedence.admits(object, origin)) return 'superseded';
+    if (!this.#precedence.admits(object, origin) && updated === undefined) return 'superseded';
     if (kind === 'LimitRange') this.limitRanges.push(object);
     else if (kind === 'Pod') return this.#addPod(object, origin);
-    else this.#addOther(kind, new Fields(object.value, object.path), origin);
+    else this.#addOther(kind, new ObjectFields(updated ?? object.value, object.path), origin);
     return 'added';
   }
 
-  #addOther(kind: string, fields: Fields, origin: Origin): void {
+  #addOther(kind: string, fields: ObjectFields, origin: Origin): void {
     const id = namespacedName(fields, kind);
     switch (kind) {
       case 'Node':
@@ -137,8 +142,8 @@ export class SnapshotCollector {
     }
   }
 
-  /** KEDA's ScaledObject has other names and defaults than the HorizontalPodAutoscaler that it creates. */
-  #addAutoscaler(kind: string, object: Fields, { isManifest }: Origin): void {
+  /** Reads a HorizontalPodAutoscaler, or a KEDA ScaledObject, which has different field names and defaults. */
+  #addAutoscaler(kind: string, object: ObjectFields, { isManifest }: Origin): void {
     const spec = object.map('spec');
     const target = spec.map('scaleTargetRef');
     const label = `${target.text('kind') ?? 'Deployment'} ${namespacedName(object, kind).namespace}/${target.text('name') ?? ''}`;
@@ -156,7 +161,7 @@ export class SnapshotCollector {
   }
 
   #addQuota(object: ManifestObject, { isManifest = false }: Origin): Collected {
-    const quota = readQuota(new Fields(object.value, object.path));
+    const quota = readQuota(new ObjectFields(object.value, object.path));
     const version = isManifest
       ? { applied: quota, isPreHook: isOnlyPreHook(helmHookOf(object)) }
       : { installed: quota };
@@ -166,10 +171,12 @@ export class SnapshotCollector {
 
   #awaitAdmission(pod: SchedulingPod, { value, path }: ManifestObject): void {
     if (pod.runtimeClassName !== undefined)
-      this.withRuntimeClass.set(pod, { statesOverhead: new Fields(value, path).map('spec').has('overhead') });
+      this.withRuntimeClass.set(pod, {
+        declaresOverhead: new ObjectFields(value, path).map('spec').has('overhead'),
+      });
   }
 
-  #addImages(node: Fields): void {
+  #addImages(node: ObjectFields): void {
     const nodeName = requiredName(node, 'Node');
     for (const image of node.map('status').maps('images')) {
       for (const name of image.textItems('names')) {
@@ -192,7 +199,7 @@ export class SnapshotCollector {
         this.workloads.set(workloadLabel(pod), { ...earlier, installed: earlier.installed ?? object });
       return 'superseded';
     }
-    const fields = new Fields(object.value, object.path);
+    const fields = new ObjectFields(object.value, object.path);
     if (SELECTING_KINDS.has(object.kind)) this.podSelectors.push(...readPodSelector(object.kind, fields));
     // Parse these now, so that a malformed field is reported with its position in the file.
     replicasOf(object);
@@ -203,7 +210,7 @@ export class SnapshotCollector {
     this.#awaitAdmission(template, made);
     const group = workload.isToApply ? podGroupOf(object) : undefined;
     if (group !== undefined)
-      this.podGroups.set(podName(pod), readPodGroup(new Fields(group.value, group.path)));
+      this.podGroups.set(podName(pod), readPodGroup(new ObjectFields(group.value, group.path)));
     return template;
   }
 
@@ -261,7 +268,7 @@ function isOfGroup(apiVersion: string, group: string): boolean {
  * Reads a policy/v1 PodDisruptionBudget as the scheduler does: allowed disruptions come from the status, and are 0 without
  * one; an absent or empty selector matches nothing. Throws InvalidFieldError.
  */
-function readBudget(budget: Fields): PodDisruptionBudget {
+function readBudget(budget: ObjectFields): PodDisruptionBudget {
   const status = budget.map('status');
   const selector = readLabelSelector(budget.map('spec'), 'selector');
   return {
@@ -274,7 +281,7 @@ function readBudget(budget: Fields): PodDisruptionBudget {
 }
 
 /** The kinds of the core API group select by a plain map of labels. */
-function readPodSelector(kind: string, object: Fields): readonly PodSelector[] {
+function readPodSelector(kind: string, object: ObjectFields): readonly PodSelector[] {
   const spec = object.map('spec');
   const selector =
     SELECTING_KINDS.get(kind) === ''

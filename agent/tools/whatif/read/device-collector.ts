@@ -7,7 +7,7 @@ import type {
   DeviceClaim,
   DeviceClass,
 } from '#agent/model/device-allocation.ts';
-import type { Fields } from '#agent/observe/files/fields.ts';
+import type { ObjectFields } from '#agent/observe/files/fields.ts';
 import { namespacedName } from '#agent/observe/files/manifest-objects.ts';
 import { readToleration } from '#agent/observe/pods/podspec.ts';
 import { readDeviceTaintRule, readResourceClaim, readResourceSlice } from './device-objects.ts';
@@ -31,7 +31,7 @@ export class DeviceCollector {
   readonly #pools = new Map<string, { readonly generation: bigint; readonly devices: AllocatableDevice[] }>();
 
   /** Adds an object of one of DEVICE_KINDS. Throws InvalidFieldError. */
-  add(kind: string, object: Fields): void {
+  add(kind: string, object: ObjectFields): void {
     const id = namespacedName(object, kind);
     const spec = object.map('spec');
     switch (kind) {
@@ -71,7 +71,7 @@ export class DeviceCollector {
     };
   }
 
-  #addSlice(object: Fields): void {
+  #addSlice(object: ObjectFields): void {
     const { driver, pool, generation, devices } = readResourceSlice(object);
     const key = `${driver}/${pool}`;
     const known = this.#pools.get(key);
@@ -96,7 +96,7 @@ export class DeviceCollector {
 }
 
 /** An attribute name without a domain is in the driver's domain. */
-function readAttributes(attributes: Fields, driver: string): ReadonlyMap<string, string> {
+function readAttributes(attributes: ObjectFields, driver: string): ReadonlyMap<string, string> {
   const literals = new Map<string, string>();
   for (const name of attributes.keys()) {
     const value = attributes.map(name);
@@ -108,7 +108,7 @@ function readAttributes(attributes: Fields, driver: string): ReadonlyMap<string,
   return literals;
 }
 
-function readClaim(object: Fields): DeviceClaim {
+function readClaim(object: ObjectFields): DeviceClaim {
   const { devices, reservedFor } = readResourceClaim(object);
   const status = object.map('status');
   const allocation = status.map('allocation');
@@ -123,7 +123,7 @@ function readClaim(object: Fields): DeviceClaim {
   };
 }
 
-function readClaimSpec(spec: Fields): ClaimSpec {
+function readClaimSpec(spec: ObjectFields): ClaimSpec {
   const devices = spec.map('devices');
   // Up to v1beta1 the fields of `exactly` are the request's own.
   const requests = devices.maps('requests').map((one) => (one.has('exactly') ? one.map('exactly') : one));
@@ -141,12 +141,12 @@ function readClaimSpec(spec: Fields): ClaimSpec {
   };
 }
 
-function unsupportedField(request: Fields): string | undefined {
+function unsupportedField(request: ObjectFields): string | undefined {
   if ((request.text('allocationMode') ?? 'ExactCount') !== 'ExactCount') return 'allocationMode';
   if (request.flag('adminAccess') === true) return 'adminAccess';
   return ['firstAvailable', 'capacity'].find((field) => request.has(field));
 }
 
-function readSelectors(fields: Fields): readonly string[] {
+function readSelectors(fields: ObjectFields): readonly string[] {
   return fields.maps('selectors').map((selector) => selector.map('cel').text('expression') ?? '');
 }

@@ -6,7 +6,7 @@ import type {
   DeviceTaintRule,
   ResourceClaim,
 } from '#agent/model/device.ts';
-import { type Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, type ObjectFields } from '#agent/observe/files/fields.ts';
 import { readToleration } from '#agent/observe/pods/podspec.ts';
 import { defined } from '#config/text/defined.ts';
 import { deviceTaintEffect } from '../rules/taints/device-taints.ts';
@@ -20,7 +20,7 @@ export interface SliceDevices {
 }
 
 /** Reads a resource.k8s.io ResourceSlice; up to v1beta1 a device's fields are under `basic`. Throws InvalidFieldError. */
-export function readResourceSlice(object: Fields): SliceDevices {
+export function readResourceSlice(object: ObjectFields): SliceDevices {
   const spec = object.map('spec');
   const driver = required(spec, 'driver');
   const pool = required(spec.map('pool'), 'name');
@@ -47,7 +47,7 @@ export interface RuleRead {
 const SELECTOR_PARTS = ['driver', 'pool', 'device'] as const;
 
 /** Reads a resource.k8s.io DeviceTaintRule. Throws InvalidFieldError. */
-export function readDeviceTaintRule(object: Fields): RuleRead {
+export function readDeviceTaintRule(object: ObjectFields): RuleRead {
   const spec = object.map('spec');
   const selector = spec.map('deviceSelector');
   const parts = SELECTOR_PARTS.flatMap((part) => {
@@ -67,7 +67,7 @@ export function readDeviceTaintRule(object: Fields): RuleRead {
 }
 
 /** Reads a resource.k8s.io ResourceClaim with its allocation and its consumers. Throws InvalidFieldError. */
-export function readResourceClaim(object: Fields): ResourceClaim {
+export function readResourceClaim(object: ObjectFields): ResourceClaim {
   const metadata = object.map('metadata');
   const status = object.map('status');
   return {
@@ -83,9 +83,9 @@ export function readResourceClaim(object: Fields): ResourceClaim {
 }
 
 /** A request, or each of its alternatives as `request/alternative`. Up to v1beta1 there is no `exactly`. */
-function readRequests(request: Fields): readonly DeviceRequest[] {
+function readRequests(request: ObjectFields): readonly DeviceRequest[] {
   const name = request.text('name') ?? '';
-  const tolerationsOf = (body: Fields): DeviceRequest['tolerations'] =>
+  const tolerationsOf = (body: ObjectFields): DeviceRequest['tolerations'] =>
     body.maps('tolerations').map(readToleration);
   const alternatives = request.maps('firstAvailable');
   return alternatives.length > 0
@@ -96,7 +96,7 @@ function readRequests(request: Fields): readonly DeviceRequest[] {
     : [{ name, tolerations: tolerationsOf(request.has('exactly') ? request.map('exactly') : request) }];
 }
 
-function readAllocated(result: Fields): AllocatedDevice {
+function readAllocated(result: ObjectFields): AllocatedDevice {
   return {
     driver: required(result, 'driver'),
     pool: required(result, 'pool'),
@@ -105,7 +105,7 @@ function readAllocated(result: Fields): AllocatedDevice {
   };
 }
 
-function readDeviceTaint(taint: Fields): DeviceTaint {
+function readDeviceTaint(taint: ObjectFields): DeviceTaint {
   const effect = deviceTaintEffect(taint.text('effect') ?? '');
   if (!effect.ok) throw new InvalidFieldError([...taint.path, 'effect'], effect.message);
   return {
@@ -116,7 +116,7 @@ function readDeviceTaint(taint: Fields): DeviceTaint {
   };
 }
 
-function required(fields: Fields, key: string): string {
+function required(fields: ObjectFields, key: string): string {
   const text = fields.text(key);
   if (text === undefined) throw new InvalidFieldError([...fields.path, key], `a ${key} is missing`);
   return text;

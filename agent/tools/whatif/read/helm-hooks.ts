@@ -1,6 +1,6 @@
 // Helm's hooks: objects of a chart that Helm creates before or after the others, or not at all.
 
-import { Fields } from '#agent/observe/files/fields.ts';
+import { ObjectFields } from '#agent/observe/files/fields.ts';
 import type { ManifestObject } from '#agent/observe/files/manifest-objects.ts';
 import { asString } from '#config/text/plain-value.ts';
 
@@ -15,9 +15,12 @@ export interface HelmHook {
 
 export type HelmOperation = 'install' | 'upgrade';
 
-/** Undefined for any other object. Helm ignores the case of an event, and a weight that is no number. Throws InvalidFieldError. */
+/**
+ * Reads an object's hook annotations; undefined if it is not a hook. Like Helm, it ignores the case of an event, and a weight that
+ * is not a number. Throws InvalidFieldError.
+ */
 export function helmHookOf({ value, path }: ManifestObject): HelmHook | undefined {
-  const annotations = new Fields(value, path).map('metadata').map('annotations');
+  const annotations = new ObjectFields(value, path).map('metadata').map('annotations');
   const events = asString(annotations.plain('helm.sh/hook'));
   if (events === undefined) return undefined;
   const weight = Number(annotations.plain('helm.sh/hook-weight'));

@@ -1,4 +1,4 @@
-import { Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, namespacedName } from '#agent/observe/files/manifest-objects.ts';
 import { isFromCluster } from '#agent/observe/manifests/manifest-check.ts';
 import { isPodOrWorkload } from '#agent/observe/pods/workloads.ts';
@@ -15,12 +15,21 @@ export interface Origin {
   readonly isForNewer?: boolean;
 }
 
-/** Whether an object is something to apply, and not something that a cluster has. */
+/** Whether an object is about to be applied, as opposed to already stored in a cluster. */
 export function isToApply(object: ManifestObject, { isManifest }: Origin): boolean {
   return isManifest === true || !isFromCluster(object);
 }
 
-/** The object in the namespace of its file, unless it states one or its kind has none. */
+/** 2 for an object of a manifest, 1 for a hand-written object of a snapshot, and 0 for one that a cluster has stored. */
+export function rankOf(object: ManifestObject, origin: Origin): number {
+  return Number(origin.isManifest === true) + Number(isToApply(object, origin));
+}
+
+export function isClusterScoped(kind: string): boolean {
+  return CLUSTER_SCOPED.has(kind);
+}
+
+/** Gives the object its file's default namespace, unless it declares one or is cluster-scoped. */
 export function inNamespace(object: ManifestObject, { namespace }: Origin): ManifestObject {
   if (namespace === undefined || CLUSTER_SCOPED.has(object.kind)) return object;
   const record = asRecord(object.value);
@@ -29,7 +38,7 @@ export function inNamespace(object: ManifestObject, { namespace }: Origin): Mani
   return { ...object, value: { ...record, metadata: { ...metadata, namespace } } };
 }
 
-/** The kinds of which one file may contain the same object twice. */
+/** Whether one file may contain the same object of this kind twice. */
 function isRepeatable(kind: string): boolean {
   return kind === 'Service' || (kind !== 'Pod' && isPodOrWorkload(kind));
 }
@@ -40,7 +49,8 @@ function isReplacedByManifest(kind: string): boolean {
 
 /**
  * Decides between objects of the same kind and name. For a pod, workload, autoscaler or RuntimeClass, a manifest wins over the
- * cluster. For other kinds the cluster's object wins, since it has a status. On a tie, the first wins.
+ * cluster. For other kinds the cluster's object wins, since it has a status; `Updates` then merges the manifest into most of them. On a
+ * tie, the first wins.
  */
 export class Precedence {
   /** By kind and namespace, then by name. */
@@ -49,12 +59,12 @@ export class Precedence {
   /** Whether the object is used, replacing any earlier one. Throws InvalidFieldError if a snapshot's file has it twice. */
   admits(object: ManifestObject, origin: Origin): boolean {
     const { kind, value, path } = object;
-    const { namespace, name } = namespacedName(new Fields(value, path), kind);
+    const { namespace, name } = namespacedName(new ObjectFields(value, path), kind);
     // Ignore the namespace of cluster-scoped objects, since charts often set one.
     const place = CLUSTER_SCOPED.has(kind) ? kind : `${kind} ${namespace}`;
     const names =
       this.#seen.get(place) ?? new Map<string, { readonly rank: number; readonly origin: Origin }>();
-    const rank = Number(origin.isManifest === true) + Number(isToApply(object, origin));
+    const rank = rankOf(object, origin);
     const earlier = names.get(name);
     if (
       earlier?.origin === origin &&

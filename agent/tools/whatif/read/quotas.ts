@@ -1,9 +1,9 @@
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import type { Fields } from '#agent/observe/files/fields.ts';
+import type { ObjectFields } from '#agent/observe/files/fields.ts';
 import { namespacedName } from '#agent/observe/files/manifest-objects.ts';
 import { type Quotas, type ResourceQuota, withUsage } from '../rules/quota.ts';
 
-/** One quota as the cluster has it, and as the manifest does. */
+/** The cluster's version and the manifest's version of one quota. */
 export interface QuotaVersions {
   readonly installed?: ResourceQuota;
   readonly applied?: ResourceQuota;
@@ -27,7 +27,7 @@ export function quotasOf(versions: readonly QuotaVersions[], pods: readonly Sche
 }
 
 /** Reads a v1 ResourceQuota. Throws InvalidFieldError. */
-export function readQuota(object: Fields): ResourceQuota {
+export function readQuota(object: ObjectFields): ResourceQuota {
   const spec = object.map('spec');
   const selected = spec.map('scopeSelector').maps('matchExpressions');
   return {

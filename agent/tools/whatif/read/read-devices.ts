@@ -1,10 +1,10 @@
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { DeviceSnapshot, DeviceTaintRule, ResourceClaim } from '#agent/model/device.ts';
-import { Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields } from '#agent/observe/files/fields.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { diagnosticOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import { formatDiagnostic, type TextFile } from '#config/diagnostic.ts';
+import { type Notice, remark } from '../rules/notice.ts';
 import {
   readDeviceTaintRule,
   readResourceClaim,
@@ -18,12 +18,12 @@ const DEVICES_HINT = 'get them with: kubectl get resourceslices,resourceclaims,d
 /** Devices and claims, with the warnings from reading them. */
 export interface DevicesRead {
   readonly snapshot: DeviceSnapshot;
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 }
 
 /**
- * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims of files; what else they contain is skipped. Throws Failure:
- * 66 and 77 for files that cannot be read, 65 for malformed objects.
+ * Reads the ResourceSlices, DeviceTaintRules and ResourceClaims in files, and skips all other objects. Throws Failure: 66 and 77
+ * for files that cannot be read, 65 for malformed objects.
  */
 export function readDevices(paths: readonly string[]): DevicesRead {
   return readDeviceTexts(paths.map((path) => readInputFile(path)));
@@ -34,10 +34,10 @@ export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
   const slices: SliceDevices[] = [];
   const rules: DeviceTaintRule[] = [];
   const claims: ResourceClaim[] = [];
-  const warnings: Warning[] = [];
+  const warnings: Notice[] = [];
   forEachObject(inputs, ({ kind, apiVersion, value, path }) => {
     if (apiVersion !== undefined && !apiVersion.startsWith('resource.k8s.io/')) return;
-    const fields = new Fields(value, path);
+    const fields = new ObjectFields(value, path);
     if (kind === 'ResourceSlice') slices.push(readResourceSlice(fields));
     if (kind === 'ResourceClaim') claims.push(readResourceClaim(fields));
     if (kind === 'DeviceTaintRule') {
@@ -53,7 +53,7 @@ export function readDeviceTexts(inputs: readonly TextFile[]): DevicesRead {
   };
 }
 
-/** Turns a InvalidFieldError into a Failure with its position. */
+/** Visits every object of the files, and turns an InvalidFieldError into a Failure with its position. */
 function forEachObject(inputs: readonly TextFile[], visit: (object: ManifestObject) => void): void {
   for (const input of inputs) {
     for (const document of documentsOf(input)) {
@@ -81,13 +81,13 @@ function poolOf({ driver, pool }: SliceDevices): string {
   return `${driver}\n${pool}`;
 }
 
-function unknownSelector({ name }: DeviceTaintRule): Warning {
+function unknownSelector({ name }: DeviceTaintRule): Notice {
   const message = `DeviceTaintRule ${name} is ignored, because its selector uses fields other than driver, pool and device`;
-  return warning('device-rule-left-out', message);
+  return remark('device-rule-left-out', message);
 }
 
-function nothingFound(inputs: readonly TextFile[]): Warning {
+function nothingFound(inputs: readonly TextFile[]): Notice {
   const files = inputs.map(({ file }) => file).join(', ');
   const message = `${files}: no ResourceSlice, ResourceClaim or DeviceTaintRule found; ${DEVICES_HINT}`;
-  return warning('no-devices', message);
+  return remark('no-devices', message);
 }

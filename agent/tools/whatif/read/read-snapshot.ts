@@ -18,20 +18,20 @@ import type { Pod, Resources } from '#agent/model/pod.ts';
 import { InvalidFieldError } from '#agent/observe/files/fields.ts';
 import { type ListFile, readListFile } from '#agent/observe/files/list-file.ts';
 import { diagnosticOf, type ManifestObject, objectsOf } from '#agent/observe/files/manifest-objects.ts';
-import { uncountedOverhead } from '#agent/observe/manifests/pod-shape.ts';
 import { limitRangeWarnings } from '#agent/observe/pods/limit-ranges.ts';
-import { hasPodTemplate, leftOutLabel } from '#agent/observe/pods/workloads.ts';
+import { leftOutLabel } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { progressOfFiles } from '#agent/tools/shared/progress.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import { scaledUp } from '#config/numbers/quantity.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import { matchesLabelSelector } from '../rules/fit/selectors.ts';
+import { asRemark, type Notice, remark } from '../rules/notice.ts';
 import { hasNewerScheduler } from '../rules/preempt/newer-scheduler.ts';
 import type { Quotas } from '../rules/quota.ts';
 import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
+import { type CustomWorkload, customWorkloadOf } from './custom-resources.ts';
 import { inNamespace, type Origin } from './precedence.ts';
 import { quotasOf } from './quotas.ts';
 import { RefusedPods } from './refused-pods.ts';
@@ -46,7 +46,10 @@ export interface SnapshotRead extends Quotas {
   readonly workloads: readonly SnapshotWorkload[];
   /** LimitRange defaults count for quotas. For scheduling they only cause a warning. */
   readonly limitRanges: readonly ManifestObject[];
-  readonly warnings: readonly Warning[];
+  readonly customWorkloads: readonly CustomWorkload[];
+  /** The kinds of the objects in manifests. */
+  readonly appliedKinds: ReadonlySet<string>;
+  readonly warnings: readonly Notice[];
 }
 
 /**
@@ -92,7 +95,7 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
   const nodes = [...collected.nodes.values()];
   refused.checkUnknownFields(inputs.some(({ isForNewer }) => isForNewer) || hasNewerScheduler({ nodes }));
-  const stated = [...collected.pods.values()];
+  const declared = [...collected.pods.values()];
   const priorityClasses = [...collected.priorityClasses.values()];
   const classes = knownClasses(priorityClasses);
   const { runtimeClasses, autoscalers, limitRanges } = collected;
@@ -100,22 +103,24 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
     const marked = refused.marked(pod, classes);
     const awaited = collected.withRuntimeClass.get(pod);
     return resolvedPod(
-      awaited ? withRuntimeClass(marked, runtimeClasses, awaited.statesOverhead) : marked,
+      awaited ? withRuntimeClass(marked, runtimeClasses, awaited.declaresOverhead) : marked,
       classes,
     );
   };
-  const pods = stated.map(admitted);
+  const pods = declared.map(admitted);
+  const { existingPods } = collected.updates;
   const workloads = [...collected.workloads.values()];
   const podGroups = [...collected.podGroups.values()].map((group) => resolvedGroup(group, classes));
   const compositePodGroups = [...collected.compositePodGroups.values()].map((group) =>
     resolvedGroup(group, classes),
   );
   const toApply = workloads.flatMap(({ isToApply, template }) => (isToApply ? template : []));
-  const counted = [...runtimeClasses.keys()].map(uncountedOverhead);
   return {
     snapshot: {
       nodes,
-      pods: pods.map(({ value }) => value),
+      pods: pods.map(({ value }) =>
+        existingPods.has(podName(value)) ? { ...value, isInCluster: true } : value,
+      ),
       budgets: [...collected.budgets.values()],
       priorityClasses,
       podGroups: podGroups.map(({ value }) => value),
@@ -131,20 +136,21 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
       template: admitted(one.template).value,
       autoscaler: autoscalers.get(workloadLabel(one.template)),
     })),
-    ...quotasOf([...collected.quotas.values()], stated),
+    ...quotasOf([...collected.quotas.values()], declared),
     limitRanges,
+    customWorkloads: collected.customWorkloads,
+    appliedKinds: collected.updates.appliedKinds,
     warnings: [
-      ...refused.manifests.warnings.filter(
-        ({ message }) => !counted.some((doubt) => message.endsWith(doubt)),
-      ),
+      ...collected.updates.blockers,
+      ...refused.manifests.warningsGiven(new Set(runtimeClasses.keys())).map(asRemark),
       ...warnings,
-      ...limitRangeWarnings(limitRanges, [...stated, ...toApply]),
-      ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings),
-      ...defaultClassWarnings(classes),
-      ...budgetWarnings(collected, stated),
+      ...limitRangeWarnings(limitRanges, [...declared, ...toApply]).map(asRemark),
+      ...[pods, podGroups, compositePodGroups].flat().flatMap((resolved) => resolved.warnings.map(asRemark)),
+      ...defaultClassWarnings(classes).map(asRemark),
+      ...budgetWarnings(collected, declared),
       ...autoscalerWarnings(collected),
-      ...unknownNodes(nodes, stated),
-      ...saturatedAmounts(nodes, stated),
+      ...unknownNodes(nodes, declared),
+      ...saturatedAmounts(nodes, declared),
     ],
   };
 }
@@ -154,7 +160,7 @@ function collectFile(
   { how, wanted }: Reading,
   collected: SnapshotCollector,
   refused: RefusedPods,
-): readonly Warning[] {
+): readonly Notice[] {
   const skipped: string[] = [];
   const operated: string[] = [];
   const documents = snapshotDocuments(input, how);
@@ -162,12 +168,13 @@ function collectFile(
     throw new Failure(EXIT.badData, `${input.file}: the file is empty; ${wanted}`);
   }
   for (const { document, items } of documents) {
-    placed({ input, document, wanted }, () => {
-      for (const stated of objectsOf(document.value, wanted, items)) {
-        const object = refused.manifests.named(inNamespace(stated, input));
+    withErrorPosition({ input, document, wanted }, () => {
+      for (const declared of objectsOf(document.value, wanted, items)) {
+        const object = refused.manifests.named(inNamespace(declared, input));
         const added = withName(object, () => collected.add(object, input));
-        if (added === 'unused' && mayCreatePods(object))
-          operated.push(`${object.kind} ${displayName(object) ?? ''}`);
+        const custom = added === 'unused' ? customWorkloadOf(object, input) : undefined;
+        if (custom !== undefined) collected.customWorkloads.push(custom);
+        if (custom?.hasPodTemplate === false) operated.push(`${object.kind} ${displayName(object) ?? ''}`);
         else if (added === 'unused') skipped.push(leftOutLabel(object));
         if (added !== 'superseded')
           refused.check(
@@ -181,31 +188,21 @@ function collectFile(
   return [...operatorWarnings(input, operated), ...leftOutWarnings(input, skipped)];
 }
 
-/**
- * Whether a custom resource has replicas or resources like a workload. One with a pod template is excluded: it gets a `not-known`
- * outcome.
- */
-function mayCreatePods(object: ManifestObject): boolean {
-  const spec = asRecord(valueAt(asRecord(object.value), 'spec'));
-  const isSized = ['replicas', 'instances', 'resources'].some((key) => valueAt(spec, key) !== undefined);
-  return isSized && (object.apiVersion ?? '').includes('.') && !hasPodTemplate(object);
-}
-
-function operatorWarnings({ file }: SnapshotFile, labels: readonly string[]): readonly Warning[] {
+function operatorWarnings({ file }: SnapshotFile, labels: readonly string[]): readonly Notice[] {
   const message = `${file}: the pods that an operator may create for ${truncatedList(labels)} are not part of this answer`;
-  return labels.length === 0 ? [] : [warning('objects-left-out', message)];
+  return labels.length === 0 ? [] : [remark('objects-left-out', message)];
 }
 
-function leftOutWarnings({ file }: SnapshotFile, skipped: readonly string[]): readonly Warning[] {
+function leftOutWarnings({ file }: SnapshotFile, skipped: readonly string[]): readonly Notice[] {
   if (skipped.length === 0) return [];
   const kinds = [...new Set(skipped)].sort().join(', ');
   const objects = skipped.length === 1 ? '1 object was' : `${skipped.length} objects were`;
   const message = `${file}: ${objects} ignored, because the simulation does not use these kinds (${kinds})`;
-  return [warning('objects-left-out', message)];
+  return [remark('objects-left-out', message)];
 }
 
-/** Runs `work`, turning a InvalidFieldError into a Failure with its position in the document. */
-function placed(
+/** Runs `work`, turning an InvalidFieldError into a Failure with its position in the document. */
+function withErrorPosition(
   { input, document, wanted }: { input: ListFile; document: StructuredDocument; wanted: string },
   work: () => void,
 ): void {
@@ -244,7 +241,7 @@ function displayName({ value }: ManifestObject): string | undefined {
 function budgetWarnings(
   { budgets, budgetsWithoutStatus }: SnapshotCollector,
   pods: readonly Pod[],
-): readonly Warning[] {
+): readonly Notice[] {
   const coversPod = ({ namespace, selector }: PodDisruptionBudget): boolean =>
     pods.some(
       (pod) => pod.namespace === namespace && (!selector || matchesLabelSelector(selector, pod.labels)),
@@ -255,30 +252,33 @@ function budgetWarnings(
   });
   if (names.length === 0) return [];
   const message = `a PodDisruptionBudget without a status allows no disruption, whatever its spec says (${truncatedList(names)}); export it from the cluster, or add status.disruptionsAllowed`;
-  return [warning('budget-without-status', message)];
+  return [remark('budget-without-status', message)];
 }
 
-/** Charts often state the namespace of an autoscaler, and leave that of its target to `-n`. */
-function autoscalerWarnings({ scaledByManifests, workloads }: SnapshotCollector): readonly Warning[] {
+/**
+ * Warns about an autoscaler whose target is missing. Charts often declare an autoscaler's namespace, but leave the target's to
+ * `-n`.
+ */
+function autoscalerWarnings({ scaledByManifests, workloads }: SnapshotCollector): readonly Notice[] {
   const missing = scaledByManifests.filter((label) => !workloads.has(label));
   if (missing.length === 0) return [];
   const message = `an autoscaler's minimum is not counted, because its target is not in the input (${truncatedList(missing)}); if the manifest has that workload, give its namespace with -n`;
-  return [warning('autoscaler-without-target', message)];
+  return [remark('autoscaler-without-target', message)];
 }
 
-/** Pods on nodes that the snapshot does not contain: they count in groups and budgets, and hold nothing of any node. */
-function unknownNodes(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+/** Warns about pods on nodes that the snapshot does not contain. They count in groups and budgets, but use no node's resources. */
+function unknownNodes(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Notice[] {
   const known = new Set(nodes.map(({ name }) => name));
   const elsewhere = pods.filter(({ nodeName }) => nodeName !== undefined && !known.has(nodeName));
   if (elsewhere.length === 0) return [];
   const shown = truncatedList([...new Set(elsewhere.map(({ nodeName }) => nodeName ?? ''))].sort());
   const count = elsewhere.length === 1 ? '1 pod is' : `${elsewhere.length} pods are`;
   const message = `${count} on nodes that are not in the snapshot (${shown}); such pods count only towards pod groups and disruption budgets`;
-  return [warning('node-not-in-snapshot', message)];
+  return [remark('node-not-in-snapshot', message)];
 }
 
 /** Warns of amounts beyond int64, which are capped as the API does (Quantity: cap at max size). */
-function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Warning[] {
+function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): readonly Notice[] {
   // Replicas share their maps of amounts, so each is checked once.
   const checked = new Set<Resources>();
   const isSaturated = (resources: Resources): boolean => {
@@ -299,7 +299,7 @@ function saturatedAmounts(nodes: readonly ClusterNode[], pods: readonly Pod[]): 
   ];
   if (found.length === 0) return [];
   const message = `amounts beyond 64 bits are capped: ${truncatedList(found)}`;
-  return [warning('amount-saturated', message)];
+  return [remark('amount-saturated', message)];
 }
 
 const NOTHING: Resources = new Map();

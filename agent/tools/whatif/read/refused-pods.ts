@@ -37,7 +37,7 @@ export class RefusedPods {
     else this.#awaitingRelease.push(check);
   }
 
-  /** Checks the objects with fields that a newer release may have. Throws Failure 65 like `check`. */
+  /** Runs the postponed checks of objects whose unknown fields may belong to a newer release. Throws Failure 65 like `check`. */
   checkUnknownFields(isNewer: boolean): void {
     for (const check of this.#awaitingRelease.splice(0)) check(isNewer);
   }
@@ -51,7 +51,7 @@ export class RefusedPods {
     if (refusal !== undefined) {
       if (pod === undefined) throw new Failure(EXIT.badData, refusal);
       this.#refusals.set(pod, refusal);
-    } else if (pod !== undefined && statesPriority(pod) && !isFromCluster(placed.object)) {
+    } else if (pod !== undefined && declaresPriority(pod) && !isFromCluster(placed.object)) {
       this.#withPriority.set(pod, placed);
     } else if (pod !== undefined && isManifest && hasUnresolvedClass(pod) && !pod.isStatic) {
       this.#withClass.set(pod, placed);
@@ -90,6 +90,6 @@ export class RefusedPods {
   }
 }
 
-function statesPriority({ uid, nodeName, priority, preemptionPolicy }: SchedulingPod): boolean {
+function declaresPriority({ uid, nodeName, priority, preemptionPolicy }: SchedulingPod): boolean {
   return uid === undefined && nodeName === undefined && (priority ?? preemptionPolicy) !== undefined;
 }

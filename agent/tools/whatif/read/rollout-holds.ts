@@ -1,14 +1,15 @@
-// What holds a controller back: `suspend`, `paused`, `partition`, and a Job that has finished.
+// Reads the fields that keep a controller from creating or replacing pods: `suspend`, `paused`, `partition`, and a finished Job's
+// status.
 
 import { REVISION_LABELS } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import { Fields } from '#agent/observe/files/fields.ts';
+import { ObjectFields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
 import type { SnapshotWorkload } from './collector.ts';
 import { helmHookOf } from './helm-hooks.ts';
 
-export function specOf({ value, path }: ManifestObject): Fields {
-  return new Fields(value, path).map('spec');
+export function specOf({ value, path }: ManifestObject): ObjectFields {
+  return new ObjectFields(value, path).map('spec');
 }
 
 export function isSuspended(object: ManifestObject): boolean {
@@ -16,14 +17,16 @@ export function isSuspended(object: ManifestObject): boolean {
   return [spec, spec.map('jobTemplate').map('spec')].some((one) => one.plain('suspend') === true);
 }
 
-/** Whether the cluster has this Job as complete or failed. Helm deletes a hook before it creates it again. */
+/**
+ * Whether this Job is complete or failed in the cluster. A Helm hook never counts as finished, since Helm deletes and recreates it.
+ */
 export function hasFinished({ object, installed }: SnapshotWorkload): boolean {
   if (object.kind !== 'Job' || installed === undefined) return false;
-  const isFinal = (condition: Fields): boolean =>
+  const isFinal = (condition: ObjectFields): boolean =>
     ['Complete', 'Failed'].includes(condition.text('type') ?? '') && condition.text('status') === 'True';
   const read = (): boolean =>
     helmHookOf(object) === undefined &&
-    new Fields(installed.value, installed.path).map('status').maps('conditions').some(isFinal);
+    new ObjectFields(installed.value, installed.path).map('status').maps('conditions').some(isFinal);
   return unlessMalformed(read) ?? false;
 }
 
@@ -51,7 +54,7 @@ export function resumesRollout({ object, installed }: SnapshotWorkload): boolean
 
 /** Whether all the workload's pods have the current template; false if it has no status. */
 function isUpToDate({ kind, value, path }: ManifestObject): boolean {
-  const status = new Fields(value, path).map('status');
+  const status = new ObjectFields(value, path).map('status');
   const [all, updated] =
     kind === 'DaemonSet'
       ? ['currentNumberScheduled', 'updatedNumberScheduled']
@@ -61,6 +64,6 @@ function isUpToDate({ kind, value, path }: ManifestObject): boolean {
 
 /** Whether a StatefulSet's pod already has the template of the cluster's version. */
 export function isUpdated(pod: SchedulingPod, { kind, value, path }: ManifestObject): boolean {
-  const revision = unlessMalformed(() => new Fields(value, path).map('status').text('updateRevision'));
+  const revision = unlessMalformed(() => new ObjectFields(value, path).map('status').text('updateRevision'));
   return revision !== undefined && pod.labels.get(REVISION_LABELS.get(kind) ?? '') === revision;
 }

@@ -1,15 +1,15 @@
-// What the admission plugin RuntimeClass adds to a new pod.
+// Simulates the admission plugin RuntimeClass, which adds an overhead, a node selector and tolerations to a new pod.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import type { Fields } from '#agent/observe/files/fields.ts';
+import type { ObjectFields } from '#agent/observe/files/fields.ts';
 import { readToleration } from '#agent/observe/pods/podspec.ts';
 import { compareQuantities, ZERO } from '#config/numbers/quantity.ts';
 
 export type RuntimeClass = Pick<SchedulingPod, 'overhead' | 'nodeSelector' | 'tolerations'>;
 
 /** Throws InvalidFieldError. */
-export function readRuntimeClass(object: Fields): RuntimeClass {
+export function readRuntimeClass(object: ObjectFields): RuntimeClass {
   const scheduling = object.map('scheduling');
   return {
     overhead: object.map('overhead').quantities('podFixed'),
@@ -18,18 +18,18 @@ export function readRuntimeClass(object: Fields): RuntimeClass {
   };
 }
 
-/** The pod after admission. One that states its overhead needs no class in the input. */
+/** The pod after admission. A pod that declares its own overhead does not need its class to be in the input. */
 export function withRuntimeClass(
   pod: SchedulingPod,
   classes: ReadonlyMap<string, RuntimeClass>,
-  statesOverhead: boolean,
+  declaresOverhead: boolean,
 ): SchedulingPod {
   const { runtimeClassName: name } = pod;
   if (name === undefined) return pod;
   const found = classes.get(name);
   if (found === undefined) {
     const detail = `the snapshot contains no RuntimeClass ${name} (add: kubectl get runtimeclasses -o json)`;
-    return statesOverhead ? pod : { ...pod, runtimeClassUnknown: detail };
+    return declaresOverhead ? pod : { ...pod, runtimeClassUnknown: detail };
   }
   const { overhead, nodeSelector, tolerations } = found;
   const conflict = [...nodeSelector].find(([key, value]) => (pod.nodeSelector.get(key) ?? value) !== value);

@@ -12,7 +12,7 @@ const QUANTITY_FIELDS: ReadonlySet<string> = new Set(['divisor', 'sizeLimit']);
 
 /** A Deployment compares the values of quantities. The other controllers compare their text, so 1Gi is not 1073741824. */
 export function isSameTemplate(
-  stated: PlainValue | undefined,
+  declared: PlainValue | undefined,
   stored: PlainValue | undefined,
   kind: string,
 ): boolean {
@@ -32,7 +32,7 @@ export function isSameTemplate(
     });
   };
   const before = withRetainedFields(stored, undefined);
-  return isSame(asStored(withRetainedFields(stated, before)), asStored(before), '');
+  return isSame(asStored(withRetainedFields(declared, before)), asStored(before), '');
 }
 
 /**

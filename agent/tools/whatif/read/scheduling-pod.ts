@@ -1,7 +1,7 @@
 import { DEFAULT_SCHEDULER, type PodResourceClaim, type SchedulingPod } from '#agent/model/cluster.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Labels } from '#agent/model/selector.ts';
-import { Fields, InvalidFieldError, SharedAmounts } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, ObjectFields, SharedAmounts } from '#agent/observe/files/fields.ts';
 import { readPreemptionPolicy } from '#agent/observe/pods/pod-groups.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
 import { instantOf } from '#agent/text/instant.ts';
@@ -33,7 +33,7 @@ export class SchedulingPodReader {
     const reading = readPod(value, this.#amounts);
     if (!reading.ok) throw new InvalidFieldError([...path, ...reading.path], reading.message);
     const pod = reading.value;
-    const fields = new Fields(value, path);
+    const fields = new ObjectFields(value, path);
     const spec = fields.map('spec');
     const status = fields.map('status');
     const startedAt = readTime(status, 'startTime');
@@ -52,7 +52,7 @@ export class SchedulingPodReader {
     return Object.assign(read, readRareFields(pod, spec, status)) as SchedulingPod;
   }
 
-  #affinitiesOf(spec: Fields, labels: Labels): Affinities {
+  #affinitiesOf(spec: ObjectFields, labels: Labels): Affinities {
     const value = spec.plain('affinity');
     if (value === undefined) return {};
     const text = cacheKey(value);
@@ -72,8 +72,10 @@ export class SchedulingPodReader {
 }
 
 /** The fields that few pods have. */
-function readRareFields(pod: Pod, spec: Fields, status: Fields): SchedulingFields {
+function readRareFields(pod: Pod, spec: ObjectFields, status: ObjectFields): SchedulingFields {
   const read = readVolumes(pod.name, spec);
+  const schedulerName = spec.text('schedulerName') ?? DEFAULT_SCHEDULER;
+  if (schedulerName !== DEFAULT_SCHEDULER) read.schedulerName = schedulerName;
   const osName = spec.map('os').text('name');
   if (osName !== undefined) read.osName = osName;
   const groupsPolicy = spec.map('securityContext').text('supplementalGroupsPolicy');
@@ -85,9 +87,8 @@ function readRareFields(pod: Pod, spec: Fields, status: Fields): SchedulingField
 }
 
 /** The fields that matter only until a pod has a node. */
-function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
+function readPendingFields(pod: ObjectFields, labels: Labels): SchedulingFields {
   const spec = pod.map('spec');
-  const schedulerName = spec.text('schedulerName');
   const images = [
     ...[...spec.maps('initContainers'), ...spec.maps('containers')].map((one) => one.text('image') ?? ''),
     ...spec.maps('volumes').flatMap((volume) => volume.map('image').text('reference') ?? []),
@@ -96,7 +97,6 @@ function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
     ...defined({
       nominatedNodeName: pod.map('status').text('nominatedNodeName'),
       createdAt: readTime(pod.map('metadata'), 'creationTimestamp'),
-      schedulerName: schedulerName === DEFAULT_SCHEDULER ? undefined : schedulerName,
       schedulingGates: nonEmpty(spec.maps('schedulingGates').map((gate) => gate.text('name') ?? '')),
       preferredNodeTerms: nonEmpty(readPreferredNodeTerms(spec.map('affinity').map('nodeAffinity'))),
       spreadConstraints: nonEmpty(
@@ -111,9 +111,10 @@ function readPendingFields(pod: Fields, labels: Labels): SchedulingFields {
   };
 }
 
-function readNodeFeatures(spec: Fields): readonly string[] {
+function readNodeFeatures(spec: ObjectFields): readonly string[] {
   const containers = [...spec.maps('initContainers'), ...spec.maps('containers')];
-  const all = (key: string): readonly Fields[] => containers.flatMap((container) => container.maps(key));
+  const all = (key: string): readonly ObjectFields[] =>
+    containers.flatMap((container) => container.maps(key));
   const uses = {
     RestartAllContainers: all('restartPolicyRules').some(
       (rule) => rule.text('action') === 'RestartAllContainers',
@@ -129,8 +130,11 @@ function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
   return items.length === 0 ? undefined : items;
 }
 
-/** A pod terminating for another reason also frees resources, but a preemptor does not wait for it. */
-function isPreemptedByScheduler(status: Fields): boolean {
+/**
+ * Whether the scheduler has preempted the pod. A preemptor waits only for such pods, and not for those terminating for other
+ * reasons.
+ */
+function isPreemptedByScheduler(status: ObjectFields): boolean {
   return status
     .maps('conditions')
     .some(
@@ -153,7 +157,7 @@ const INLINE_STORAGE: ReadonlySet<string> = new Set([
   'rbd',
 ]);
 
-function readVolumes(podName: string, spec: Fields): SchedulingFields {
+function readVolumes(podName: string, spec: ObjectFields): SchedulingFields {
   const claims: string[] = [];
   const inline: string[] = [];
   for (const volume of spec.maps('volumes')) {
@@ -171,7 +175,7 @@ function readVolumes(podName: string, spec: Fields): SchedulingFields {
 }
 
 /** The status names the claim that was made from a template, or says that none is needed. */
-function readResourceClaims(spec: Fields, status: Fields): readonly PodResourceClaim[] {
+function readResourceClaims(spec: ObjectFields, status: ObjectFields): readonly PodResourceClaim[] {
   const generated = status.maps('resourceClaimStatuses');
   return spec.maps('resourceClaims').flatMap((claim): readonly PodResourceClaim[] => {
     const made = generated.find((one) => one.text('name') === claim.text('name'));
@@ -183,20 +187,23 @@ function readResourceClaims(spec: Fields, status: Fields): readonly PodResourceC
   });
 }
 
-/** The containers whose status has `resources: {}`. Checked only where that gives another result than no `resources`. */
-function containersWithEmptyStatus(pod: Pod, status: Fields): readonly string[] {
-  const inDoubt = pod.containers.filter(
+/**
+ * The containers whose status has `resources: {}`. Only those are checked for which that counts differently from a missing
+ * `resources`.
+ */
+function containersWithEmptyStatus(pod: Pod, status: ObjectFields): readonly string[] {
+  const ambiguous = pod.containers.filter(
     ({ requests, allocatedRequests = requests, actualRequests }) =>
       actualRequests === undefined && (pod.isResizeInfeasible === true || allocatedRequests !== requests),
   );
-  if (inDoubt.length === 0) return [];
+  if (ambiguous.length === 0) return [];
   const statuses = [...status.maps('containerStatuses'), ...status.maps('initContainerStatuses')];
-  return inDoubt
+  return ambiguous
     .map(({ name }) => name)
     .filter((name) => statuses.some((one) => one.text('name') === name && one.has('resources')));
 }
 
-function readTime(fields: Fields, key: string): bigint | undefined {
+function readTime(fields: ObjectFields, key: string): bigint | undefined {
   const text = fields.text(key);
   if (text === undefined) return undefined;
   const instant = instantOf(text);

@@ -8,7 +8,7 @@ import type {
   SpreadConstraint,
   Weighted,
 } from '#agent/model/selector.ts';
-import { type Fields, InvalidFieldError } from '#agent/observe/files/fields.ts';
+import { InvalidFieldError, type ObjectFields } from '#agent/observe/files/fields.ts';
 
 // Every reader here throws InvalidFieldError.
 
@@ -16,7 +16,7 @@ export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
 
 /** The label selector below `key`; undefined if it is absent, which is not the same as empty. */
-export function readLabelSelector(parent: Fields, key: string): LabelSelector | undefined {
+export function readLabelSelector(parent: ObjectFields, key: string): LabelSelector | undefined {
   if (!parent.has(key)) return undefined;
   const selector = parent.map(key);
   return {
@@ -26,28 +26,28 @@ export function readLabelSelector(parent: Fields, key: string): LabelSelector | 
 }
 
 /** The terms of the node selector below `key`; undefined if it is absent. */
-export function readNodeTerms(parent: Fields, key: string): readonly NodeSelectorTerm[] | undefined {
+export function readNodeTerms(parent: ObjectFields, key: string): readonly NodeSelectorTerm[] | undefined {
   return parent.has(key) ? parent.map(key).maps('nodeSelectorTerms').map(readNodeTerm) : undefined;
 }
 
-export function readPreferredNodeTerms(nodeAffinity: Fields): readonly Weighted<NodeSelectorTerm>[] {
+export function readPreferredNodeTerms(nodeAffinity: ObjectFields): readonly Weighted<NodeSelectorTerm>[] {
   return nodeAffinity
     .maps(PREFERRED)
     .map((one) => ({ term: readNodeTerm(one.map('preference')), weight: weightOf(one) }));
 }
 
-function weightOf(preference: Fields): number {
+function weightOf(preference: ObjectFields): number {
   return Number(preference.integer('weight', 32) ?? 0n);
 }
 
-function readNodeTerm(term: Fields): NodeSelectorTerm {
+function readNodeTerm(term: ObjectFields): NodeSelectorTerm {
   return {
     matchExpressions: readRequirements(term, 'matchExpressions'),
     matchFields: readRequirements(term, 'matchFields'),
   };
 }
 
-function readRequirements(fields: Fields, key: string): readonly SelectorRequirement[] {
+function readRequirements(fields: ObjectFields, key: string): readonly SelectorRequirement[] {
   return fields.maps(key).map((requirement) => ({
     key: requirement.text('key') ?? '',
     operator: requirement.text('operator') ?? '',
@@ -56,14 +56,14 @@ function readRequirements(fields: Fields, key: string): readonly SelectorRequire
 }
 
 /** The inter-pod part of spec.affinity; undefined if it has no terms. `labels` are the pod's own. */
-export function readPodAffinity(affinity: Fields, labels: Labels): PodAffinity | undefined {
-  const readTerm = (term: Fields): PodAffinityTerm => ({
+export function readPodAffinity(affinity: ObjectFields, labels: Labels): PodAffinity | undefined {
+  const readTerm = (term: ObjectFields): PodAffinityTerm => ({
     topologyKey: term.text('topologyKey') ?? '',
     selector: readPodSelector(term, labels),
     namespaces: term.textItems('namespaces'),
     namespaceSelector: readLabelSelector(term, 'namespaceSelector'),
   });
-  const readPreferred = (fields: Fields, sign: number): readonly Weighted<PodAffinityTerm>[] =>
+  const readPreferred = (fields: ObjectFields, sign: number): readonly Weighted<PodAffinityTerm>[] =>
     fields
       .maps(PREFERRED)
       .map((one) => ({ term: readTerm(one.map('podAffinityTerm')), weight: sign * weightOf(one) }));
@@ -77,7 +77,7 @@ export function readPodAffinity(affinity: Fields, labels: Labels): PodAffinity |
     : { required, requiredAnti, preferred };
 }
 
-export function readSpreadConstraint(constraint: Fields, labels: Labels): SpreadConstraint {
+export function readSpreadConstraint(constraint: ObjectFields, labels: Labels): SpreadConstraint {
   return {
     topologyKey: constraint.text('topologyKey') ?? '',
     maxSkew: Number(constraint.integer('maxSkew', 32) ?? 0n),
@@ -89,7 +89,7 @@ export function readSpreadConstraint(constraint: Fields, labels: Labels): Spread
   };
 }
 
-function oneOf(fields: Fields, key: string, byDefault: string, other: string): string {
+function oneOf(fields: ObjectFields, key: string, byDefault: string, other: string): string {
   const text = fields.text(key) ?? byDefault;
   if (text === byDefault || text === other) return text;
   throw new InvalidFieldError(
@@ -98,8 +98,11 @@ function oneOf(fields: Fields, key: string, byDefault: string, other: string): s
   );
 }
 
-/** The API server merges label keys into the selector when it creates a pod. A manifest has not been through that yet. */
-function readPodSelector(fields: Fields, labels: Labels): LabelSelector | undefined {
+/**
+ * Reads a term's selector, and merges `matchLabelKeys` and `mismatchLabelKeys` into it. The API server does that when it creates a
+ * pod, but a manifest has not been through that yet.
+ */
+function readPodSelector(fields: ObjectFields, labels: Labels): LabelSelector | undefined {
   const selector = readLabelSelector(fields, 'labelSelector');
   if (selector === undefined) return undefined;
   const { matchLabels, matchExpressions } = selector;

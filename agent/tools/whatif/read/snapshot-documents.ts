@@ -6,7 +6,7 @@ import { splitJsonList } from '#config/text/json-list.ts';
 import type { PlainValue } from '#config/text/plain-value.ts';
 import { withoutPositions } from '#config/text/position.ts';
 
-/** A document, and its items where they are read one by one. */
+/** A document and, if it is a List that is parsed item by item, its items. */
 export interface SnapshotDocument {
   readonly document: StructuredDocument;
   readonly items?: Iterable<PlainValue>;

@@ -11,7 +11,7 @@ import type {
   VolumeAttachment,
   VolumeProperties,
 } from '#agent/model/storage.ts';
-import { Fields } from '#agent/observe/files/fields.ts';
+import { ObjectFields } from '#agent/observe/files/fields.ts';
 import { type ManifestObject, namespacedName, requiredName } from '#agent/observe/files/manifest-objects.ts';
 import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { quantityToInteger, ZERO } from '#config/numbers/quantity.ts';
@@ -39,7 +39,7 @@ export class StorageCollector implements ClusterStorage {
   readonly attachments: VolumeAttachment[] = [];
 
   /** Adds an object of one of STORAGE_KINDS. Throws InvalidFieldError. */
-  add(kind: string, object: Fields): void {
+  add(kind: string, object: ObjectFields): void {
     const name = requiredName(object, kind);
     const spec = object.map('spec');
     switch (kind) {
@@ -77,7 +77,10 @@ export class StorageCollector implements ClusterStorage {
   }
 }
 
-/** The storage once these claims have been created, unless they exist, and admission has given out the default class. */
+/**
+ * The storage after these claims are created (unless they already exist), and after admission has assigned the default
+ * StorageClass.
+ */
 export function withCreatedClaims(
   storage: ClusterStorage,
   created: readonly ManifestObject[],
@@ -86,7 +89,7 @@ export function withCreatedClaims(
     .filter(({ defaultSinceMs }) => defaultSinceMs !== undefined)
     .sort(NEWEST_DEFAULT_FIRST);
   const claims = [
-    ...created.map(({ value, path }) => readClaim(new Fields(value, path))),
+    ...created.map(({ value, path }) => readClaim(new ObjectFields(value, path))),
     ...storage.claims.values(),
   ];
   const admitted = (claim: PersistentVolumeClaim): PersistentVolumeClaim =>
@@ -94,9 +97,9 @@ export function withCreatedClaims(
   return { ...storage, claims: new Map(claims.map((claim) => [podName(claim), admitted(claim)])) };
 }
 
-/** The same claims. Throws InvalidFieldError if one is malformed. */
+/** Validates the claims and returns them unchanged. Throws InvalidFieldError if one is malformed. */
 export function checkedClaims(claims: readonly ManifestObject[]): readonly ManifestObject[] {
-  for (const { value, path } of claims) readClaim(new Fields(value, path));
+  for (const { value, path } of claims) readClaim(new ObjectFields(value, path));
   return claims;
 }
 
@@ -105,7 +108,7 @@ const NEWEST_DEFAULT_FIRST = orderedBy<StorageClass>(
   byText(({ name }) => name),
 );
 
-function readProperties(object: Fields, size: Fields): VolumeProperties {
+function readProperties(object: ObjectFields, size: ObjectFields): VolumeProperties {
   const metadata = object.map('metadata');
   const spec = object.map('spec');
   return {
@@ -121,7 +124,7 @@ function readProperties(object: Fields, size: Fields): VolumeProperties {
   };
 }
 
-function readClaim(object: Fields): PersistentVolumeClaim {
+function readClaim(object: ObjectFields): PersistentVolumeClaim {
   const spec = object.map('spec');
   const properties = readProperties(object, spec.map('resources').map('requests'));
   return {
@@ -136,7 +139,7 @@ function readClaim(object: Fields): PersistentVolumeClaim {
   };
 }
 
-function readVolume(name: string, object: Fields): PersistentVolume {
+function readVolume(name: string, object: ObjectFields): PersistentVolume {
   const spec = object.map('spec');
   const claim = spec.map('claimRef');
   return {
@@ -158,14 +161,14 @@ const MIGRATED_DISKS = [
   { source: 'portworxVolume', id: 'volumeID', provisioner: 'portworx-volume', driver: 'pxd.portworx.com' },
 ] as const;
 
-function readCsiVolume(spec: Fields): CsiVolume | undefined {
+function readCsiVolume(spec: ObjectFields): CsiVolume | undefined {
   const driver = spec.map('csi').text('driver');
   if (driver !== undefined) return { driver, handle: spec.map('csi').text('volumeHandle') ?? '' };
   const disk = MIGRATED_DISKS.find(({ source }) => spec.has(source));
   return disk && { driver: disk.driver, handle: spec.map(disk.source).text(disk.id) ?? '' };
 }
 
-function readClass(name: string, object: Fields): StorageClass {
+function readClass(name: string, object: ObjectFields): StorageClass {
   const provisioner = object.text('provisioner');
   const migrated = MIGRATED_DISKS.find((disk) => `kubernetes.io/${disk.provisioner}` === provisioner);
   const metadata = object.map('metadata');
@@ -188,12 +191,12 @@ function readClass(name: string, object: Fields): StorageClass {
   };
 }
 
-function readLimit(driver: Fields): readonly [string, number | undefined] {
+function readLimit(driver: ObjectFields): readonly [string, number | undefined] {
   const count = driver.map('allocatable').integer('count', 32);
   return [driver.text('name') ?? '', count === undefined ? undefined : Number(count)];
 }
 
-function readCapacity(object: Fields): StorageCapacity {
+function readCapacity(object: ObjectFields): StorageCapacity {
   const size = object.quantity('maximumVolumeSize') ?? object.quantity('capacity');
   return {
     storageClassName: object.text('storageClassName'),

@@ -28,7 +28,7 @@ const OMITTED_WHEN_ZERO = words(
 /** The exceptions, as `parent.field`: pointers whose zero value (for a string, the empty one) is kept. */
 const POINTERS = words('csi.readOnly csi.fsType spec.resources spec.storageClassName');
 
-type Defaults = (stated: PlainRecord) => PlainRecord;
+type Defaults = (declared: PlainRecord) => PlainRecord;
 
 const CONTAINER: Defaults = (container) => ({
   imagePullPolicy: pullPolicyOf(valueAt(container, 'image')),
@@ -43,7 +43,7 @@ const PROBE: Defaults = () => ({
 });
 const FILES: Defaults = () => ({ defaultMode: 0o644 });
 
-/** By the name of the field that holds the object, or a list of such objects. */
+/** The defaults for an object, keyed by the name of the field that contains it, or a list of such objects. */
 const DEFAULTS: ReadonlyMap<string, Defaults> = new Map<string, Defaults>([
   ['spec', (spec) => (Object.hasOwn(spec, 'containers') ? POD_SPEC : { volumeMode: 'Filesystem' })],
   ['containers', CONTAINER],
@@ -85,18 +85,36 @@ function pullPolicyOf(image: PlainValue | undefined): string {
   return tag === 'latest' ? 'Always' : 'IfNotPresent';
 }
 
-/** `name` is the field that holds `value`. A template that is already in stored form is unchanged. */
+/** Returns a value as the API server would store it, so a stored value is unchanged. `name` is the field that contains `value`. */
 export function asStored(value: PlainValue, name = 'template'): PlainValue {
   const list = asList(value);
   if (list !== undefined) return list.map((item) => asStored(item, name));
   const record = asRecord(value);
   if (record === undefined || MAPS.has(name)) return value;
-  const stated = Object.fromEntries(
+  const declared = Object.fromEntries(
     Object.entries(record)
       .map(([key, field]) => [key, asStored(field, key)] as const)
       .filter(([key, field]) => !isOmitted(name, key, field)),
   );
-  return { ...DEFAULTS.get(name)?.(stated), ...stated };
+  return { ...DEFAULTS.get(name)?.(declared), ...declared };
+}
+
+/** Replaces each empty value that the API server defaults, such as `imagePullPolicy: ""`, with that default. Adds and drops no field. */
+export function withEmptyValuesDefaulted(
+  value: PlainValue,
+  stored: PlainValue = asStored(value),
+): PlainValue {
+  const list = asList(value);
+  if (list !== undefined)
+    return list.map((item, at) => withEmptyValuesDefaulted(item, asList(stored)?.[at] ?? item));
+  const record = asRecord(value);
+  if (record === undefined) return stored;
+  return Object.fromEntries(
+    Object.entries(record).map(([key, field]) => [
+      key,
+      field === null ? null : withEmptyValuesDefaulted(field, valueAt(asRecord(stored), key) ?? field),
+    ]),
+  );
 }
 
 function isOmitted(parent: string, key: string, value: PlainValue): boolean {

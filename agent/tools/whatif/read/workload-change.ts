@@ -1,4 +1,4 @@
-// What applying a workload changes in a cluster: which pods it creates, and which it replaces.
+// Computes which pods a workload creates, and which it replaces, when it is applied to a cluster.
 
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { isReplicaOf, REVISION_LABELS } from '#agent/decide/pods/templates.ts';
@@ -35,7 +35,7 @@ import { isSameTemplate } from './same-template.ts';
 import { SchedulingPodReader } from './scheduling-pod.ts';
 import { withCreatedClaims } from './storage-collector.ts';
 
-/** What happens when the workload is applied. At most `limit` of its new pods are made. */
+/** The effect of applying the workload. At most `limit` of its new pods are built. */
 export function changeOf(
   workload: SnapshotWorkload,
   snapshot: ClusterSnapshot,
@@ -43,8 +43,8 @@ export function changeOf(
 ): WorkloadChange {
   const { object } = workload;
   const own = runningPods(workload, snapshot);
-  const stated = statedReplicas(workload, own);
-  const wanted = scaledReplicas(workload, stated);
+  const declared = declaredReplicas(workload, own);
+  const wanted = scaledReplicas(workload, declared);
   const state = templateState(workload, own);
   const isUpdate = state === 'changed' || (state === 'unknown' && own.length >= wanted);
   const outdated = isUpdate ? outdatedPods(workload, own) : [];
@@ -61,11 +61,11 @@ export function changeOf(
     surplusPods: object.kind !== 'DaemonSet' && kept.length + count > wanted ? kept : [],
     rollout,
     state,
-    heldBy: hasFinished(workload) ? 'it has already finished' : heldBy(object, isUpdate),
+    whyNoNewPods: hasFinished(workload) ? 'it has already finished' : whyNoNewPods(object, isUpdate),
     unknown:
       otherController(object) ?? (state === 'changed' ? oldTemplateUnknown(object, indexes) : undefined),
     bounds: object.kind === 'Deployment' ? unlessMalformed(() => boundsOf(object, wanted)) : undefined,
-    isAutoscaled: wanted > Math.max(stated ?? 0, own.length),
+    isAutoscaled: wanted > Math.max(declared ?? 0, own.length),
   };
 }
 
@@ -85,7 +85,7 @@ function firstNames(object: ManifestObject, count: number): ReadonlySet<string> 
   return new Set(Array.from({ length: Math.max(0, count) }, (_, index) => replicaName(object, index)));
 }
 
-function heldBy(object: ManifestObject, isUpdate: boolean): string | undefined {
+function whyNoNewPods(object: ManifestObject, isUpdate: boolean): string | undefined {
   if (isSuspended(object)) return 'it is suspended';
   if (isPaused(object)) return 'it is paused';
   const partition = partitionOf(object);
@@ -93,12 +93,12 @@ function heldBy(object: ManifestObject, isUpdate: boolean): string | undefined {
 }
 
 /**
- * A missing pod that a pause or a partition holds back gets the old template. Only a ReplicaSet or a ControllerRevision has that,
- * so the result is unknown.
+ * Makes the result unknown if a pause or a partition gives a missing pod the old template, which only a ReplicaSet or a
+ * ControllerRevision stores.
  */
 function oldTemplateUnknown(object: ManifestObject, indexes: readonly number[]): WorkloadChange['unknown'] {
   const isHeld = (index: number): boolean => isPaused(object) || index < partitionOf(object);
-  const detail = `${heldBy(object, true) ?? ''}, so its missing pods get the earlier pod template, which is not simulated`;
+  const detail = `${whyNoNewPods(object, true) ?? ''}, so its missing pods get the earlier pod template, which is not simulated`;
   return indexes.some(isHeld) ? { subject: ROLLOUT, detail } : undefined;
 }
 
@@ -120,7 +120,7 @@ function boundsOf(object: ManifestObject, replicas: number): WorkloadChange['bou
   return { surge: pods('maxSurge', Math.ceil), unavailable: pods('maxUnavailable', Math.floor) };
 }
 
-/** What happens when the workload gets one more pod. */
+/** The effect of giving the workload one more pod. */
 export function oneMorePod(workload: SnapshotWorkload, snapshot: ClusterSnapshot): WorkloadChange {
   const own = runningPods(workload, snapshot);
   return {
@@ -139,7 +139,7 @@ export function isChanged({ object, installed }: SnapshotWorkload): boolean {
   return installed !== undefined && !isSameTemplate(templateOf(object), templateOf(installed), object.kind);
 }
 
-/** The workload's active pods. None for a CronJob, whose next Job creates all of its pods anew. */
+/** The workload's active pods. A CronJob has none, since its next Job creates all of its pods again. */
 function runningPods({ template }: SnapshotWorkload, { pods }: ClusterSnapshot): readonly SchedulingPod[] {
   if (template.controllerKind === 'CronJob') return [];
   return pods.filter((pod) => isReplicaOf(pod, template) && !pod.terminating && !isFinished(pod));
@@ -149,19 +149,19 @@ function runningPods({ template }: SnapshotWorkload, { pods }: ClusterSnapshot):
  * The workload's replica count; a manifest without one keeps the cluster's. Undefined if the workload is suspended, paused from the
  * start, or finished. A DaemonSet counts as 1.
  */
-function statedReplicas(workload: SnapshotWorkload, own: readonly SchedulingPod[]): number | undefined {
+function declaredReplicas(workload: SnapshotWorkload, own: readonly SchedulingPod[]): number | undefined {
   const { object, installed } = workload;
   // A Deployment that is paused from the start gets no ReplicaSet.
   const isPausedAtStart = isPaused(object) && installed === undefined && own.length === 0;
   if (isSuspended(object) || isPausedAtStart || hasFinished(workload)) return undefined;
-  const isStated =
+  const isDeclared =
     installed === undefined || specOf(object).has('replicas') || !specOf(installed).has('replicas');
-  return unlessMalformed(() => replicasOf(isStated ? object : installed)) ?? 1;
+  return unlessMalformed(() => replicasOf(isDeclared ? object : installed)) ?? 1;
 }
 
-function scaledReplicas({ autoscaler }: SnapshotWorkload, stated: number | undefined): number {
-  if (stated === undefined || autoscaler === undefined) return stated ?? 0;
-  return stated === 0 && !autoscaler.raisesZero ? 0 : Math.max(stated, autoscaler.minReplicas);
+function scaledReplicas({ autoscaler }: SnapshotWorkload, declared: number | undefined): number {
+  if (declared === undefined || autoscaler === undefined) return declared ?? 0;
+  return declared === 0 && !autoscaler.raisesZero ? 0 : Math.max(declared, autoscaler.minReplicas);
 }
 
 /** Without the installed workload to compare with, only a change of requests or priority can be detected, from its pods. */
@@ -171,15 +171,17 @@ function templateState(workload: SnapshotWorkload, own: readonly SchedulingPod[]
   const { containers, priorityClassName } = workload.template;
   const isAlike = (pod: SchedulingPod): boolean =>
     (priorityClassName ?? pod.priorityClassName) === pod.priorityClassName &&
-    containers.every((stated) => pod.containers.some((one) => hasRequestsOf(one, stated)));
+    containers.every((declared) => pod.containers.some((one) => hasRequestsOf(one, declared)));
   return own.length === 0 || own.some(isAlike) ? 'unknown' : 'changed';
 }
 
-/** Compares only the stated requests, since admission may have added others. */
-function hasRequestsOf({ name, requests }: Container, stated: Container): boolean {
+/** Compares only the requests that the template declares, since admission may have added others. */
+function hasRequestsOf({ name, requests }: Container, declared: Container): boolean {
   return (
-    name === stated.name &&
-    [...stated.requests].every(([key, amount]) => compareQuantities(amount, requests.get(key) ?? ZERO) === 0)
+    name === declared.name &&
+    [...declared.requests].every(
+      ([key, amount]) => compareQuantities(amount, requests.get(key) ?? ZERO) === 0,
+    )
   );
 }
 
@@ -204,7 +206,7 @@ function rolloutOf(object: ManifestObject, created: number, replaced: number): R
     : 'none';
 }
 
-/** A StatefulSet fills the gaps among its ordinals. */
+/** The indexes of the new pods. A StatefulSet fills the gaps among its ordinals. */
 function freeIndexes(
   { object }: SnapshotWorkload,
   kept: readonly SchedulingPod[],

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { branchesOf, type GroupBranch, pendingMembersOf } from './group/hierarchy.ts';
 import type { FeatureGate, SchedulerRelease } from './preempt/preemption-plan.ts';
 
-/** 1.37 merges the last two gates into the first. */
+/** The gates that groups need in 1.36. In 1.37 the last two are merged into the first. */
 const GATES_OF_1_36: readonly FeatureGate[] = [
   { name: 'GenericWorkload', why: 'without it, there are no pod groups' },
   { name: 'GangScheduling', why: 'without it, the minimum of a group is ignored' },
@@ -12,10 +12,6 @@ const GATES_OF_1_36: readonly FeatureGate[] = [
 const TOPOLOGY: FeatureGate = {
   name: 'TopologyAwareWorkloadScheduling',
   why: 'without it, the topology constraint of a group is ignored',
-};
-const POLICY: FeatureGate = {
-  name: 'PodGroupPreemptionPolicy',
-  why: 'without it, only the preemption policy of the pods counts',
 };
 
 /** The feature gates that the plan for a group assumes to be on. */
@@ -27,7 +23,6 @@ export function featureGatesOf(
   return [
     ...(release === '1.36' ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot)),
     ...(branchesOf(root).some(({ group }) => group.topologyKey !== undefined) ? [TOPOLOGY] : []),
-    ...(release === '1.37' && root.group.preemptionPolicy === 'Never' ? [POLICY] : []),
     ...tolerationGates(pendingMembersOf(root)),
   ];
 }

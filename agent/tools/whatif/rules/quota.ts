@@ -65,7 +65,7 @@ const OBJECT_COUNTS: Readonly<Record<string, readonly string[]>> = {
   StatefulSet: ['count/statefulsets.apps'],
 };
 
-/** Describes each object-count limit that has no room for one more object per workload. */
+/** Describes each object-count limit that does not allow one more object per workload. */
 export function exhaustedObjectQuotas(
   quotas: readonly ResourceQuota[],
   pods: readonly NewPods[],
@@ -103,7 +103,7 @@ export function exceededQuota(
   return undefined;
 }
 
-/** A quota on cpu or memory refuses a pod unless each container states that amount. Says which one is missing. */
+/** Describes a missing request or limit. A quota on cpu or memory refuses a pod unless each container declares that amount. */
 export function missingAmountForQuota(
   quotas: readonly ResourceQuota[],
   pod: SchedulingPod,
@@ -128,8 +128,8 @@ interface Meter {
 const COMPUTE_RESOURCES: readonly string[] = ['cpu', 'memory', 'ephemeral-storage'];
 
 /**
- * A key without a prefix means requests. An extended resource counts only under `requests.`, and huge pages not under `limits.`.
- * Any other key, such as `services`, is 0 for every pod.
+ * How a pod is measured for a quota key. A key without a prefix means requests. An extended resource counts only under `requests.`,
+ * and huge pages not under `limits.`. Any other key, such as `services`, is 0 for every pod.
  */
 function meterOf(key: string): Meter {
   if (key === 'pods' || key === 'count/pods')

@@ -9,6 +9,7 @@ import type { LoadContext } from '#agent/inputs/params.ts';
 import { type Io, reportWarnings, type Screen } from '#agent/io.ts';
 import type { DeviceSnapshot } from '#agent/model/device.ts';
 import type { NodeObject, Taint } from '#agent/model/node.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { readNodeText } from '#agent/observe/manifests/node-object.ts';
 import { counted } from '#agent/text/human.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -21,11 +22,13 @@ import {
   OUTPUT_OPTIONS,
 } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import { parseMinor } from '#config/kubelet/version.ts';
 import { parseTaintAddition, parseTaintRemoval } from '#config/taints/taint.ts';
+import { problemSentences } from '../problem-text.ts';
 import { readDevices } from '../read/read-devices.ts';
+import { placementProblems } from '../rules/kubelet/placement-problems.ts';
+import { asRemark, type Notice, noticeFields, problemsIn, remark, remarksIn } from '../rules/notice.ts';
 import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import {
   ADMISSION_PLUGINS,
@@ -33,7 +36,7 @@ import {
   withAdmissionPlugin,
   withAutomaticTolerations,
 } from '../rules/taints/automatic-tolerations.ts';
-import { asNewerControllerReads, type DeviceReport, deviceReport } from '../rules/taints/device-report.ts';
+import { type DeviceReport, deviceReport, withNewerControllerRules } from '../rules/taints/device-report.ts';
 import { addedTwice, type TaintEdits } from '../rules/taints/taint-edits.ts';
 import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
 import { devicesTable } from './devices-table.ts';
@@ -102,14 +105,21 @@ export const taintsCommand = defineCommand({
 
 /** Prints a TaintReport. Throws Failure: 64 for a malformed taint, 65, 66 and 77. */
 async function runTaints(args: TaintsArguments, io: Io): Promise<ExitStatus> {
-  const { report, devices, warnings } = await simulateTaints(args, io);
-  reportWarnings(io, warnings);
-  const document = { apiVersion: API_VERSION, kind: 'TaintReport', ...report, ...devices, warnings };
+  const answer = await simulateTaints(args, io);
+  const { report, devices, warnings } = answer;
+  reportWarnings(io, remarksIn(warnings));
+  const document = {
+    apiVersion: API_VERSION,
+    kind: 'TaintReport',
+    ...report,
+    ...devices,
+    ...noticeFields(warnings),
+  };
   printDocument(
     io,
     args.output,
     document,
-    () => taintsTable(report, devices, io) + (devices === undefined ? '' : devicesTable(devices, io)),
+    () => taintsTable(answer, io) + (devices === undefined ? '' : devicesTable(devices, io)),
   );
   return EXIT.ok;
 }
@@ -142,20 +152,24 @@ const HEAD = ['POD', 'SCHEDULABLE', 'AVOIDED', 'STAYS', 'TAINT', 'BECAUSE'];
 const NUMERIC_COLUMNS = [HEAD.indexOf('AVOIDED')];
 const AVOIDED = 'AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.';
 
-/** The taints, their drift from the conditions, then each pod. */
-function taintsTable(report: TaintReport, devices: DeviceReport | undefined, screen: Screen): string {
-  const { node, taints, drift, notes } = report;
+/** The summary, the taints, their drift from the conditions, then each pod. */
+function taintsTable({ report, devices, warnings }: TaintsAnswer, screen: Screen): string {
+  const { taints, drift, notes } = report;
   const pods = report.pods.map((pod) => withDeviceEviction(pod, devices));
+  const noTaints = pods.length === 0 ? '' : 'The node has no taints.\n';
   const legend = pods.some(({ preferNoScheduleCount }) => preferNoScheduleCount > 0) ? [AVOIDED] : [];
   return [
-    taints.length === 0 ? `Node ${visible(node)} has no taints.\n` : `Taints of node ${visible(node)}:\n`,
+    ...[summary(report, pods), ...problemSentences(problemsIn(warnings))].map((text) =>
+      paragraph(text, screen),
+    ),
+    taints.length === 0 ? noTaints : '\nTaints:\n',
     ...taints.map((taint) => `  ${visible(taintText(taint))}\n`),
     ...driftText('Expected from its conditions, but missing', drift.missing, screen),
     ...driftText('Present, but not expected from its conditions', drift.unexpected, screen),
     pods.length === 0
       ? ''
       : `\n${drawTable(HEAD, pods.flatMap(rows), { right: NUMERIC_COLUMNS, fit: { column: 0, screen } })}`,
-    ...[...summary(pods), ...legend, ...notes].map((note) => `\n${paragraph(note, screen, 0)}`),
+    ...[...legend, ...notes].map((note) => `\n${paragraph(note, screen, 0)}`),
   ].join('');
 }
 
@@ -174,8 +188,9 @@ function withDeviceEviction(pod: ReportedPod, devices: DeviceReport | undefined)
 }
 
 /** How many of the node's pods are evicted, and how many pods could not be scheduled here. */
-function summary(pods: readonly ShownPod[]): readonly string[] {
-  if (pods.length === 0) return [];
+function summary({ node, taints }: TaintReport, pods: readonly ShownPod[]): string {
+  if (pods.length === 0)
+    return `Node ${node} has ${taints.length === 0 ? 'no taints' : counted(BigInt(taints.length), 'taint', 'taints')}.`;
   const running = pods.filter(({ onNode }) => onNode);
   const evicted = running.filter((pod) => pod.noExecute !== 'stay' || pod.byDeviceAfterSeconds !== undefined);
   const later = evicted.filter(
@@ -185,9 +200,10 @@ function summary(pods: readonly ShownPod[]): readonly string[] {
   const delay = later === 0 ? '' : ` (${later} after tolerationSeconds)`;
   const evictions =
     evicted.length === 0
-      ? 'No pod would be evicted'
+      ? 'no pod would be evicted'
       : `${evicted.length} of ${counted(BigInt(running.length), 'pod', 'pods')} would be evicted${delay}`;
-  return [barred === 0 ? `${evictions}.` : `${evictions}; ${barred} could not be scheduled here.`];
+  const unschedulable = barred === 0 ? '' : `, and ${barred} could not be scheduled`;
+  return `On node ${node}, ${evictions}${unschedulable}.`;
 }
 
 function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
@@ -224,7 +240,7 @@ function stays({ onNode, noExecute, evictAfterSeconds, byDeviceAfterSeconds }: S
 interface TaintsAnswer {
   readonly report: TaintReport;
   readonly devices: DeviceReport | undefined;
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 }
 
 /**
@@ -261,16 +277,30 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
     report: report.value,
     devices: found && deviceReport(asReadBy(files.kubeletMinor, node, found.snapshot), node.name, pods),
     warnings: [
-      ...withTolerationWarnings([...read.warnings, ...cordonStays(node, edits)], pods),
+      ...withTolerationWarnings(read.warnings, pods).map(asRemark),
+      ...cordonStays(node, edits),
       ...(found?.warnings ?? []),
+      ...problemsOfNewPods(report.value, node, pods),
     ],
   };
+}
+
+/**
+ * The placement problems of pods that are not on the node yet. The others are already admitted, and the report covers their
+ * eviction.
+ */
+function problemsOfNewPods(report: TaintReport, node: NodeObject, pods: readonly Pod[]): readonly Notice[] {
+  return pods.flatMap((pod, index) => {
+    const entry = report.pods[index];
+    if (entry === undefined || entry.onNode || !entry.schedulable) return [];
+    return placementProblems(pod, { ...node, taints: entry.matches.map(({ taint }) => taint) });
+  });
 }
 
 /** The devices as the controller of the node's release reads them. */
 function asReadBy(minor: number | undefined, node: NodeObject, snapshot: DeviceSnapshot): DeviceSnapshot {
   const isNewer = isNewerRelease(minor ?? parseMinor(node.kubeletVersion ?? ''));
-  return isNewer ? asNewerControllerReads(snapshot) : snapshot;
+  return isNewer ? withNewerControllerRules(snapshot) : snapshot;
 }
 
 function blankNode(name = 'example'): NodeObject {
@@ -280,12 +310,12 @@ function blankNode(name = 'example'): NodeObject {
   });
 }
 
-/** Removing the taint does not uncordon the node, which a user may not expect. */
-function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Warning[] {
+/** Warns that removing the taint does not uncordon the node, which a user may not expect. */
+function cordonStays({ name, isUnschedulable }: NodeObject, { remove }: TaintEdits): readonly Notice[] {
   const isRemoved = remove.some(({ key, effect = 'NoSchedule' }) =>
     isCordonTaint({ key, value: '', effect }),
   );
   if (!isUnschedulable || !isRemoved) return [];
   const message = `node ${name}: spec.unschedulable is true, so the node stays cordoned even without the taint; use kubectl uncordon`;
-  return [warning('cordon-stays', message)];
+  return [remark('cordon-stays', message)];
 }

@@ -1,4 +1,5 @@
 {{- /* systemd/kustomize/base/daemonset.yaml gives the reason for each field. Names are fixed: a node has a single writer. */}}
+{{- include "nodeqos.rejectContradictions" . }}
 {{- $image := include "nodeqos.image" . }}
 {{- $kubelet := include "nodeqos.kubeletPaths" . | fromJson }}
 {{- $strategy := .Values.updateStrategy | default dict }}
@@ -38,6 +39,10 @@ metadata:
   name: {{ .name }}
   namespace: {{ .Release.Namespace | quote }}
   {{- include "nodeqos.labels" (list . $own) }}
+  {{- with include "nodeqos.valuesWarnings" . }}
+  annotations:
+    nodeqos.dev/values-warnings: {{ toJson . }}
+  {{- end }}
 spec:
   selector:
     matchLabels:

@@ -51,15 +51,16 @@ spec:
             severity: warning
           annotations:
             summary: The configuration on {{ or $labels.node $labels.instance }} is invalid, so the agent may fail to restart
+        # A replaced pod has a new instance, so the agent is identified by its node wherever the scrapes have that label.
         - alert: NodeqosDown
-          expr: up{job=~"(.+/)?nodeqos"} == 0 and on (node) last_over_time(nodeqos_agent_info{evictions="on"}[1d])
+          expr: (up{job=~"(.+/)?nodeqos"} == 0 and on (node) last_over_time(nodeqos_agent_info{evictions="on",node!=""}[1d])) or (up{job=~"(.+/)?nodeqos"} == 0 and on (job, instance) last_over_time(nodeqos_agent_info{evictions="on",node=""}[1d]))
           for: 5m
           labels:
             severity: critical
           annotations:
             summary: The agent on {{ or $labels.node $labels.instance }} is not responding, so its other alerts cannot fire
         - alert: NodeqosDown
-          expr: up{job=~"(.+/)?nodeqos"} == 0 unless on (node) last_over_time(nodeqos_agent_info{evictions="on"}[1d])
+          expr: up{job=~"(.+/)?nodeqos"} == 0 unless on (node) last_over_time(nodeqos_agent_info{evictions="on",node!=""}[1d]) unless on (job, instance) last_over_time(nodeqos_agent_info{evictions="on",node=""}[1d])
           for: 5m
           labels:
             severity: warning

@@ -42,7 +42,7 @@ describe('an eviction that a PodDisruptionBudget refuses', () => {
       }),
       `a PodDisruptionBudget refuses it: This pod has more than one PodDisruptionBudget, which the eviction subresource does not support; ${REMEDY}`,
     ],
-  ])('is recognised %s', async (_, answer, why) => {
+  ])("is recognised as a budget's refusal %s", async (_, answer, why) => {
     const { outcome } = await play({ tell: [answer] });
     expect(outcome).toEqual({ kind: 'refused', why, budget: {} });
   });
@@ -88,7 +88,7 @@ describe('an eviction that a PodDisruptionBudget refuses', () => {
     ['the role may not patch the status', refusal(403), 'grant it the verb "patch" on pods/status'],
     ['the status patch hangs', 'hangs' as const, 'it was broken off'],
   ])(
-    'with budgetRefused: delete deletes without DisruptionTarget, and warns, if %s',
+    'with budgetRefused: delete is deleted without DisruptionTarget, with a warning, if %s',
     async (_, mark, why) => {
       const { outcome, warnings } = await play({ tell: [BUDGET], mark: [mark], budgetRefused: 'delete' });
       expect(outcome).toEqual({ kind: 'gone' });

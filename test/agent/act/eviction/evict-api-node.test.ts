@@ -7,7 +7,7 @@ const UNRELATED = refusal(403, {
     'pods "cache" is forbidden: User "system:node:worker-1" cannot get resource "pods" in API group ""',
 });
 
-describe("with a node's own credentials", () => {
+describe("the API evictor with a node's own credentials", () => {
   it.each([
     ['lacks it', []],
     ['has a pod of that name with another UID', [there({ uid: 'u2' }).body]],

@@ -168,13 +168,13 @@ describe('against a fake API server, the API evictor', () => {
 
   it('reports whether finalizers or the kubelet keep a pod from going away', async () => {
     server.store.put('pods', { metadata: { ...CACHE, finalizers: ['shop.example/drain'] } });
-    expect(await evicted({ longestDyingMs: 4000 })).toMatchObject({
+    expect(await evicted({ terminationTimeoutMs: 4000 })).toMatchObject({
       kind: 'still-there',
       why: expect.stringContaining('it waits for its finalizers shop.example/drain') as string,
     });
     evictions.kubeletMs = undefined;
     server.store.put('pods', { metadata: CACHE });
-    expect(await evicted({ longestDyingMs: 4000 })).toMatchObject({
+    expect(await evicted({ terminationTimeoutMs: 4000 })).toMatchObject({
       kind: 'still-there',
       why: expect.stringContaining('its kubelet has not confirmed that') as string,
     });

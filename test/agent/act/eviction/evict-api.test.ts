@@ -126,7 +126,7 @@ describe('the API evictor', () => {
     ],
     ['no kill if the pod cannot be read', [refusal(500)], 'unreachable', []],
     ['no kill if the 201 deleted nothing', [there()], 'refused', []],
-  ])('allows %s', async (_, look, kind, deletedAtMs) => {
+  ])('after an accepted eviction, allows %s', async (_, look, kind, deletedAtMs) => {
     expect(await play({ look })).toMatchObject({ outcome: { kind }, deletedAtMs });
   });
 
@@ -223,7 +223,7 @@ describe('a failing API server', () => {
     expect([outcome, deletedAtMs]).toEqual([{ kind: 'gone' }, [0]]);
   });
 
-  it('has its Retry-After passed on', async () => {
+  it('has its Retry-After delay included in the outcome', async () => {
     const { outcome } = await play({ tell: [{ ...BUSY, retryAfterMs: 20_000 }] });
     expect(outcome).toMatchObject({ kind: 'unreachable', retryAfterMs: 20_000 });
   });
@@ -282,7 +282,7 @@ describe('an evicted pod that does not go away', () => {
   });
 });
 
-describe('when the agent stops', () => {
+describe('when the agent stops during an API eviction', () => {
   it('before the API server answers, the pod is reported as still there and no more requests are sent', async () => {
     const { outcome, asked } = await play({ tell: ['hangs'], abortAtMs: 300 });
     expect(outcome).toEqual({

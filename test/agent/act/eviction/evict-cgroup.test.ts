@@ -113,7 +113,7 @@ describe('the cgroup evictor', () => {
     expect(log.filter((line) => line.includes('kill'))).toEqual([]);
   });
 
-  it('kills at once with a grace of 0', async () => {
+  it('kills at once with a grace period of 0', async () => {
     expect(await evict(scene(), { graceS: 0 })).toEqual({
       outcome: { kind: 'gone' },
       log: [`0 kill ${POD}/${APP}`, `0 kill ${POD}/${PROXY}`, `0 kill ${POD}`],
@@ -146,7 +146,7 @@ describe('the cgroup evictor', () => {
     [0, 'it has ended'],
     [300, 'it has ended'],
     [5000, 'a second has passed'],
-  ])('kills the rest of a pod whose conmon exits after %i ms once %s', async (lastsMs) => {
+  ])('with a conmon that exits after %i ms, kills the rest of the pod once %s', async (lastsMs) => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup(SLICE);
     kernel.cgroup(`${SLICE}/crio-${APP}.scope`, { pid: 20, endsInMs: 0 });
@@ -244,7 +244,7 @@ describe('a pod is not evicted', () => {
 });
 
 describe('a pod that exits while it is evicted', () => {
-  it('is gone where its cgroup is gone, or where nothing runs in it any more', async () => {
+  it('is reported as gone if its cgroup is removed or empty', async () => {
     const kernel = new FakeKernel();
     const inode = kernel.cgroup(POD);
     expect(await evict({ kernel, place: { cgroup: POD, inode } })).toEqual({
@@ -256,7 +256,7 @@ describe('a pod that exits while it is evicted', () => {
     expect((await evict({ kernel, place: { cgroup: POD, inode } })).outcome).toEqual({ kind: 'gone' });
   });
 
-  it('is gone when it is recreated during its grace, and the new one is not touched', async () => {
+  it('is reported as gone if it is recreated during its grace period, and the new pod is not touched', async () => {
     const { kernel, place } = scene({}, 'ignores');
     kernel.at(300, () => {
       kernel.cgroup(POD);
@@ -319,7 +319,7 @@ describe('on a kernel without cgroup.kill', () => {
   });
 });
 
-describe('stopping the agent', () => {
+describe('stopping the agent during a cgroup eviction', () => {
   it('prevents any further kill, and leaves nothing frozen', async () => {
     const end = new AbortController();
     const { kernel, place } = scene({}, 'ignores');
@@ -351,7 +351,7 @@ describe('stopping the agent', () => {
   });
 });
 
-describe('on a fake tree', () => {
+describe('the cgroup evictor on a fake tree', () => {
   it.each([
     ['whose PIDs are not real', { isCgroup2: true }, false],
     ['that is no cgroup2 filesystem', { isCgroup2: false }, true],
@@ -389,7 +389,7 @@ describe('the dry evictor', () => {
   });
 });
 
-describe('with a runtime that sends the stop signals', () => {
+describe('the cgroup evictor with a runtime that sends the stop signals', () => {
   it.each([
     ['sends no SIGTERM if the containers exit', true, [`400 kill ${POD}`]],
     [

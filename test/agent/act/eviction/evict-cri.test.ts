@@ -66,12 +66,12 @@ describe('an eviction through the runtime', () => {
     expect(runtime.sandboxIds).toEqual(['s1']);
   });
 
-  it('kills at once if the grace period is already cut', async () => {
+  it('kills at once if the grace period has already been cut short', async () => {
     expect((await evicted({ graceCut: AbortSignal.abort() })).outcome).toEqual({ kind: 'gone' });
     expect(runtime.log).toEqual([...LISTS, '0 stop app 0', '0 stop proxy 0', '0 stopSandbox s1']);
   });
 
-  it('kills when the grace is cut short', async () => {
+  it('kills the containers when the grace period is cut short', async () => {
     const cut = new AbortController();
     const { outcome } = await evicted({ graceCut: cut.signal, at: [[200, cut.abort.bind(cut)]] });
     expect(outcome).toEqual({ kind: 'gone' });
@@ -236,13 +236,13 @@ describe('a failing runtime', () => {
     });
   });
 
-  it('that hangs is given up after the shorter timeout that a fallback needs', async () => {
+  it('that hangs is abandoned after the shorter timeout if there is a fallback evictor', async () => {
     runtime.hangs.add('stop proxy').add('stopSandbox s1');
     const { outcome, tookMs } = await evicted({ timeoutMs: 15_000 });
     expect([outcome.kind, tookMs]).toEqual(['unreachable', 16_000]);
   });
 
-  it('that hangs is given up 29 s after the grace period', async () => {
+  it('that hangs is abandoned 29 s after the grace period', async () => {
     runtime.hangs.add('stop proxy');
     const { outcome, tookMs } = await evicted();
     expect(outcome).toEqual({
@@ -261,7 +261,7 @@ describe('a failing runtime', () => {
   });
 });
 
-describe('when the agent stops', () => {
+describe('when the agent stops during an eviction through the runtime', () => {
   it('before the eviction begins, nothing is done', async () => {
     expect((await evicted({ signal: AbortSignal.abort() })).outcome).toEqual({
       kind: 'still-there',
@@ -288,7 +288,7 @@ describe('when the agent stops', () => {
     expect(runtime.log.join()).not.toContain('stopSandbox');
   });
 
-  it('after the pod was stopped but before it is gone, the outcome says so', async () => {
+  it('after the pod was stopped but before it is gone, the pod is reported as still there', async () => {
     runtime.isStuck = true;
     const end = new AbortController();
     const at = [

@@ -8,7 +8,7 @@ import { withIdentities } from '#agent/observe/pods/fake-identities.ts';
 import { cgroupFiles } from '#agent/tools/demo/cgroup-files.ts';
 import { fakeCgroups } from '#agent/tools/demo/fake-cgroups.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { LiveKernel } from '#test/fakes/kernel/live-kernel.ts';
@@ -29,7 +29,7 @@ const PODS = withIdentities([
 ]);
 
 let node: NodeFolder;
-let mount: Mount;
+let mount: CgroupMount;
 let kernel: LiveKernel | undefined;
 
 beforeEach(() => {
@@ -70,7 +70,7 @@ function evictWeb(): Promise<EvictionOutcome> {
     control: controlFiles(mount),
     processes: undefined,
     clock: systemClock,
-    longestDyingMs: 2000,
+    terminationTimeoutMs: 2000,
   }).evict({ pod, place: { cgroup, inode }, gracePeriodSeconds: 3600 }, new AbortController().signal);
 }
 

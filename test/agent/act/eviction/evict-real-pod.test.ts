@@ -8,7 +8,7 @@ import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import { loadNative } from '#agent/native/load-native.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
-import { closeMount, type Mount, openMount } from '#cgroup/disk/mount.ts';
+import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import type { CgroupOpenResult, ControlFiles } from '#cgroup/tree/control-port.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { RealCgroups, usableMount } from '#test/fakes/kernel/real-cgroups.ts';
@@ -24,7 +24,7 @@ const SANDBOX = 'ffff9999';
 
 describe.skipIf('whyUnavailable' in usable)('a pod of real processes', () => {
   let cgroups: RealCgroups;
-  let mount: Mount;
+  let mount: CgroupMount;
   let control: ControlFiles;
   let inode: bigint;
   let pod: string;

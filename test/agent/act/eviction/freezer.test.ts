@@ -8,7 +8,7 @@ const POD = 'kubepods/burstable/podweb';
 it.each([
   ["in crun's sub-cgroup", `${POD}/c1/container`],
   ["in the pod's own cgroup, as under gVisor", POD],
-])('kills processes that are %s', async (_, cgroup) => {
+])("the freezer kills a pod's processes that are %s", async (_, cgroup) => {
   const kernel = new FakeKernel({});
   const inode = kernel.cgroup(POD, ...(cgroup === POD ? [{ pid: 20 }] : []));
   kernel.cgroup(`${POD}/c1`);

@@ -34,12 +34,12 @@ describe('the record of a frozen pod', () => {
     '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"lastEvictionAtMs":900,"bytesPerMs":40000,"victims":[{"key":"u2","heldBytes":"104857600","isSmall":true}]}';
   const ROOM_OF_0_6_0 =
     '{"cause":"u1","since":{"atMs":100,"bytes":"524288000"},"signal":"memory.available","lastEvictionAtMs":900,"bytesPerMs":40000,"frozenMs":0,"frozenSinceMs":900,"victims":[{"key":"u2","askedAtMs":900,"heldBytes":"104857600","isSmall":true,"hasMemoryVolume":false}],"step":"ask"}';
-  const withRoom = (room: string) => SAMPLE.replace('}', `,"room":${room}}`);
+  const withMakeRoomRecord = (room: string) => SAMPLE.replace('}', `,"room":${room}}`);
 
   it.each([ROOM_OF_0_7_0, ROOM_OF_0_6_0])(
     'is read in the format of an earlier release, ignoring the field room',
     (room) => {
-      writeFileSync(path, withRoom(room));
+      writeFileSync(path, withMakeRoomRecord(room));
       expect(records.list()).toEqual({ records: [{ path, place: PLACE }], problems: [] });
     },
   );

@@ -71,7 +71,7 @@ describe('pending evictions on disk', () => {
     expect(readdirSync(folder)).toEqual(['pending.json']);
   });
 
-  it('keep what is needed to await a memory-backed volume', async () => {
+  it('keep the fields that are needed to wait for a memory-backed volume', async () => {
     const shortage = { signal: 'memory.available', available: 5n, back: 0n, podBytes: new Map([['u1', 7n]]) };
     const stored = { pending: [{ ...BARE, awaitsUnmount: true, shortage }] };
     await new PendingFile(folder, 'boot-1').save(stored);
@@ -108,10 +108,10 @@ describe('pending evictions on disk', () => {
     expect(new PendingFile(folder, 'boot-1').read()).toEqual({ pending: [WEB] });
   });
 
-  it('are empty after a reboot', async () => {
+  it('are not pending after a reboot, but are kept apart for the audit log', async () => {
     await new PendingFile(folder, 'boot-1').save({ pending: [WEB] });
-    expect(new PendingFile(folder, 'boot-2').read()).toEqual({ pending: [] });
-    expect(new PendingFile(folder, null).read()).toEqual({ pending: [] });
+    expect(new PendingFile(folder, 'boot-2').read()).toEqual({ pending: [], fromEarlierBoot: [WEB] });
+    expect(new PendingFile(folder, null).read()).toEqual({ pending: [], fromEarlierBoot: [WEB] });
   });
 
   it('are empty if nothing was saved, and reading creates no directory', () => {
@@ -140,7 +140,7 @@ describe('pending evictions on disk', () => {
     expect(file.read()).toEqual({ pending: [] });
   });
 
-  it('are reported when they cannot be saved, and are tried again', async () => {
+  it('give an error if they cannot be saved, and the save is retried', async () => {
     mkdirSync(folder, { recursive: true });
     mkdirSync(pendingPath(folder));
     const file = new PendingFile(folder, 'boot-1');

@@ -115,7 +115,7 @@ describe('a pod that an agent left frozen', () => {
     expect(kernel.isFrozen('pod')).toBe(false);
   });
 
-  it('is reported where it cannot be thawed', async () => {
+  it('gives an error if it cannot be thawed', async () => {
     const kernel = new FakeKernel({ writes: 'pod/cgroup.freeze: permission denied' });
     const inode = kernel.cgroup('pod');
     kernel.freeze('pod');

@@ -29,6 +29,9 @@ it.each([
   ['works', async () => undefined],
   ['is on a full disk', async () => ({ code: 'ENOSPC', message: 'no space' })],
   ['never answers', () => new Promise(() => undefined)],
-])('each memory.high is lifted by the route that wrote it, if the journal %s', async (_, record) => {
-  expect(await lifted(record)).toEqual(['direct.scope max cgroupfs', 'stored.scope max systemd']);
-});
+])(
+  'each memory.high is lifted through the writer that set it (systemd or cgroupfs), if the journal %s',
+  async (_, record) => {
+    expect(await lifted(record)).toEqual(['direct.scope max cgroupfs', 'stored.scope max systemd']);
+  },
+);

@@ -187,7 +187,7 @@ describe('writes that block', () => {
     expect(fake.files.mostHighs).toBe(2);
   });
 
-  it('delay the lowerings queued behind them only briefly', async () => {
+  it('delay queued writes that lower memory.min or memory.low only briefly', async () => {
     const fake = node((key) => key === 'k/a/memory.high');
     fake.writes.start(orders('k/a high', 'k/b high', 'k/c low 0'));
     await settle();
@@ -198,7 +198,7 @@ describe('writes that block', () => {
     expect(fake.writes.start([])).toBe(true);
   });
 
-  it('finish before the lowerings queued behind them start, if they are quick', async () => {
+  it('finish before queued writes that lower memory.min or memory.low start, if they block only briefly', async () => {
     const fake = node(isHigh);
     fake.writes.start(orders('k/a high', 'k/c low 0'));
     await settle();
@@ -314,7 +314,7 @@ function mortal(fake: Node, diesAt: number, isAfter: boolean) {
   });
 }
 
-describe('a process that is killed', () => {
+describe('an agent that is killed while it writes limits', () => {
   const batch = orders('k min 8192', 'k/a min', 'k/a high', 'k/b high', 'k/c low');
 
   it.each([1, 2, 3, 4, 5, 6].flatMap((at) => [[at, 'before'] as const, [at, 'after'] as const]))(

@@ -206,7 +206,7 @@ describe('a limit that cannot be set through systemd', () => {
     expect(await limits.write(HIGH, '4096\n')).toEqual({ kind: 'failed', code: 'EROFS', error: 'read-only' });
   });
 
-  it('is reported once systemd is unavailable and once it is back', async () => {
+  it('causes one report when systemd becomes unavailable, and one when it is back', async () => {
     units.failure = AWAY;
     await limits.write(HIGH, '4096\n');
     units.failure = undefined;
@@ -318,7 +318,7 @@ describe('restoring an original value', () => {
   });
 });
 
-describe('a denial for one unit', () => {
+describe('systemd denying access to one unit', () => {
   const RESERVED: PinnedLimitTarget = { cgroup: 'system.slice', file: 'memory.min', inode: 1n };
   beforeEach(async () => {
     files.with('system.slice', 1n, NEW_CGROUP);
@@ -421,7 +421,7 @@ describe('a memory.high that was written directly, and then stored along with Me
     return ports;
   }
 
-  it('is lifted in systemd too, even if the writer has changed since', async () => {
+  it('is lifted in systemd too, even if memoryQos.writer has changed since', async () => {
     const ports = await storedAlong();
     setting = 'cgroupfs';
     const { results } = await liftThrottles(ports, 'lifted', clock);
@@ -429,7 +429,7 @@ describe('a memory.high that was written directly, and then stored along with Me
     expect(units.calls.at(-1)).toContain('MemoryHigh=');
   });
 
-  it('is lifted in the file while the bus is away, which counts as a failure', async () => {
+  it('is lifted in the file if the bus is unreachable, and that is reported as a failure', async () => {
     const ports = await storedAlong();
     units.failure = AWAY;
     const { results } = await liftThrottles(ports, 'lifted', clock);

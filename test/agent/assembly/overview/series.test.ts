@@ -11,7 +11,7 @@ it.each([
   ['honest', 'ignore', 0],
   ['honest', 'count', 7],
 ] as const)(
-  'shows the growth of the usage that is ranked: availability %s, swap %s',
+  'shows the growth of the usage that ranks a pod, with availability %s and swap %s',
   async (availability, swap, bytes) => {
     const policy = policyOf([HARD], {
       accounting: { availability, swap, stall: { share: 0.1, durationMs: 1000 } },

@@ -69,7 +69,7 @@ describe('a command line that is invalid', () => {
     expect([status, stderr]).toEqual([64, `nodeqos: ${problem}; see nodeqos ${command} --help\n`]);
   });
 
-  it('uses the last of an option that is given twice', async () => {
+  it('uses the last value of an option that is given twice', async () => {
     const { stderr } = await run('check', '--root', '/nowhere', '--root', '/elsewhere');
     expect(stderr).toContain('/elsewhere');
     expect(stderr).not.toContain('/nowhere');

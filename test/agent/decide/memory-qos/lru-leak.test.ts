@@ -18,7 +18,7 @@ function nodeWith({ machine = {}, policy = {}, ...rest }) {
   } as const;
 }
 
-describe('the amount that is kept free', () => {
+describe('the amount of memory that is kept free', () => {
   it.each([
     [GIB, 64n * MIB],
     [10_000n * MIB, 300n * MIB],
@@ -35,7 +35,7 @@ describe('the amount that is kept free', () => {
     expect(keepFreeOn(nodeWith({ machine, policy: { keepFree } }))).toEqual({ bytes });
   });
 
-  it('is not bounded if it is stated', () => {
+  it('is not bounded if it is configured explicitly', () => {
     expect(keepFreeOn(nodeWith({ policy: { keepFree: { quantity: 8n * MIB } } }))).toEqual({
       bytes: 8n * MIB,
     });

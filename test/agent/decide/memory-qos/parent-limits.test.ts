@@ -12,16 +12,19 @@ it.each([
   ['', RESERVED, false],
   ['max', {}, false],
   [16 * GI, { ...RESERVED, enforceNodeAllocatable: ['none'] }, false],
-])('a memory.max of %j on kubepods contradicts %j: %s', async (limit, kubelet, isReported) => {
-  const node = await BuiltNode.of({ pods, kubelet });
-  node.writeCgroup('kubepods/memory.max', `${limit}\n`);
-  expect(codesOf(await node.ask('status', '--listen', 'none')).includes('reservation-not-enforced')).toBe(
-    isReported,
-  );
-  expect((await node.run('doctor', '-o', 'json')).stdout.includes('but reserving 2Gi leaves 14Gi')).toBe(
-    isReported,
-  );
-});
+])(
+  'a memory.max of %j on kubepods with the kubelet settings %j is reported as not enforced: %s',
+  async (limit, kubelet, isReported) => {
+    const node = await BuiltNode.of({ pods, kubelet });
+    node.writeCgroup('kubepods/memory.max', `${limit}\n`);
+    expect(codesOf(await node.ask('status', '--listen', 'none')).includes('reservation-not-enforced')).toBe(
+      isReported,
+    );
+    expect((await node.run('doctor', '-o', 'json')).stdout.includes('but reserving 2Gi leaves 14Gi')).toBe(
+      isReported,
+    );
+  },
+);
 
 it("warns of a QoS tier's memory.max in plan, and in explain only for pods of that tier", async () => {
   const node = await BuiltNode.of({ pods, usage: { 'web/app': '490Mi' } });

@@ -48,7 +48,7 @@ describe("a container's memory.min under protection: safe", () => {
     ['a restarted container', { status: { containerStatuses: [{ ...RUNNING, restartCount: 1 }] } }],
     ['a pod-level limit', { spec: { resources: { requests: SIZE, limits: SIZE } } }],
     ['files that its init container has left in /dev/shm', { ...AFTER_INIT, shmem: 11 }],
-  ])('is left to the pod if that has %s', (_, parts) => {
+  ])('is 0, leaving protection to the pod, if the pod has %s', (_, parts) => {
     expect(mins(parts)).toEqual([180, 0]);
     expect(mins({ ...parts, policy: { memoryReservationPolicy: 'Hard' } })).toEqual([180, 0]);
     expect(mins({ ...parts, policy: { protection: 'kubelet' } })).toEqual([200, 200]);
@@ -81,7 +81,7 @@ describe("a container's memory.min under protection: safe", () => {
     expect([written({}), written({ protection: 'kubelet' })]).toEqual([[['app', 0n]], []]);
   });
 
-  it('is left to a Burstable pod under Hard only if that pod has a limit to reach', () => {
+  it('is 0 in a Burstable pod under Hard only if the pod has a limit to reach', () => {
     const burstable = (limits: object) =>
       mins({
         spec: { ...IN_MEMORY, containers: [container('app', { memory: '50Mi' }, { ...limits })] },

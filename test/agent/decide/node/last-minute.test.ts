@@ -66,7 +66,7 @@ it('does not count page cache, drift, a small share of the growth or an ended co
   expect(grownPods([growing('drift', 100n, 104n)], 10_000)).toEqual([]);
 });
 
-it('shows rates by the minute, and none before there is a second sample or without PSI', () => {
+it('the overview shows per-minute rates, but none before the second sample, and no stall without PSI', () => {
   const shown = (nowMs: number, container = VICTIM) =>
     [...overviewContainers([container], nowMs).values()].flat();
   expect(shown(12_000)).toMatchObject([

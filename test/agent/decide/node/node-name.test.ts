@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { foreignStatistics, nodeNameOf } from '#agent/decide/node/node-name.ts';
+import { nodeNameOf, wrongNodeStatisticsError } from '#agent/decide/node/node-name.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 
@@ -39,7 +39,7 @@ it.each<[string, Case]>([
   ['accepted if it has no node name', [undefined, 'shelf-1', [], undefined]],
   ['accepted if its node name is empty', ['', 'shelf-1', [], undefined]],
 ])('a stats summary is %s', (_what, [of, nodeName, pods, here]) => {
-  expect(foreignStatistics(of, { pods, nodeName })).toBe(
+  expect(wrongNodeStatisticsError(of, { pods, nodeName })).toBe(
     here === undefined
       ? undefined
       : `these are the statistics of node shelf-9, and this is ${here}; check stats.source or --stats`,

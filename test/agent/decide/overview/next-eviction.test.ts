@@ -107,7 +107,7 @@ describe('the next eviction', () => {
     [80n, [], 'if growth takes another 30Mi, so that memory.available is close to running out'],
     [40n, [], 'now: memory.available is close to running out'],
   ])(
-    'is predicted by the conditions of the protect profile at a derived threshold, with %sMi left',
+    'under protect, is predicted from the conditions at its derived threshold, with %sMi left',
     (mib, timesLeftMs, when) => {
       const node = { hasKubelet: true, capacityBytes: 8192n * MI };
       const thresholds = derivedThresholds([hard('memory.available', '100Mi')], node, 'honest');

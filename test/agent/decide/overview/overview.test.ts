@@ -3,7 +3,7 @@ import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { evictionStarted } from '#agent/decide/eviction/pending/lifecycle.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts';
-import { changePerMinute, type Sample, withOverviewSample } from '#agent/decide/overview/rates.ts';
+import { changePerMinute, type OverviewSample, withOverviewSample } from '#agent/decide/overview/rates.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { HARD, overviewInputs, SOFT } from '#test/fakes/eviction/overview.ts';
@@ -90,7 +90,7 @@ it('measures the growth of pods over the same seconds as a fast fall of memory',
   expect(next.isCalm).toBe(false);
 });
 
-it('names the next pod once an eviction under way has ended the shortage', () => {
+it('names the next pod if the eviction under way is enough to end the shortage', () => {
   const pods = [pod('hog', 2000), pod('second', 200)];
   const short = overviewInputs(pods, '400Mi');
   const { decision } = decideEviction(INITIAL_EVICTION_STATE, short.observation, short.policy);
@@ -138,7 +138,7 @@ it("says that a pod's usage excludes active page cache when corrected MemAvailab
 });
 
 it('predicts when a threshold is crossed from four samples a second apart', () => {
-  const samples = [30, 20, 10, 0].reduce<readonly Sample[]>(
+  const samples = [30, 20, 10, 0].reduce<readonly OverviewSample[]>(
     (earlier, mib, second) =>
       withOverviewSample(earlier, {
         atMs: second * 1000,
@@ -153,7 +153,7 @@ it('predicts when a threshold is crossed from four samples a second apart', () =
 it.each([100, 1000, 100_000])(
   'computes the change over the last minute from fewer than 15 stored samples, when sampled every %i ms',
   (stepMs) => {
-    let samples: readonly Sample[] = [];
+    let samples: readonly OverviewSample[] = [];
     for (let atMs = 0; atMs <= 200_000; atMs += stepMs) {
       samples = withOverviewSample(samples, {
         atMs,
@@ -200,18 +200,21 @@ it.each([
     300n,
     'the kubelet counts only 300Mi of memory.available, below its hard threshold of 400Mi, so it evicts now',
   ],
-])("warns by the kubelet's threshold that a derived threshold is based on, at %s MiB", (mib, caveat) => {
-  const accounting = {
-    availability: 'honest',
-    swap: 'ignore',
-    stall: { share: 0.1, durationMs: 1000 },
-  } as const;
-  const basis = { kubeletBytes: 400n * MI, marginBytes: 100n * MI, restingBytes: 400n * MI };
-  const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
-  const policy = policyOf([{ ...HARD, basis }], { accounting });
-  expect(nodeOverview({ ...inputs, policy }).next.caveat).toBe(caveat);
-  expect(nodeOverview({ ...inputs, policy: { ...policy, isLastResort: true } }).next.caveat).toBeNull();
-});
+])(
+  'warns that the kubelet would evict, judging by its own threshold and not the derived one, at %s MiB',
+  (mib, caveat) => {
+    const accounting = {
+      availability: 'honest',
+      swap: 'ignore',
+      stall: { share: 0.1, durationMs: 1000 },
+    } as const;
+    const basis = { kubeletBytes: 400n * MI, marginBytes: 100n * MI, restingBytes: 400n * MI };
+    const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
+    const policy = policyOf([{ ...HARD, basis }], { accounting });
+    expect(nodeOverview({ ...inputs, policy }).next.caveat).toBe(caveat);
+    expect(nodeOverview({ ...inputs, policy: { ...policy, isLastResort: true } }).next.caveat).toBeNull();
+  },
+);
 
 it('caps the time to a threshold at the shown distance divided by the shown rate', () => {
   const forecasts = [{ threshold: HARD, timeLeftMs: 240_000, fallPerSecond: 5 << 20 }];
@@ -247,7 +250,7 @@ function crossingAfter(usedMib: readonly number[], limit?: string): number | nul
   return signals[0]?.thresholds[0]?.crossedInMs;
 }
 
-it('predicts no crossing once a leak has stopped, unless it has paused for as long before', () => {
+it('predicts no crossing once a leak has stopped, unless it has resumed after an equally long pause before', () => {
   expect(crossingAfter([0, 500, 1000, 1500, 2000])).toBe(35_000);
   expect(crossingAfter([0, 500, 1000, 1500, 2000, 2000, 2000])).toBeNull();
   expect(crossingAfter([0, 1000, 1000, 1000, 2000, 2000, 2000])).toBe(52_500);
@@ -290,7 +293,7 @@ it('says for each pod why it ranks before the next', () => {
 it.each([
   ['no reading of memory.available', { readings: new Map() }],
   ['no list of pods', { podsAgeMs: Infinity }],
-])('an overview with %s is not calm, and says what it lacks', (_, lack) => {
+])('an overview with %s does not report calm, and names the missing input', (_, lack) => {
   const inputs = overviewInputs(PODS, '8Gi');
   expect(nodeOverview(inputs).next).toMatchObject({ isCalm: true, blindness: undefined });
   const { next } = nodeOverview({ ...inputs, observation: { ...inputs.observation, ...lack } });

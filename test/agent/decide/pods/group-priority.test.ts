@@ -169,7 +169,7 @@ describe('groups that are missing', () => {
     expect(told(pods)[0]?.[1]).toContain('(ml/a, ml/b, ml/c, ml/d, ml/e and 2 more)');
     expect(told(pods.slice(2))[0]?.[1]).toContain('(ml/a, ml/b, ml/c, ml/d, ml/e)');
   });
-  it('are not reported where none is missing, or groups do not count', () => {
+  it('are not reported if none is missing, or if groups are ignored', () => {
     expect(told([withGroupPriority(member('workers'), TREE), member(undefined)])).toEqual([]);
     expect(told([member('x')], { ...COUNT, groups: 'ignore' })).toEqual([]);
     expect(told([member('x')], { ...COUNT, compat: 'kubelet' })).toEqual([]);
@@ -185,7 +185,7 @@ describe('a ranking of pods in groups', () => {
   ];
   const order = (groups: 'ignore' | 'count', compat: 'nodeqos' | 'kubelet' = 'nodeqos') =>
     rankOf(pods, 'memory.available', { groups, compat });
-  it('uses the priority of the group where groups count, and names group and own priority', () => {
+  it("uses the group's priority if groups count, and names both the group and the pod's own priority", () => {
     expect(
       order('count').map(({ name, priority, group, ownPriority }) => [name, priority, group, ownPriority]),
     ).toEqual([

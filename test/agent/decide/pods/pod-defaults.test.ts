@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { withDefaults } from '#agent/decide/pods/pod-defaults.ts';
+import { asAdmittedByRelease, asStatic, withDefaults } from '#agent/decide/pods/pod-defaults.ts';
+import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
+import { podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import type { Pod, Resources } from '#agent/model/pod.ts';
 import { formatQuantity } from '#config/numbers/quantity.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
@@ -235,5 +237,44 @@ describe('defaulting of a pod', () => {
         },
       ),
     );
+  });
+});
+
+describe("a pod-level request above the containers' limits, without a pod-level limit", () => {
+  const spec = {
+    resources: { requests: { cpu: 2, memory: 900 } },
+    initContainers: [sidecar('proxy', {}, { cpu: '100m', memory: 100 })],
+    containers: [container('app', {}, { cpu: 1, memory: 500 })],
+  };
+  const fromKubelet = { annotations: { 'kubernetes.io/config.source': 'file' } };
+
+  it.each<readonly [string, Pod, string, bigint]>([
+    [
+      'becomes the limit of a manifest under 1.37',
+      asAdmittedByRelease(podOf({ spec }), 37),
+      'Guaranteed',
+      900n,
+    ],
+    [
+      'is not the limit of a manifest under 1.36',
+      asAdmittedByRelease(podOf({ spec }), 36),
+      'Burstable',
+      600n,
+    ],
+    [
+      'is not the limit of a pod that was admitted without one',
+      podOf({ spec, status: { qosClass: 'Burstable' } }),
+      'Burstable',
+      600n,
+    ],
+    [
+      'is not the limit of a static pod that the kubelet lists',
+      podOf({ spec, metadata: fromKubelet }),
+      'Burstable',
+      600n,
+    ],
+    ["is not the limit of a static pod's manifest", asStatic(podOf({ spec })), 'Burstable', 600n],
+  ])('%s', (_, pod, qosClass, limitBytes) => {
+    expect([computeQosClass(pod), podMemoryLimitBytes(pod)]).toEqual([qosClass, limitBytes]);
   });
 });

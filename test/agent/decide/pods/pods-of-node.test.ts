@@ -92,7 +92,7 @@ describe('critical, static and finished pods', () => {
 });
 
 describe('which pods count on a node', () => {
-  it('includes pods of the one node that is named, in the order of the input', () => {
+  it('includes all pods if they name the same node, in input order', () => {
     const pods = [named('b', { nodeName: 'n1' }), named('a', { nodeName: 'n1' })];
     expect(names(pods)).toEqual(['default/b', 'default/a']);
   });
@@ -251,7 +251,7 @@ describe('deduplicating pods', () => {
     expect(distinct(pods)).toMatch(new RegExp(`^the UID ${HASH} occurs [24] times \\(default/a, default/b`));
   });
 
-  it('three pods of one UID are refused, a static one and its mirror among them', () => {
+  it('rejects three pods that share a UID, even if two are a static pod and its mirror', () => {
     const pods = [staticPod('a'), mirrorPod('b'), mirrorPod('c', { uid: 'other' })];
     expect(distinct(pods)).toBe(
       `the UID ${HASH} occurs 3 times (default/a, default/b, default/c); each pod must be there once`,

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import {
   type AdmittedPriority,
   admitPriority,
+  type DeclaredPriority,
   knownClasses,
   priorityOf,
   resolvePriority,
-  type StatedPriority,
   shutdownGraceSeconds,
 } from '#agent/decide/pods/priority.ts';
 import { SYSTEM_CLASSES } from '#agent/decide/pods/priority-class.ts';
@@ -22,7 +22,7 @@ const DEFAULT = classOf('usual', 1000, { globalDefault: true });
 const PREEMPTS = 'PreemptLowerPriority' as const;
 
 describe('priority admission', () => {
-  it.each<readonly [string, StatedPriority, readonly PriorityClass[], AdmittedPriority | string]>([
+  it.each<readonly [string, DeclaredPriority, readonly PriorityClass[], AdmittedPriority | string]>([
     [
       'uses the smaller of two global defaults',
       {},
@@ -143,21 +143,21 @@ describe('resolving the priorities of input objects', () => {
     expect(resolvePriority({}, OLD, [DEFAULT])).toEqual({ value: {}, warnings: [] });
   });
 
-  it('a class that was never resolved is looked up, and a policy that is stated is kept', () => {
+  it('an unresolved class is looked up, and a declared preemption policy is kept', () => {
     expect(resolvePriority({ priorityClassName: 'high' }, OLD, [HIGH]).value).toEqual({
       priorityClassName: 'high',
       priority: 1000,
       preemptionPolicy: PREEMPTS,
     });
-    const never: StatedPriority = { priorityClassName: 'high', preemptionPolicy: 'Never' };
+    const never: DeclaredPriority = { priorityClassName: 'high', preemptionPolicy: 'Never' };
     expect(resolvePriority(never, OLD, [HIGH]).value).toEqual({ ...never, priority: 1000 });
   });
 
   it.each([
-    ['where it is not among the classes', OLD, [HIGH]],
-    ['where no classes are known', OLD, []],
-    ['where no classes are known, of something new', NEW, []],
-  ])('a class that cannot be looked up makes a warning: %s', (_, holder, classes) => {
+    ['it is not among the known classes', OLD, [HIGH]],
+    ['no classes are known, and the pod already exists', OLD, []],
+    ['no classes are known, and the pod is new', NEW, []],
+  ])('a class that cannot be looked up gives a warning: %s', (_, holder, classes) => {
     expect(resolvePriority({ priorityClassName: 'gone' }, holder, classes)).toEqual({
       value: { priorityClassName: 'gone' },
       warnings: [

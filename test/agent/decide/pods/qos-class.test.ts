@@ -223,7 +223,7 @@ describe('the QoS class of a pod', () => {
     expect(computeQosClass(podOf(parts))).toBe(expected);
   });
 
-  it('is Guaranteed exactly where every container has equal positive cpu and memory', () => {
+  it('is Guaranteed exactly if every container has positive cpu and memory requests that equal its limits', () => {
     const amount = fc.integer({ min: 0, max: 2 });
     const resources = fc.record({ cpu: amount, memory: amount }, { requiredKeys: [] });
     const one = fc.record({ requests: resources, limits: resources });
@@ -258,7 +258,7 @@ describe('the QoS class of a pod', () => {
 });
 
 describe('the effective QoS class', () => {
-  it('is what the status says', () => {
+  it("is taken from the pod's status", () => {
     const parts = { spec: { containers: [container('a')] }, status: { qosClass: 'Guaranteed' } };
     expect(qosClassInForce(podOf(parts))).toBe('Guaranteed');
   });

@@ -38,7 +38,7 @@ describe('the request that pods are ranked by', () => {
   });
 
   it.each(['nodeqos', 'kubelet'] as const)(
-    'overhead counts only where something is requested (%s)',
+    'includes the overhead only if the request is above 0 (%s)',
     (mode) => {
       const overhead = { memory: '64Mi' };
       const requesting = { spec: { overhead, containers: [container('a', { memory: '1Mi' })] } };

@@ -15,12 +15,12 @@ describe('the plausibility check of readings', () => {
     ['the whole capacity is in use', 0n],
     ['more than the capacity is in use', -GI],
     ['exactly twice the capacity is in use', -2n * GI],
-  ])('keeps a reading by which %s', (_, available) => {
+  ])('keeps a reading in which %s', (_, available) => {
     const seen = readings(['memory.available', available, 2n * GI]);
     expect(plausibleReadings(seen)).toEqual({ readings: seen, unavailableReasons: [] });
   });
 
-  it('drops a reading by which more than twice the capacity is in use, and says why', () => {
+  it('drops a reading in which more than twice the capacity is in use, and says why', () => {
     const seen = readings(
       ['memory.available', -2n * GI - 1n, 2n * GI],
       ['nodefs.available', GI, 2n * GI],

@@ -117,7 +117,7 @@ describe('pid.available', () => {
 });
 
 describe('filesystem signals', () => {
-  it('are bytes and inodes of each filesystem that is known', () => {
+  it('report the bytes and inodes of each known filesystem', () => {
     const filesystems = new Map([
       ['nodefs', DISK],
       ['imagefs', { ...DISK, availableBytes: 1n }],
@@ -132,7 +132,7 @@ describe('filesystem signals', () => {
       ['containerfs.inodesFree', { available: 20n, capacity: 50n, source: 'statfs of containerfs' }],
     ]);
   });
-  it('have no inodes where the filesystem has no fixed number of them', () => {
+  it('omit inodes for a filesystem without a fixed inode count', () => {
     const filesystems = new Map([['nodefs', { ...DISK, inodes: 0n, inodesFree: 0n }]]);
     expect([...signalReadings({ filesystems }).keys()]).toEqual(['nodefs.available']);
   });

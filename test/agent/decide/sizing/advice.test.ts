@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
-import { acrossNodes, adviceReport } from '#agent/tools/advise/rules/advice.ts';
+import { adviceReport, mergeAcrossNodes } from '#agent/tools/advise/rules/advice.ts';
 import { containerAdvice } from '#agent/tools/advise/rules/container-advice.ts';
-import { pasteOf } from '#agent/tools/advise/rules/paste.ts';
+import { resizeSnippet } from '#agent/tools/advise/rules/paste.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { HOSTILE_NAMES } from '#test/fakes/program/hostile-names.ts';
 
@@ -41,9 +41,9 @@ describe('the advice for a container', () => {
 
   it.each([
     ['is sized well', {}, undefined],
-    ['holds more than its request', { heldBytes: mi(600) }, 'medium request-too-low 704/-'],
+    ['uses more than its request', { heldBytes: mi(600) }, 'medium request-too-low 704/-'],
     [
-      'holds more than its request and has no estimate of its need',
+      'uses more than its request and has no estimate of its need',
       { heldBytes: mi(600), neededBytes: 0n },
       'medium request-too-low 704/-',
     ],
@@ -66,7 +66,7 @@ describe('the advice for a container', () => {
     ],
     ['was killed at a limit that has been raised since', { ...killed, limitBytes: mi(1536) }, undefined],
     [
-      'was killed at a limit that has since been raised, and holds more than its request',
+      'was killed at a limit that has since been raised, and uses more than its request',
       { ...killed, limitBytes: mi(1536), heldBytes: mi(1200) },
       'medium request-too-low 1408/-',
     ],
@@ -239,7 +239,7 @@ describe('the advice for a container', () => {
     expect(sentence(1500)).toMatch(/counts 1Gi of inactive page cache.*up to 476Mi more/);
   });
 
-  it('after an eviction by the kubelet is not repeated once it is followed', () => {
+  it('after an eviction by the kubelet is not repeated once the suggested size is applied', () => {
     const evicted = { evictedAtBytes: mi(900), neededBytes: mi(900) };
     expect(told(evicted)).toBe('high evicted 1088/-');
     expect(told({ ...evicted, requestBytes: mi(1088) })).toBeUndefined();
@@ -339,7 +339,7 @@ describe('a sizing report', () => {
   });
 
   it('across nodes uses the highest peak and the newest request, and does not add up the watch times', () => {
-    const [joined, ...others] = acrossNodes([
+    const [joined, ...others] = mergeAcrossNodes([
       history({ requestBytes: mi(300), lastSeenMs: 20, watchedMs: 10, oomKills: 1 }),
       history({ requestBytes: mi(200), lastSeenMs: 10, watchedMs: 7, oomKills: 2, heldBytes: mi(900) }),
     ]);
@@ -384,14 +384,16 @@ describe('a workload', () => {
   it('gets a kubectl set resources command, or YAML if kubectl cannot change it or a name is unsafe', () => {
     const size = { requestBytes: mi(1024), limitBytes: mi(1536) };
     const yaml = 'resources: {requests: {memory: 1Gi}, limits: {memory: 1536Mi}}';
-    expect(pasteOf(history({}), size)).toBe(
+    expect(resizeSnippet(history({}), size)).toBe(
       'kubectl -n shop set resources deployment/api -c app --requests=memory=1Gi --limits=memory=1536Mi',
     );
     for (const parts of [{ kind: 'Job' }, { ownerGroup: 'apps.kruise.io' }, { container: 'istio-proxy' }])
-      expect(pasteOf(history(parts), size)).toBe(yaml);
-    expect(pasteOf(history({}), size, ['--context=a b'])).toMatch(/^kubectl '--context=a b' -n shop set /);
+      expect(resizeSnippet(history(parts), size)).toBe(yaml);
+    expect(resizeSnippet(history({}), size, ['--context=a b'])).toMatch(
+      /^kubectl '--context=a b' -n shop set /,
+    );
     for (const name of [...Object.values(HOSTILE_NAMES).slice(0, -1), '$(reboot)', '*', '--all', 'app\n'])
       for (const key of ['namespace', 'workload', 'container'])
-        expect(pasteOf(history({ [key]: name }), size)).toBe(yaml);
+        expect(resizeSnippet(history({ [key]: name }), size)).toBe(yaml);
   });
 });

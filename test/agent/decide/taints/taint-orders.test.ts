@@ -141,7 +141,7 @@ describe('the pod that is evicted for a taint', () => {
   );
 });
 
-it('is still evicted at the recheck if only other pods or other taints have changed', () => {
+it('a pod chosen for a taint is still evicted at the recheck if only other pods or other taints have changed', () => {
   const { order } = choose([pod('a')]);
   if (order === undefined) throw new Error('nobody goes');
   const pods = [pod('b', [tolerates()]), pod('a'), pod('c', [], { terminating: true })];

@@ -64,7 +64,7 @@ describe('editing taints', () => {
     expect(addedTwice([taint('a'), taint('a', 'NoExecute'), taint('b')])).toBeUndefined();
     expect(addedTwice([])).toBeUndefined();
   });
-  it('adding and then removing gives back what was there', () => {
+  it('adding and then removing a taint restores the original list', () => {
     const taints = fc.uniqueArray(
       fc.record({
         key: fc.constantFrom('a', 'b', 'c'),

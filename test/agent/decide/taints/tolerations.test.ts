@@ -96,7 +96,7 @@ describe('a toleration', () => {
   );
 });
 
-describe('what taints mean for a pod', () => {
+describe('the effect of taints on a pod', () => {
   it('without taints, the pod is schedulable and stays', () => {
     expect(podTaintEntry(pod(), [])).toEqual({
       namespace: 'default',

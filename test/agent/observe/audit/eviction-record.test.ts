@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withFieldsFromWords } from '#agent/observe/audit/eviction-record.ts';
+import { withFieldsFromLegacyText } from '#agent/observe/audit/eviction-record.ts';
 
 const ENTRY = {
   namespace: 'shop',
@@ -15,7 +15,7 @@ const ENTRY = {
 };
 
 it('derives the fields of an old audit record from its text', () => {
-  expect(withFieldsFromWords(ENTRY)).toEqual({
+  expect(withFieldsFromLegacyText(ENTRY)).toEqual({
     ...ENTRY,
     firstBy: 'rule',
     isPriorityUnknown: true,
@@ -24,5 +24,5 @@ it('derives the fields of an old audit record from its text', () => {
 });
 
 it('does not parse the text of a record in the current format', () => {
-  expect(withFieldsFromWords({ ...ENTRY, reason: null })).toEqual({ ...ENTRY, reason: null });
+  expect(withFieldsFromLegacyText({ ...ENTRY, reason: null })).toEqual({ ...ENTRY, reason: null });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NO_SIGHTING } from '#agent/observe/kubelet/sighting.ts';
+import { NO_KUBELET_DETECTED } from '#agent/observe/kubelet/detection.ts';
 import { KubeletTracker } from '#agent/observe/kubelet/tracker.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { MI, memoryPod } from '#test/fakes/eviction/ranking.ts';
@@ -14,16 +14,16 @@ function node() {
   const clock = new FakeClock();
   return {
     clock,
-    tracker: new KubeletTracker({ files: new LiteralTree(files), kubelet: NO_SIGHTING }, clock),
+    tracker: new KubeletTracker({ files: new LiteralTree(files), kubelet: NO_KUBELET_DETECTED }, clock),
     runKubelet: (isRunning: boolean) => {
       files['proc/net/unix'] = isRunning ? `0: 00000002 00000000 00010000 0001 01 12345 ${SOCKET}\n` : '';
     },
   };
 }
 
-it('knows for good that a kubelet has run, and for 15 minutes that it has run lately', async () => {
+it('remembers permanently that a kubelet has run, and for 15 minutes that it has run recently', async () => {
   const { clock, tracker, runKubelet } = node();
-  const look = () => [tracker.look().running, tracker.sighting.hasRun, tracker.hasRunLately];
+  const look = () => [tracker.detect().running, tracker.detection.hasRun, tracker.hasRunLately];
   expect(look()).toEqual([undefined, false, false]);
   runKubelet(true);
   expect(look()).toEqual([`a kubelet listens on ${SOCKET}`, true, true]);
@@ -49,6 +49,6 @@ it.each([
     runKubelet(isRunning);
     await short.look(0);
     expect(short.told).toEqual(expected);
-    expect(tracker.sighting.hasRun).toBe(isRunning);
+    expect(tracker.detection.hasRun).toBe(isRunning);
   },
 );

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 
 function read(text: string) {
   const reading = readPodDocuments({ file: 'p.yaml', text });
@@ -13,7 +14,7 @@ const pod = (container: string, spec = '', metadata = 'name: web') =>
   `kind: Pod\nmetadata: {${metadata}}\nspec:\n  containers:\n  - name: c\n    ${container}\n  ${spec}\n`;
 
 describe('a mistake in a manifest', () => {
-  it('is named with its line, field and object', () => {
+  it('is reported with its line, field and object', () => {
     expect(said(pod('resources: {request: {memory: 1Gi}}', '', 'namespace: shop, name: web'))).toEqual([
       'p.yaml:6:17: spec.containers[0].resources.request: the API would reject Pod shop/web: unknown field; did you mean requests?',
     ]);
@@ -66,7 +67,7 @@ describe('a mistake in a manifest', () => {
   });
 });
 
-describe('an object that a cluster has accepted', () => {
+describe('an object saved from a cluster', () => {
   const future = (metadata: string) =>
     pod(
       'resources: {reservations: {memory: 1Gi}}',
@@ -83,7 +84,7 @@ describe('an object that a cluster has accepted', () => {
     expect(said(text)).toEqual([]);
   });
 
-  it.each(['uid: u', 'creationTimestamp: null'])('is not assumed from %s alone', (metadata) => {
+  it.each(['uid: u', 'creationTimestamp: null'])('is not recognised as such from %s alone', (metadata) => {
     expect(said(future(metadata))).toHaveLength(2);
   });
 
@@ -96,7 +97,7 @@ describe('an object that a cluster has accepted', () => {
     },
   );
 
-  it('is still checked, as edited by hand, if a request is above its limit', () => {
+  it('is still reported if a request is above its limit, which suggests a manual edit', () => {
     const text = pod(
       'resources: {requests: {cpu: 2}, limits: {cpu: 1}}',
       '',
@@ -106,7 +107,7 @@ describe('an object that a cluster has accepted', () => {
   });
 });
 
-it('leaves the fields of another API group alone', () => {
+it('does not check the fields of an object from another API group', () => {
   const spec = '{reserveOrdinals: [1], template: {spec: {containers: [{name: c}]}}}';
   expect(said(`apiVersion: apps.example/v1\nkind: StatefulSet\nmetadata: {name: s}\nspec: ${spec}`)).toEqual(
     [],
@@ -118,26 +119,28 @@ it('names pods by their generateName, and numbers further ones', () => {
   expect([pods.map(({ name }) => name), warnings]).toEqual([['job-', 'job-2'], []]);
 });
 
-const data = process.env['NODEQOS_FIXTURES'];
+const PODS = dataSetForTests('pods');
+const KUBELET_API = dataSetForTests('kubelet-api');
 
-it.skipIf(data === undefined)('raises no false alarm on real manifests (NODEQOS_FIXTURES is unset)', () => {
-  const files = readdirSync(data ?? '', { recursive: true, encoding: 'utf8' }).filter((name) =>
-    /\.(?:ya?ml|json)$/.test(name),
-  );
-  const alarms = files.flatMap((file) => {
-    const reading = readPodDocuments({ file, text: readFileSync(join(data ?? '', file), 'utf8') });
-    return reading.ok ? reading.value.warnings.filter(({ code }) => code.startsWith('manifest-')) : [];
+/** The warnings about the manifests in a folder. */
+function alarmsIn(folder: string): readonly string[] {
+  const files = readdirSync(folder).filter((name) => /\.(?:ya?ml|json)$/.test(name));
+  return files.flatMap((file) => {
+    const reading = readPodDocuments({ file, text: readFileSync(join(folder, file), 'utf8') });
+    const warnings = reading.ok ? reading.value.warnings : [];
+    return warnings.filter(({ code }) => code.startsWith('manifest-')).map(({ message }) => message);
   });
+}
+
+it.skipIf(KUBELET_API.isMissing)('reports no mistake in the pods of real kubelets', () => {
+  expect(alarmsIn(KUBELET_API.folder)).toEqual([]);
+});
+
+it.skipIf(PODS.isMissing)('raises no false alarm on real manifests', () => {
   // 512m of memory twice, Gt with 0900, three pods of Kata without overhead, and three containers without a name.
-  expect(alarms.map(({ message }) => /\d+(?=-)/.exec(message)?.[0]).sort()).toEqual([
-    '04',
-    '04',
-    '20',
-    '23',
-    '26',
-    '26',
-    '31',
-    '31',
-    '31',
-  ]);
+  expect(
+    alarmsIn(PODS.folder)
+      .map((message) => /\d+(?=-)/.exec(message)?.[0])
+      .sort(),
+  ).toEqual(['04', '04', '20', '23', '26', '26', '31', '31', '31']);
 });

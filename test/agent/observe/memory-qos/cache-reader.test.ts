@@ -42,7 +42,7 @@ describe('unprotected page cache', () => {
     expect(unprotected()).toEqual({ kubepods: 50 + 400 + 70, 'user.slice': 30 });
   });
 
-  it("has the dirty pages of a flood apart, without those that a database's request covers", () => {
+  it("counts the dirty pages of a cache flood separately, without those that a database's request covers", () => {
     const { set, reader } = node();
     set('kubepods', { cache: 350, dirty: 160, low: 200 });
     set('kubepods/db', { cache: 200, dirty: 60, low: 200 });
@@ -52,7 +52,7 @@ describe('unprotected page cache', () => {
     ]);
   });
 
-  it('leaves out what the asked cgroup itself protects, although the kernel would reclaim that too', () => {
+  it("excludes the cache that the target cgroup's own protection covers, although the kernel would reclaim that too", () => {
     const { set, unprotected } = node();
     set('init.scope', { anon: 10, cache: 30, low: 35 });
     set('nodeqos.slice', { anon: 60, cache: 40, min: 128 });
@@ -63,15 +63,18 @@ describe('unprotected page cache', () => {
   it.each([
     [true, 0],
     [false, 100],
-  ])('goes by the effective protection, with memory_recursiveprot %s', (memoryRecursiveProt, mib) => {
-    const { set, unprotected } = node({ memoryRecursiveProt });
-    set('kubepods', { cache: 100, low: 100 });
-    set('kubepods/db', { cache: 100, low: 100 });
-    set('kubepods/db/app', { cache: 100 });
-    set('system.slice', { cache: 80 });
-    set('system.slice/containerd.service', { cache: 80, low: 80 });
-    expect(unprotected()).toEqual({ kubepods: mib, 'system.slice': 80 });
-  });
+  ])(
+    'is computed from the effective protection, with memory_recursiveprot %s',
+    (memoryRecursiveProt, mib) => {
+      const { set, unprotected } = node({ memoryRecursiveProt });
+      set('kubepods', { cache: 100, low: 100 });
+      set('kubepods/db', { cache: 100, low: 100 });
+      set('kubepods/db/app', { cache: 100 });
+      set('system.slice', { cache: 80 });
+      set('system.slice/containerd.service', { cache: 80, low: 80 });
+      expect(unprotected()).toEqual({ kubepods: mib, 'system.slice': 80 });
+    },
+  );
 
   it.each([
     [true, 0],
@@ -87,7 +90,7 @@ describe('unprotected page cache', () => {
     },
   );
 
-  it('includes what a flood borrows of the room that kubepods has for its pods to grow', () => {
+  it("includes a flood's cache that is covered only by the surplus protection of kubepods", () => {
     const { set, unprotected } = node();
     set('kubepods', { cache: 250, low: 200 });
     set('kubepods/db', { cache: 100, low: 500 });
@@ -95,7 +98,7 @@ describe('unprotected page cache', () => {
     expect(unprotected()).toEqual({ kubepods: 150 });
   });
 
-  it('does not include the code of services whose protection is lifted, nor after it has returned', () => {
+  it('excludes the code of services while their protection is lifted, and after it is restored', () => {
     const { set, unprotected } = node();
     set('system.slice', { cache: 80 });
     expect(unprotected(0, ['system.slice'])).toEqual({ 'system.slice': 0 });
@@ -110,7 +113,7 @@ describe('unprotected page cache', () => {
   });
 });
 
-describe('the walk over the pods', () => {
+describe("the scan of the pods' cgroups", () => {
   function surveyed() {
     const own = node();
     own.set('kubepods', { cache: 500, low: 100 });
@@ -125,24 +128,24 @@ describe('the walk over the pods', () => {
     return { ...own, walksAt };
   }
 
-  it('is repeated only every 30 s while little cache is read, but the amount follows at once', () => {
+  it('is repeated only every 30 s while little cache is read, but the unprotected amount is updated immediately', () => {
     const { set, walksAt, unprotected } = surveyed();
     set('kubepods', { cache: 520, low: 100, stolen: 60 });
     expect([walksAt(29_000), unprotected(29_000), walksAt(30_000)]).toEqual([false, { kubepods: 420 }, true]);
   });
 
   it.each([
-    ['cache has been replaced', { cache: 500, low: 100, stolen: 101 }],
+    ['a quarter of the unprotected cache has been replaced', { cache: 500, low: 100, stolen: 101 }],
     ['the protection has changed', { cache: 500, low: 201 }],
-  ])('is repeated after a second once a quarter of the unprotected %s', (_, changed) => {
+  ])('is repeated after a second once %s', (_, changed) => {
     const { set, walksAt } = surveyed();
     set('kubepods', changed);
     expect([walksAt(999), walksAt(1000), walksAt(2000)]).toEqual([false, true, false]);
   });
 
-  it('is repeated after a second for a cgroup that gave less than it should have', () => {
+  it('is repeated after a second for a cgroup that freed less than expected', () => {
     const { reader, walksAt } = surveyed();
-    reader.doubt('kubepods');
+    reader.invalidate('kubepods');
     expect([walksAt(999), walksAt(1000), walksAt(2000)]).toEqual([false, true, false]);
   });
 
@@ -155,7 +158,7 @@ describe('the walk over the pods', () => {
   });
 });
 
-describe('the low events that show a request taking protected memory', () => {
+describe('the low events that reveal reclaim of protected memory', () => {
   /** Each cgroup has counted as many events as its name has letters. */
   function witnessAmong(cgroups) {
     const { set, reader, unprotected, ...own } = node();
@@ -167,7 +170,7 @@ describe('the low events that show a request taking protected memory', () => {
     return Object.keys(cgroups).find((cgroup) => BigInt(cgroup.length) === reader.lowEvents('kubepods'));
   }
 
-  it('are those of the pod that is furthest within its memory.low, and not of its container', () => {
+  it('are read from the pod that is furthest below its memory.low, and not from its container', () => {
     expect(
       witnessAmong({
         'kubepods/full': { cache: 100, low: 100 },
@@ -177,7 +180,7 @@ describe('the low events that show a request taking protected memory', () => {
     ).toBe('kubepods/db');
   });
 
-  it('are those of a Burstable pod if its tier is beyond its memory.low', () => {
+  it('are read from a Burstable pod if its tier is above its memory.low', () => {
     expect(
       witnessAmong({
         'kubepods/burstable': { cache: 800, low: 150 },
@@ -187,7 +190,7 @@ describe('the low events that show a request taking protected memory', () => {
     ).toBe('kubepods/burstable/db');
   });
 
-  it('are not those of a cgroup that is empty or within its memory.min, which reclaim skips', () => {
+  it('are not read from a cgroup that is empty or within its memory.min, which reclaim skips', () => {
     expect(
       witnessAmong({ 'kubepods/idle': { low: 200 }, 'kubepods/db': { cache: 50, min: 60, low: 200 } }),
     ).toBeUndefined();

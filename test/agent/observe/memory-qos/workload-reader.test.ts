@@ -37,6 +37,7 @@ describe('the workloads of a node', () => {
       'system.slice/cron.service',
       'user.slice/user-0.slice/session-1.scope',
     ]);
+    tree.write('init.scope/cgroup.events', 'populated 1\n');
     tree.write('system.slice/without-controller.mount/cgroup.procs', '');
     expect(names()).toEqual([
       'kubepods/besteffort/pod1/tar',
@@ -50,13 +51,13 @@ describe('the workloads of a node', () => {
   it.each([
     ['systemd', '/kubelet'],
     ['cgroupfs', '/outer/inner'],
-  ])('include no cgroup that is or holds kubepods, under %s with the root %s', (driver, root) => {
+  ])('exclude kubepods and its ancestors, under %s with the root %s', (driver, root) => {
     const layout = cgroupLayout(driver, root);
     const leaves = [`${layout.ancestors[0]}/kubelet.service`, `${layout.podCgroup('Burstable', 'u')}/app`];
     expect(nodeWith(leaves, layout).names()).toEqual(leaves);
   });
 
-  it("are read again only where their parents' counters have moved, which a new container does", () => {
+  it("are read again only where their parents' counters have changed, as when a container is added", () => {
     const { tree, grow, names } = nodeWith(['kubepods/pod1/a', 'kubepods/pod2/b', 'system.slice/c']);
     names();
     grow('kubepods/pod1/new', 5);
@@ -65,14 +66,26 @@ describe('the workloads of a node', () => {
     expect(tree.reads.filter((path) => /pod2\/b|slice\/c/.test(path))).toEqual([]);
   });
 
-  it('inherit the cache of removed containers, unless they are services', () => {
+  it('include the cache that removed cgroups have left in a pod, a tier or a slice', () => {
     const { grow, reader } = nodeWith(['kubepods/burstable/pod1/a', 'system.slice/c']);
     grow('kubepods/burstable/pod1', 70);
-    grow('system.slice', 70);
-    expect(reader.workloads().map(({ inheritedBytes }) => inheritedBytes)).toEqual([
-      BigInt(70 * MIB),
-      undefined,
-    ]);
+    grow('kubepods/besteffort', 80);
+    grow('system.slice', 90);
+    const leftovers = reader.workloads().filter(({ leftoverIn }) => leftoverIn !== undefined);
+    expect(leftovers.map((one) => [one.cgroup, one.leftoverIn, Number(one.cacheBytes) / MIB]).sort()).toEqual(
+      [
+        ['kubepods/besteffort', 'slice', 80],
+        ['kubepods/burstable/pod1', 'pod', 70],
+        ['system.slice', 'slice', 90],
+      ],
+    );
+  });
+
+  it('count as swapped out both what is in swap and what has been read back', () => {
+    const { tree, reader } = nodeWith(['kubepods/pod1/a']);
+    tree.write('kubepods/pod1/a/memory.swap.current', '8192\n');
+    tree.write('kubepods/pod1/a/memory.stat', `inactive_file ${10 * MIB}\nworkingset_refault_anon 3\n`);
+    expect(reader.workloads()).toMatchObject([{ swappedOutBytes: 5n * 4096n }]);
   });
 
   it("count their own limit events and their pod's, but not those of a sibling or a nested cgroup", () => {
@@ -91,16 +104,18 @@ describe("a workload's usage beyond its protection", () => {
     ['a/memory.min', 7 * MIB, [3, 20]],
     ['memory.low', 25 * MIB, [10, -5]],
     ['memory.min', 'max', [10, 0]],
-  ])("follows the pod's %s of %s", (file, value, mibs) => {
+  ])("is computed from the pod's %s of %s", (file, value, mibs) => {
     const { tree, reader } = nodeWith(['kubepods/pod1/a', 'kubepods/pod1/b']);
     tree.write(`kubepods/pod1/${file}`, `${value}\n`);
-    const { excessBytes, parentExcessBytes } = reader.holding('kubepods/pod1/a');
-    expect([excessBytes, parentExcessBytes].map((bytes) => Number(bytes) / MIB)).toEqual(mibs);
+    const memory = reader.memoryOf({ cgroup: 'kubepods/pod1/a' });
+    expect([memory, memory.parent].map((one) => Number(one.usageBytes - one.protectionBytes) / MIB)).toEqual(
+      mibs,
+    );
   });
 
   it('is unknown if its protection cannot be read', () => {
     const { tree, reader } = nodeWith(['kubepods/pod1/a']);
     tree.write('kubepods/pod1/a/memory.low', { failed: 'EIO' });
-    expect(reader.holding('kubepods/pod1/a')).toBeUndefined();
+    expect(reader.memoryOf({ cgroup: 'kubepods/pod1/a' })).toBeUndefined();
   });
 });

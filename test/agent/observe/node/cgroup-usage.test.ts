@@ -18,7 +18,7 @@ const STAT = 'anon 5\ninactive_file 30\nfile 70\n';
 const usageOf = (files: Readonly<Record<string, string>>, pods = [POD]) =>
   readCgroupUsage(new LiteralTree(files), LAYOUT, pods);
 
-describe('usage from the tree', () => {
+describe('pod usage from the cgroup tree', () => {
   it('is the working set and pids.current of the pod cgroup', () => {
     const files = {
       [`${CGROUP}/memory.current`]: '100\n',
@@ -46,7 +46,7 @@ describe('usage from the tree', () => {
     expect(totals(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 70n, processCount: 1n });
     expect(totals({})).toEqual(usageOf({}));
   });
-  it('reads three files of a pod and one of the node to follow its memory, while nothing is in swap', () => {
+  it('reads only three files of a pod and one of the node to track its memory, while nothing is in swap', () => {
     const tree = new LiteralTree({ [`${CGROUP}/memory.current`]: '100\n', [`${CGROUP}/memory.stat`]: STAT });
     const calls = [vi.spyOn(tree, 'readFile'), vi.spyOn(tree, 'readDirectory'), vi.spyOn(tree, 'inodeOf')];
     const { usage } = readCgroupUsage(tree, LAYOUT, [POD], { detail: 'memory', swap: 'empty' });
@@ -63,11 +63,11 @@ describe('usage from the tree', () => {
       warnings: [],
     });
   });
-  it('inactive_file above memory.current gives 0', () => {
+  it('has a working set of 0 if inactive_file is above memory.current', () => {
     const files = { [`${CGROUP}/memory.current`]: '20\n', [`${CGROUP}/memory.stat`]: STAT };
     expect(usageOf(files).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 0n });
   });
-  it('uses the class that the status reports', () => {
+  it("finds the pod's cgroup by the QoS class in its status", () => {
     const pod = { ...POD, reportedQosClass: 'Guaranteed' as const };
     const files = { 'kubepods/podu1/memory.current': '31', 'kubepods/podu1/memory.stat': STAT };
     expect(usageOf(files, [pod]).usage.get('u1')).toEqual({ memoryWorkingSetBytes: 1n });
@@ -103,7 +103,7 @@ describe('usage from the tree', () => {
       ],
     });
   });
-  it('names each file that cannot be read', () => {
+  it('warns of each file that cannot be read', () => {
     const files = { [`${CGROUP}/memory.current`]: '!EACCES', [`${CGROUP}/cgroup.procs`]: '' };
     expect(usageOf(files)).toEqual({
       usage: new Map([['u1', { processCount: 0n }]]),
@@ -152,7 +152,7 @@ describe('usage from the tree', () => {
       'default/web has a UID that names no cgroup: its usage is not known',
     ]);
   });
-  it('finished pods and pods without UID are not looked for', () => {
+  it('skips finished pods and pods without a UID', () => {
     const { cgroupUid, ...bare } = POD;
     expect(cgroupUid).toBe('u1');
     expect(usageOf({}, [{ ...POD, phase: 'Failed' }, bare])).toEqual({ usage: new Map(), warnings: [] });
@@ -225,7 +225,7 @@ describe('counters of a node', () => {
       },
     ]);
   });
-  it('say that there is no cgroup for pods', () => {
+  it('warn if the kubepods cgroup is missing', () => {
     const read = readNodeCounters(root({ 'memory.stat': CGROUPS['memory.stat'] }), LAYOUT, machine);
     expect(read.counters.kubepods).toBeUndefined();
     expect(read.warnings).toEqual([
@@ -239,7 +239,7 @@ describe('counters of a node', () => {
   });
 });
 
-describe('the memory held by containers with limits', () => {
+describe('the unreclaimable memory of containers with limits', () => {
   const pod = podOf({
     metadata: { name: 'db', uid: 'u1' },
     spec: { containers: [container('main', { memory: '1Gi' }, { memory: '2Gi' }), container('metrics')] },

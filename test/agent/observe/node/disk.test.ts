@@ -56,7 +56,7 @@ it.each([
   expect(filesystems.get('containerfs')).toBe(filesystems.get('imagefs'));
 });
 
-it("measures the kubelet's --root-dir, or the usual place where that is out of sight", () => {
+it("measures the kubelet's --root-dir, or the default directory if that is not visible", () => {
   const args = ['--root-dir', '/data/kubelet'];
   expect(disksOf(['/var/lib/kubelet'], ['/data/kubelet'], { args }).get('nodefs')?.capacityBytes).toBe(0n);
   expect(disksOf(['/var/lib/kubelet'], [], { args }).get('nodefs')?.capacityBytes).toBeGreaterThan(0n);
@@ -92,7 +92,7 @@ it.each<[string, string, string, Configured]>([
     { args: ['--config-dir=/data/rke2/agent/etc/kubelet.conf.d'] },
   ],
 ])(
-  'measures the moved directory of %s, and not what is left at the usual place',
+  'measures the relocated directory of %s, and not the leftovers at the default path',
   (_, usual, moved, configured) => {
     const filesystems = disksOf(['/var/lib/kubelet', usual], [moved], configured);
     expect(filesystems.get('nodefs')?.capacityBytes).toBeGreaterThan(0n);
@@ -100,7 +100,7 @@ it.each<[string, string, string, Configured]>([
   },
 );
 
-it("does not take the root of one of containerd's plugins for its own", () => {
+it("does not mistake the root of a containerd plugin for containerd's own", () => {
   const files = { [CONTAINERD]: 'version = 2\n[plugins.x.options]\n  root = "/run/runc"\n' };
   const filesystems = disksOf(['/var/lib/containerd'], ['/run/runc'], { files });
   expect(filesystems.get('imagefs')?.capacityBytes).toBeGreaterThan(0n);

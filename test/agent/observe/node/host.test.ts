@@ -45,7 +45,7 @@ describe('host facts', () => {
     expect((await hostWith(files)).virtualisation).toBe(name);
   });
 
-  it('of a capture are the captured ones, and a folder has none', async () => {
+  it('come from the manifest for a capture, and are absent for a folder', async () => {
     const host = { kernel: '6.1.0' };
     expect(await hostFactsOf({ kind: 'archive', capture: { host } })).toEqual(host);
     expect(await hostFactsOf({ kind: 'folder' })).toBeUndefined();

@@ -121,12 +121,12 @@ describe('the page size in an auxiliary vector', () => {
 });
 
 describe('mounts', () => {
-  it('are read with blanks in their names, and junk is left out', () => {
+  it('are parsed with spaces in their names, and malformed lines are skipped', () => {
     expect(parseMounts('a /x\\040y tmpfs rw,noexec 0 0\njunk\n\n')).toEqual([
       { mountPoint: '/x y', type: 'tmpfs', options: ['rw', 'noexec'] },
     ]);
   });
-  it('name the nearest cgroup2 mount at or above a folder, the later of two on one point', () => {
+  it('resolve a folder to the nearest cgroup2 mount at or above it, and to the later of two on the same mount point', () => {
     const mounts = parseMounts(
       'c /sys/fs/cgroup cgroup2 rw,first 0 0\nc /sys/fs/cgroup cgroup2 rw,second 0 0\nc /sys/fs/cgroup/deep cgroup2 rw,deep 0 0\nt /sys/fs/cgroup/deep/er tmpfs rw 0 0\n',
     );

@@ -51,7 +51,7 @@ describe('nodeReader', () => {
     });
   });
 
-  it('names what it could not read, and leaves the signal out', async () => {
+  it('reports a file that it could not read, and omits the signal', async () => {
     node.writeCgroups({ 'memory.stat': 'anon nothing\n' });
     const look = (await eyesOf()).signals(5000);
     expect([...look.readings.keys()]).toEqual(['allocatableMemory.available', 'pid.available']);
@@ -95,7 +95,7 @@ describe('nodeReader', () => {
     expect([...(await eyesOf()).usage([API, CACHE]).keys()]).toEqual(['uid-cache']);
   });
 
-  it('reports whether anything of a pod runs: its cgroup is there and holds a process', async () => {
+  it('reports a pod as running only if its cgroup exists and has a process', async () => {
     node.writeCgroups({
       'kubepods/burstable/poduid-api/cgroup.events': 'populated 0\nfrozen 0\n',
       'kubepods/besteffort/poduid-cache/cgroup.events': 'populated 1\nfrozen 0\n',
@@ -121,13 +121,13 @@ describe('nodeReader', () => {
     expect(reader.memAvailableBytes?.()).toBe(150n * MI);
   });
 
-  it('gives the list of pods as its source has it', async () => {
+  it('returns the pod list from its source unchanged', async () => {
     expect((await eyesOf()).pods(7)).toEqual({ pods: [API], ageMs: 0 });
   });
 });
 
 describe('tierReader', () => {
-  it('counts pods and requests by class, and reads what the tiers use each time', async () => {
+  it("counts pods and requests by QoS class, and reads the tiers' usage on every call", async () => {
     const finished = podOf({ name: 'done', metadata: { uid: 'd' }, status: { phase: 'Succeeded' } });
     const read = tierReader(await openRoot({ root: node.root }), LAYOUT);
     const pods = [API, CACHE, NEW, finished];

@@ -113,7 +113,7 @@ it.each([
   expect(node.tick()).toEqual([`${told} of a/job, container main`]);
 });
 
-it('names a container that runs again by the next tick', () => {
+it('attributes a kill to a container that has restarted by the next tick', () => {
   const node = watched();
   node.kill('podweb/a1');
   node.remove('podweb/a1');
@@ -150,7 +150,7 @@ it('does not treat an unreadable counter as 0', () => {
   expect(node.tick()).toEqual([]);
 });
 
-it('reads one file while nothing happens', () => {
+it('reads only one file per tick while there are no OOM events', () => {
   const node = watched();
   const read: string[] = [];
   node.onRead = (path) => void read.push(path);

@@ -20,7 +20,7 @@ describe('/proc', () => {
       memoryPressure: { some: AVERAGES, full: AVERAGES },
     });
   });
-  it('leaves out what is not there', () => {
+  it('omits the numbers whose files are missing', () => {
     expect(readProc(new LiteralTree({}))).toEqual({});
   });
   it.each([

@@ -54,7 +54,7 @@ const CAPTURED = {
 };
 
 describe('a root that is a folder', () => {
-  it('is read below it, and can be written to', async () => {
+  it('reads its files from below that folder, and is writable', async () => {
     const path = folder('plain', { 'proc/meminfo': 'x', 'sys/fs/cgroup/cgroup.controllers': 'memory\n' });
     const root = await openRoot({ root: `${path}/` });
     expect(root).toMatchObject({
@@ -89,7 +89,7 @@ describe('a root that is a folder', () => {
     expect((await openRoot({ root: '/', cgroupRoot: `${atCgroups}/sys/fs/cgroup` })).isFake).toBe(true);
   });
 
-  it('that is an unpacked capture answers as the node did', async () => {
+  it('behaves like the original node if it is an unpacked capture', async () => {
     const root = await openRoot({ root: folder('captured', CAPTURED) });
     expectCaptured(root);
     expect(root.cgroupMountPath).toBe(join(base, 'captured/sys/fs/cgroup'));
@@ -118,7 +118,7 @@ describe('a root that is an archive', () => {
     expectCaptured(root);
   });
 
-  it('without a manifest is taken as a root by its files', async () => {
+  it('is read as a plain root if it has no manifest', async () => {
     const path = join(base, 'bare.tar.gz');
     writeFileSync(
       path,

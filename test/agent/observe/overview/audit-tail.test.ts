@@ -1,7 +1,7 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
 import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
 import { auditRecord } from '#agent/report/audit/audit-record.ts';
@@ -31,7 +31,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-it('follows the log through junk, many writes, a half-written line and a rotation', async () => {
+it('tails the log through malformed lines, many writes, a half-written line and a rotation', async () => {
   const file = join(directory, 'audit.jsonl');
   const tail = new AuditTail();
   const after = (...texts: readonly string[]): ReturnType<AuditTail['read']> => {
@@ -87,6 +87,41 @@ it('reports an overridden budget when the next run has finished the eviction', a
   expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([
     { outcome: 'gone', budgetOverridden: true, why: undefined, handedOver: undefined },
   ]);
+});
+
+describe('an eviction that spans a restart', () => {
+  const ended = { kind: 'eviction', ...started, reactionMs: 1, tookMs: 1 } as const;
+  const begun = line({ kind: 'evicting', ...started });
+  const handedOver = line({ ...ended, outcome: { kind: 'still-there', why: 'stopped' }, isHandedOver: true });
+  const gone = line({ ...ended, outcome: { kind: 'gone' } });
+  const { pod, trigger, gracePeriodSeconds } = started.order;
+  const found = line({
+    kind: 'unresumed-eviction',
+    pod,
+    trigger,
+    gracePeriodSeconds,
+    outcome: { kind: 'gone' },
+    ageMs: 5,
+  });
+
+  it('is shown as in progress after it was handed over to the next run', async () => {
+    const file = join(directory, 'handed-over.jsonl');
+    appendFileSync(file, `${begun}${handedOver}`);
+    expect((await new AuditTail().read(file, pause))?.evictions).toMatchObject([{ outcome: 'evicting' }]);
+  });
+
+  it.each([
+    ['the agent was killed', [begun, found]],
+    ['it was handed over', [begun, handedOver, found]],
+    ['both runs recorded the outcome', [begun, gone, found]],
+  ])('is read as one finished eviction if %s', async (name, lines) => {
+    const file = join(directory, `${name}.jsonl`);
+    appendFileSync(file, lines.join(''));
+    expect((await new AuditTail().read(file, pause))?.evictions).toMatchObject([{ outcome: 'gone' }]);
+    expect((await readAuditPast(file, 'shop/cache')).evictions).toMatchObject([
+      { outcome: 'gone', evictor: started.evictor, message: started.order.message },
+    ]);
+  });
 });
 
 it.each(['missing', '.'])('returns nothing for a log that is not a regular file: %s', async (name) => {

@@ -59,7 +59,7 @@ const FOREIGN =
   "the list names 2 pods, none of which runs here, while 1 other does: it is another node's; check the URL, --node-name or the file";
 
 describe('a list of pods', () => {
-  it('with none of the pods that run here is rejected', () => {
+  it('is rejected if it has none of the pods that run on this node', () => {
     const scene = new Scene('a');
     scene.tells(pod('x'), pod('y', 'Running'));
     expect(scene.own.read(5)).toEqual({
@@ -113,7 +113,7 @@ describe('a list of pods', () => {
     expect(scene.own.read(8)).toBe(scene.answer);
   });
 
-  it('that was last accepted is used, and ages, while the source reports another node’s pods', () => {
+  it('is replaced by the last accepted list, which ages, while the source reports another node’s pods', () => {
     const scene = new Scene('a');
     const good = [pod('a')];
     scene.answer = { pods: good, ageMs: 0 };
@@ -135,7 +135,7 @@ describe('a list of pods', () => {
     expect(scene.own.read(8).pods).not.toBe(scene.answer.pods);
   });
 
-  it('that is inherited across a reload is used only if one of its pods runs here', () => {
+  it('from before a reload is used only if one of its pods runs on this node', () => {
     const scene = new Scene('a');
     const before = { pods: [pod('a')], atMs: 40 };
     scene.own.adopt(before);

@@ -98,7 +98,7 @@ describe('the pods of a watched source', () => {
     expect(pods.lastGood).toBeUndefined();
   });
 
-  it('are the inherited list until the source has answered', async () => {
+  it('are taken from the previous cache until the source has answered', async () => {
     const { pods, clock, list } = followed();
     pods.adopt({ pods: WEB, atMs: 400 });
     pods.start();
@@ -110,7 +110,7 @@ describe('the pods of a watched source', () => {
     expect(pods.lastGood).toEqual({ pods: DB, atMs: 1100 });
   });
 
-  it('are waited for until they are reported, or until the time is over', async () => {
+  it('are awaited until the source reports them or the timeout expires', async () => {
     const { pods, clock, list } = followed();
     pods.start();
     let heard = 0;

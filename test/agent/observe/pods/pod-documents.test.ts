@@ -29,12 +29,12 @@ spec: {containers: [{name: c}]}
 `;
 
 describe('the pods of a file', () => {
-  it('are one Pod, in YAML and in JSON', () => {
+  it('are read from a single Pod, in YAML and in JSON', () => {
     expect(read(ONE)).toEqual([['default/one']]);
     expect(read(json(podDocument({ name: 'one' })))).toEqual([['default/one']]);
   });
 
-  it('are those of several documents in their order; empty ones between do not count', () => {
+  it('are read from several documents in order, and empty documents are skipped', () => {
     expect(read(`---\n${ONE}---\n---\n${ONE.replace('one', 'two')}---\n# nothing\n`)).toEqual([
       ['default/one', 'default/two'],
     ]);
@@ -85,7 +85,7 @@ describe('the pods of a file', () => {
   });
 });
 
-describe('priority classes beside pods', () => {
+describe('PriorityClasses in a pod file', () => {
   const list = (...items: object[]): string => json({ kind: 'List', items });
   const high = {
     kind: 'PriorityClass',
@@ -99,14 +99,14 @@ describe('priority classes beside pods', () => {
     return reading.ok ? reading.value.pods.map(({ priority }) => priority) : reading.message;
   };
 
-  it('give their number to a pod that names one and has no priority, before or after it', () => {
+  it('set the priority of a pod that names one and has none, whether listed before or after it', () => {
     const pod = podDocument({ spec: { priorityClassName: 'high' } });
     expect(priorities(list(high, pod))).toEqual([1000]);
     expect(priorities(list(pod, high))).toEqual([1000]);
     expect(priorities(`${json(pod)}\n---\n${json(high)}`)).toEqual([1000]);
   });
 
-  it('do not change a priority that is there, nor a bound pod without a class, nor one of an unknown class', () => {
+  it('leave a pod unchanged if it has a priority, is bound and has no class, or names an unknown class', () => {
     const pods = [
       podDocument({ spec: { priorityClassName: 'high', priority: 0 } }),
       podDocument({ spec: { nodeName: 'n1' } }),
@@ -115,13 +115,13 @@ describe('priority classes beside pods', () => {
     expect(priorities(list(usual, high, ...pods))).toEqual([0, undefined, undefined]);
   });
 
-  it('are not needed for the two classes of the system', () => {
+  it('are not needed for the two built-in system classes', () => {
     const pod = podDocument({ spec: { priorityClassName: 'system-node-critical' } });
     expect(priorities(list(high, pod))).toEqual([2_000_001_000]);
     expect(priorities(list(pod))).toEqual([2_000_001_000]);
   });
 
-  it('without a value have 0, and are refused without a name or with a broken value', () => {
+  it('default to the value 0, and are rejected without a name or with an invalid value', () => {
     const pod = podDocument({ spec: { priorityClassName: 'high' } });
     expect(priorities(list({ ...high, value: null }, pod))).toEqual([0]);
     expect(priorities(list({ kind: 'PriorityClass', value: 5 }, pod))).toContain('needs a name');
@@ -131,7 +131,7 @@ describe('priority classes beside pods', () => {
   });
 });
 
-describe('groups beside pods', () => {
+describe('pod groups in a pod file', () => {
   const group = (kind: string, name: string, spec: object, apiVersion = 'scheduling.k8s.io/v1beta1') => ({
     kind,
     apiVersion,

@@ -34,7 +34,7 @@ const WEB = [podOf({ name: 'web' })];
 const DB = [podOf({ name: 'db' })];
 
 describe('PodFileCache', () => {
-  it('reads once as long as the file is the same', () => {
+  it('reads the file only once while it is unchanged', () => {
     const file = join(folder, 'pods.json');
     writeFileSync(file, 'one');
     const { list, reads } = listOf([file], WEB, DB);
@@ -126,7 +126,7 @@ describe('PodFileCache', () => {
     expect(list.read(8000)).toEqual({ pods: DB, ageMs: 0 });
   });
 
-  it('has no age where no list was ever good', () => {
+  it('reports no age if there has never been a valid list', () => {
     const { list } = listOf([join(folder, 'pods.json')], 'it is not there');
     list.read(0);
     expect(list.read(9000)).toEqual({ pods: undefined, ageMs: 0, whyUnavailable: 'it is not there' });

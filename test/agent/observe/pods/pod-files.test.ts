@@ -62,7 +62,7 @@ describe('pods of a file', () => {
     ]);
   });
 
-  it('are refused where the path is missing or below a file', () => {
+  it('are rejected if the path does not exist or leads through a file', () => {
     const path = write('pods.yaml', MANIFEST);
     expect(failure(() => readPods(`${folder}/none`))).toEqual([
       66,
@@ -195,7 +195,7 @@ describe('pods of a manifest folder', () => {
     expect(names(`dir:${folder}`)).toEqual(['etcd']);
   });
 
-  it('leave out what is no Pod, each with one warning', () => {
+  it('exclude files that are not Pods, with one warning each', () => {
     write('1-good.yaml', MANIFEST);
     write('2-empty.yaml', '');
     write('3-list.yaml', 'kind: PodList\napiVersion: v1\nitems: []\n');
@@ -257,7 +257,7 @@ describe('pods inside a root', () => {
     ]);
   });
 
-  it('are refused where the folder may not be read', () => {
+  it('are rejected if permission to read the folder is denied', () => {
     expect(failure(() => readPods('dir:/root', new FakeRoot()))).toEqual([
       77,
       'ROOT/root: not permitted to read it; run as a user who may',

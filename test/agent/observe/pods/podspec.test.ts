@@ -181,7 +181,7 @@ describe('static and mirror pods', () => {
 });
 
 describe('containers of a pod', () => {
-  it('come as init, regular, ephemeral, each with its own status', () => {
+  it('are ordered init, regular, ephemeral, each with its own status', () => {
     const pod = podOf({
       spec: {
         ephemeralContainers: [container('debug', { memory: '1Gi' }, { memory: '1Gi' })],
@@ -312,7 +312,7 @@ describe('pod validation', () => {
       ['spec resources requests memory', '-1Mi is negative; it must be 0 or more'],
     ],
     [
-      'has a malformed quantity of a resource that a pod cannot state for itself',
+      'has a malformed quantity of a resource that cannot be declared at pod level',
       podDocument({ spec: { resources: { limits: { 'example.com/x': 'x' } } } }),
       [
         'spec resources limits example.com/x',

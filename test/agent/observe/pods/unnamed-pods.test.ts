@@ -51,7 +51,7 @@ describe('the notice about a missing pod source', () => {
     expect(noticeFor(look, TREES['a Burstable pod'])).toMatch(/^the pod list is empty/);
   });
 
-  it('is given even if no pod runs, but not for an empty list then', () => {
+  it('is given even if no pod runs, unless there is a source and its list is empty', () => {
     for (const file of [NOBODY, 'memory.stat']) {
       expect(noticeFor({ pods: undefined, ageMs: 0 }, file)).toBe(
         'no pod source was found: no pod can be evicted, and no limit is written; name a source (api, kubelet:URL or cri:SOCKET), a list that is kept fresh (file:PATH) or a directory of static pods (dir:PATH) in pods.source of nodeqos.yaml',

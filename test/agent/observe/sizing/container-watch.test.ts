@@ -30,9 +30,9 @@ async function peak(node: WatchedNode, anon: number): Promise<void> {
 
 describe('containers whose usage stays within its usual range', () => {
   it.each([
-    ['two files every ten seconds on a node with room', true, 2 * 3],
+    ['two files every ten seconds on a node with free memory', true, 2 * 3],
     ['one file a second on a full node', false, 30],
-  ])('cost reads of %s', async (_, hasRoom, readsEach) => {
+  ])('are checked by reading %s', async (_, hasRoom, readsEach) => {
     const node = Object.assign(await settledNode(), { hasRoom, reads: 0 });
     for (let second = 0; second < 30; second += 1) {
       for (let index = 1; index < NEIGHBOURS; index += 1)
@@ -104,7 +104,7 @@ describe('a two-second peak on a node with spare memory', () => {
 });
 
 describe('on a node with spare memory', () => {
-  it('a leak is followed every second from the check that finds it', async () => {
+  it('a leaking container is sampled every second once a check has found the leak', async () => {
     const node = await settledNode();
     for (let second = 1; second <= 13; second += 1) {
       node.use('app', { anon: 100 + 5 * second });
@@ -120,7 +120,7 @@ describe('on a node with spare memory', () => {
     expect(latestOf(node)?.refaultedBytes).toBe(mi(30));
   });
 
-  it('nothing is kept of the containers that came and went in three days', async () => {
+  it('no state is left of the containers that started and ended during three days', async () => {
     const node = Object.assign(new WatchedNode(), { hasRoom: true, hasMemoryPeak: true });
     for (let hour = 0; hour < 72; hour += 1) {
       node.remove(`run-${hour - 1}`);

@@ -1,4 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import {
+  nextConditions,
+  type RecentReclaimConditions,
+  type ReclaimConditions,
+} from '#agent/decide/rereads/conditions.ts';
 import { protectionOutcome } from '#agent/decide/rereads/outcome.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
@@ -13,20 +18,36 @@ const POD = 'podshop';
 const SOFT = policyWith({ memoryReservationPolicy: 'Soft' });
 
 /** Amounts are in Mi. */
-const AT_REST = { used: 0, anon: 0, huge: 0, nestedMax: 0, reclaimed: 0, reread: 0, high: 0, max: 0 };
-type Counters = typeof AT_REST;
+const WHEN_IDLE = {
+  used: 0,
+  anon: 0,
+  huge: 0,
+  nestedMax: 0,
+  reclaimed: 0,
+  reread: 0,
+  high: 0,
+  max: 0,
+  low: 0,
+};
+type Counters = typeof WHEN_IDLE;
 
 /** One Burstable pod. `db` requests 400Mi and `proxy` 40Mi, unless `spec` says otherwise. */
 class WatchedPod {
-  readonly watch = new ContainerWatch();
+  watch = new ContainerWatch();
   readonly reads: string[] = [];
   readonly #counters: Record<string, Counters> = Object.fromEntries(
-    ['kubepods', POD, 'db', 'proxy'].map((name) => [name, { ...AT_REST }]),
+    ['kubepods', POD, 'db', 'proxy'].map((name) => [name, { ...WHEN_IDLE }]),
   );
   #pods: readonly Pod[] = [];
   nowMs = 0;
   /** Whether memory.stat ends before its counters. */
   isCutShort = false;
+  /** The memory.low in Mi, by the cgroup's name. By default none is written. */
+  lows: Readonly<Record<string, number>> = {};
+  /** What the agent sees of the node from the next tick on. */
+  conditions: Partial<ReclaimConditions> = {};
+  hasRecursiveProt = true;
+  #recent: RecentReclaimConditions | undefined;
 
   constructor(usedMi: number, spec: object = {}, enforced: MemoryQosPolicy | null = SOFT) {
     this.watch.noteEnforced(enforced ?? undefined);
@@ -50,7 +71,7 @@ class WatchedPod {
   /** The events of a container are not its pod's own. */
   add(cgroup: string, { high = 0, max = 0, ...amounts }: Partial<Counters>): this {
     for (const name of new Set([cgroup, POD, 'kubepods'])) {
-      const counters = this.#counters[name] ?? AT_REST;
+      const counters = this.#counters[name] ?? WHEN_IDLE;
       const rise = { ...amounts, ...(name === cgroup && { high, max }) };
       for (const [key, amount] of Object.entries(rise)) counters[key as keyof Counters] += amount;
     }
@@ -60,8 +81,30 @@ class WatchedPod {
   /** Long enough for every container that has changed to be sampled. */
   tick(afterMs = 61_000): this {
     this.nowMs += afterMs;
-    const node = { tree: this.#tree, layout: cgroupLayout('cgroupfs', '/'), pageSizeBytes: 4096 };
+    const node = {
+      tree: this.#tree,
+      layout: cgroupLayout('cgroupfs', '/'),
+      pageSizeBytes: 4096,
+      memoryRecursiveProt: this.hasRecursiveProt,
+    };
+    this.#recent = nextConditions(this.#recent, { atMs: this.nowMs, wallMs: this.nowMs, ...this.conditions });
+    this.watch.noteConditions(this.#recent);
     this.watch.update(node, this.#pods, this.nowMs);
+    return this;
+  }
+
+  withLows(changes: Readonly<Record<string, number>> = {}): this {
+    this.lows = { kubepods: 440, burstable: 440, [POD]: 440, db: 400, proxy: 40, ...changes };
+    return this;
+  }
+
+  /** A new agent takes over what the present one would save. */
+  restart(): this {
+    const stored = this.watch.all;
+    this.#recent = undefined;
+    this.watch = new ContainerWatch();
+    this.watch.resume(stored);
+    this.watch.noteEnforced(SOFT);
     return this;
   }
 
@@ -78,12 +121,14 @@ class WatchedPod {
     readFile: (path: string) => {
       this.reads.push(path);
       const [file = '', name = ''] = path.split('/').reverse();
-      const { used, anon, huge, reclaimed, reread, high, max, nestedMax } = this.#counters[name] ?? AT_REST;
+      const { used, anon, huge, reclaimed, reread, high, max, low, nestedMax } =
+        this.#counters[name] ?? WHEN_IDLE;
       const counters = `workingset_refault_file ${reread * 256}\npgsteal ${reclaimed * 256}\n`;
       const text = {
         'memory.current': `${(used + anon + huge) * MI}\n`,
         'memory.stat': `anon ${anon * MI}\ninactive_file ${used * MI}\nhugetlb ${huge * MI}\n${this.isCutShort ? '' : counters}`,
-        'memory.events': `high ${high}\nmax ${max + nestedMax}\n`,
+        'memory.low': `${(this.lows[name] ?? 0) * MI}\n`,
+        'memory.events': `low ${low}\nhigh ${high}\nmax ${max + nestedMax}\n`,
         'memory.events.local': `high ${high}\nmax ${max}\n`,
       }[file];
       return text === undefined ? { kind: 'missing' } : { kind: 'read', text };
@@ -123,7 +168,7 @@ describe("the cause of a container's rereads", () => {
     },
   );
 
-  it('is unknown if only a cgroup inside the container met a limit', () => {
+  it('is unknown if only a cgroup inside the container hit a limit', () => {
     expect(new WatchedPod(200).add('db', { ...TURNOVER, nestedMax: 3 }).tick().rereadMi).toEqual({});
   });
 
@@ -137,7 +182,7 @@ describe("the cause of a container's rereads", () => {
     expect(pod.rereadMi).toEqual({ 'beyond-request': 2 });
   });
 
-  it('is one lost page only for one page', () => {
+  it('is attributed to a loss for only one page if only one page was lost', () => {
     const pod = new WatchedPod(1000).add('db', { reclaimed: 632, used: -632 }).tick();
     pod
       .add('db', { reclaimed: 1 / 256, used: -1 / 256 })
@@ -175,7 +220,7 @@ describe("the cause of a container's rereads", () => {
     expect(pod.tick(1000).tick(5000).rereadMi).toEqual({ 'within-request': 25 });
   });
 
-  it('does not depend on huge pages, which have a request of their own', () => {
+  it('does not depend on huge pages, which are requested separately', () => {
     const pod = new WatchedPod(200).add('db', { ...TURNOVER, huge: 1024 }).tick();
     expect(pod.rereadMi).toEqual({ 'within-request': 25 });
   });
@@ -191,14 +236,14 @@ describe("the cause of a container's rereads", () => {
     expect(pod.rereadMi).toEqual({ [cause]: 25 });
   });
 
-  it('stays throttled after a relief, for as much as the throttling took', () => {
+  it('remains throttling after a relief, up to the amount that throttling reclaimed', () => {
     const pod = new WatchedPod(500).add('db', { reclaimed: 90, high: 4 }).tick();
     expect(pod.rereadMi).toEqual({});
     pod.add('db', { reread: 60, used: 60 }).tick().add('db', TURNOVER).tick();
     expect(pod.rereadMi).toEqual({ throttled: 60, 'beyond-request': 25 });
   });
 
-  it("is not the pod's limit if the pod met that earlier, at a sibling's cost", () => {
+  it("is not the pod's limit if the pod hit that earlier and the reclaim came from a sibling", () => {
     const pod = new WatchedPod(200).add('proxy', { reclaimed: 10 }).add(POD, { max: 5 }).tick();
     pod.add('db', { used: 20 }).tick().add('db', TURNOVER).tick();
     expect(pod.rereadMi).toEqual({ 'within-request': 25 });
@@ -211,7 +256,7 @@ describe("the cause of a container's rereads", () => {
     expect(pod.reads.filter((path) => path.endsWith('.local'))).toEqual([]);
   });
 
-  it('is forgotten when it becomes protected, even for a reclaim that no sample had seen yet', () => {
+  it('is forgotten when the container becomes protected, even for a reclaim that no sample had seen yet', () => {
     const pod = new WatchedPod(200, {}, null)
       .add('db', TURNOVER)
       .tick()
@@ -224,13 +269,137 @@ describe("the cause of a container's rereads", () => {
   });
 });
 
+describe('a drop in usage that the container may have caused itself', () => {
+  const LOSS = { reclaimed: 120, used: -100, reread: 20 };
+  const ON_POD_REQUEST = {
+    containers: [container('db', { cpu: '1' }), container('proxy', {})],
+    resources: { requests: { memory: '440Mi' } },
+  };
+
+  it('is not a loss under a full memory.low if the kernel has counted no low event', () => {
+    const pod = new WatchedPod(300).withLows();
+    expect(pod.add('db', LOSS).tick().rereadMi).toEqual({ 'beyond-request': 20 });
+    expect(pod.add('db', { ...LOSS, low: 1 }).tick().rereadMi['within-request']).toBe(20);
+  });
+
+  it("is distinguished from a loss by the pod's low events, if the container relies on a pod-level request", () => {
+    const pod = new WatchedPod(300, ON_POD_REQUEST).withLows({ db: 0 });
+    expect(pod.add('db', LOSS).tick().rereadMi).toEqual({ 'beyond-request': 20 });
+    expect(pod.add('db', LOSS).add(POD, { low: 1 }).tick().rereadMi['within-request']).toBe(20);
+  });
+
+  it.each<[string, Record<string, number>, Partial<ReclaimConditions>]>([
+    ['its memory.low is below its request', { db: 100 }, {}],
+    ['kubepods has no memory.low', { kubepods: 0 }, {}],
+    ["the parents' values are capped", {}, { isCapped: true }],
+    ['an ancestor has too little', {}, { obstacle: { code: 'ancestor', message: '' } }],
+  ])('counts as a loss despite missing low events if %s', (_, lows, conditions) => {
+    const pod = new WatchedPod(300).withLows(lows);
+    pod.conditions = conditions;
+    expect(pod.add('db', LOSS).tick().rereadMi).toEqual({ 'within-request': 20 });
+  });
+
+  it("counts as a loss despite missing low events if the pod's memory.low does not reach the container", () => {
+    const pod = new WatchedPod(300, ON_POD_REQUEST).withLows({ db: 0 });
+    pod.hasRecursiveProt = false;
+    expect(pod.add('db', LOSS).tick().rereadMi).toEqual({ 'within-request': 20 });
+  });
+
+  it.each([
+    ['little', 250],
+    ['much', 3000],
+  ])(
+    'is not a loss in dry-run if the container streams %s beyond its request and deletes its files',
+    (_, streamedMi) => {
+      const pod = new WatchedPod(550, {}, null).add('db', { reclaimed: streamedMi }).tick();
+      pod.add('db', { reclaimed: streamedMi, used: -500 }).tick();
+      pod.add('db', { reread: 8, used: 8 }).tick();
+      expect([pod.rereadMi, pod.outcome(SOFT, 'dry-run').containers]).toEqual([{ 'beyond-request': 8 }, []]);
+    },
+  );
+
+  it('is not a loss in dry-run if the container begins to stream and deletes more than was reclaimed', () => {
+    const pod = new WatchedPod(550, {}, null).add('db', { reclaimed: 300, used: -500, reread: 8 }).tick();
+    expect(pod.rereadMi).toEqual({ 'beyond-request': 8 });
+  });
+
+  it('is a loss in dry-run if the container has just warmed up within its request', () => {
+    const pod = new WatchedPod(10, {}, null).add('db', { used: 290 }).tick();
+    pod.add('db', { reclaimed: 100, used: -100 }).tick();
+    expect(pod.add('db', { reread: 100, used: 100 }).tick().rereadMi).toEqual({ 'within-request': 100 });
+  });
+
+  it('counts as a loss if the kernel has counted low events, even right after the usage has grown', () => {
+    const pod = new WatchedPod(10).withLows().add('db', { used: 400 }).tick(2000);
+    expect(
+      pod
+        .add('db', { ...LOSS, low: 9 })
+        .tick()
+        .outcome().state,
+    ).toBe('fails');
+  });
+});
+
+describe('the likely cause of a loss', () => {
+  const LOSS = { reclaimed: 120, used: -100, reread: 20, low: 3 };
+  const causeOf = (pod: WatchedPod): string | undefined => pod.outcome().containers[0]?.cause?.code;
+
+  it('is taken from the conditions when the loss was recorded, and not from those when the rereads came', () => {
+    const pod = new WatchedPod(300).withLows();
+    pod.conditions = { obstacle: { code: 'lru-leak', message: 'keepFree is 0' } };
+    pod.add('db', { ...LOSS, reread: 0 }).tick();
+    pod.conditions = {};
+    expect(causeOf(pod.tick().add('db', { reread: 9, used: 9 }).tick())).toBe('not-in-force');
+  });
+
+  it('is not an obstacle that ended just before the loss', () => {
+    const pod = new WatchedPod(300).withLows();
+    pod.conditions = { obstacle: { code: 'unwritten', message: '' } };
+    pod.tick(1000).conditions = { doesLruLeak: true, keepFree: { keptBytes: 1n << 27n } };
+    expect(causeOf(pod.tick(1000).add('db', LOSS).tick(1000))).toBe('unknown');
+  });
+
+  it("is the agent's downtime for a loss during a restart, but not for a loss before it", () => {
+    expect(causeOf(new WatchedPod(300).withLows().restart().add('db', LOSS).tick())).toBe(
+      'agent-not-running',
+    );
+    const earlier = new WatchedPod(300)
+      .withLows()
+      .add('db', { ...LOSS, reread: 0 })
+      .tick();
+    expect(causeOf(earlier.restart().add('db', { reread: 9 }).tick())).toBe('no-unprotected-cache');
+  });
+});
+
+describe('a restarted agent', () => {
+  const LOSS = { reclaimed: 120, used: -120, low: 3 };
+  const stateAfterRereads = (pod: WatchedPod): string =>
+    pod.tick().add('db', { reread: 50, used: 50 }).tick().outcome().state;
+
+  it('does not count a loss from before the container was protected', () => {
+    const pod = new WatchedPod(300, {}, null).add('db', LOSS).tick();
+    expect(stateAfterRereads(pod.withLows().restart())).toBe('holds');
+  });
+
+  it('does not count a loss after the values were reset, but keeps an earlier one', () => {
+    const reset = (pod: WatchedPod): WatchedPod => pod.withLows({ db: 0 }).restart();
+    expect(stateAfterRereads(reset(new WatchedPod(300).withLows()).add('db', LOSS))).toBe('holds');
+    expect(stateAfterRereads(reset(new WatchedPod(300).withLows().add('db', LOSS).tick()))).toBe('fails');
+  });
+
+  it('drops the saved rereads of a cgroup whose counters have restarted from zero', () => {
+    const pod = new WatchedPod(300).withLows().add('db', LOSS).tick();
+    expect(stateAfterRereads(pod.restart().add('db', { reclaimed: -120 }))).toBe('holds');
+  });
+});
+
 describe('protection', () => {
   const rereading = () => new WatchedPod(200).add('db', TURNOVER).tick().add('db', TURNOVER).tick();
   const containers = [{ pod: 'default/shop', container: 'db', rereadBytes: 50 * MI, lostBytes: 60 * MI }];
 
-  it('fails until a container has not reread within its request for ten minutes', () => {
+  it('is reported as failing until the container has gone ten minutes without a reread within its request', () => {
     const pod = rereading();
-    expect(pod.outcome()).toEqual({ state: 'fails', containers });
+    expect(pod.outcome()).toMatchObject({ state: 'fails', containers });
     expect(pod.tick(590_000).outcome().state).toBe('fails');
     expect(pod.tick(10_000).outcome()).toEqual({ state: 'holds', containers: [] });
   });
@@ -279,7 +448,7 @@ describe('protection', () => {
   });
 
   it('is not judged in dry-run, which lists the containers that it would help', () => {
-    expect(rereading().outcome(SOFT, 'dry-run')).toEqual({ state: 'dry-run', containers });
+    expect(rereading().outcome(SOFT, 'dry-run')).toMatchObject({ state: 'dry-run', containers });
   });
 
   it.each([

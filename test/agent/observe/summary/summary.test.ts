@@ -53,7 +53,7 @@ describe('signals of a summary', () => {
       ],
     ]);
   });
-  it('process IDs are maxpid less curproc', () => {
+  it('available process IDs are maxpid minus curproc', () => {
     const node = { rlimit: { time: TIME, maxpid: 255816, curproc: 1000 } };
     expect([...read(node).readings]).toEqual([
       [
@@ -62,7 +62,7 @@ describe('signals of a summary', () => {
       ],
     ]);
   });
-  it('filesystems are bytes and inodes', () => {
+  it('each filesystem gives a signal for bytes and one for inodes', () => {
     const node = { fs: FS, runtime: { imageFs: { ...FS, availableBytes: 300 }, containerFs: FS } };
     expect([...read(node).readings]).toEqual([
       [
@@ -233,7 +233,7 @@ describe('usage of a summary', () => {
       ],
     ]);
   });
-  it('a working set of 0 is 0, and usageBytes is not looked at', () => {
+  it('keeps a working set of 0, and ignores usageBytes', () => {
     const entries = [{ podRef: { uid: 'u1' }, memory: { workingSetBytes: 0 } }];
     expect([...read({}, entries).usage]).toEqual([['u1', { memoryWorkingSetBytes: 0n }]]);
   });
@@ -245,7 +245,7 @@ describe('usage of a summary', () => {
     const entries = [{ podRef: { uid: 'u2' }, volume: [volume('scratch', 5)] }];
     expect([...read({}, entries, [web]).usage]).toEqual([['u2', {}]]);
   });
-  it('takes the first of two entries, and none without a UID', () => {
+  it('uses the first of two entries for a pod, and skips an entry without a UID', () => {
     const entries = [
       { podRef: { uid: 'u1' }, process_stats: { process_count: 1 } },
       { podRef: { uid: 'u1' }, process_stats: { process_count: 2 } },
@@ -274,7 +274,7 @@ describe('validating a summary', () => {
   it('a summary without pods is accepted', () => {
     expect(readSummary({ node: {} }, [])).toEqual({
       ok: true,
-      value: { readings: new Map(), usage: new Map(), layout: 'single', nodeName: undefined, doubts: [] },
+      value: { readings: new Map(), usage: new Map(), layout: 'single', nodeName: undefined, caveats: [] },
     });
   });
 });

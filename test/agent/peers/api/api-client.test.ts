@@ -37,8 +37,8 @@ function failure(status: number, message: string): unknown {
   return { status, message };
 }
 
-describe('the request', () => {
-  it('is one request with the token, to the server only', async () => {
+describe('a request to the API server', () => {
+  it('is sent once, with the token, and only to the server', async () => {
     server.store.put('nodes', { metadata: { name: 'n' } });
     const client = await pod.client();
     const answer = await client.request('GET', '/api/v1/nodes/n', { query: { pretty: 'false' } }, signal);
@@ -77,7 +77,7 @@ describe('the request', () => {
     expect(server.requests[1]?.body).toEqual({ metadata: null });
   });
 
-  it('does not go through a proxy of the environment', async () => {
+  it('does not use a proxy that is set in the environment', async () => {
     const proxies = {
       HTTPS_PROXY: 'http://127.0.0.1:9',
       https_proxy: 'http://127.0.0.1:9',

@@ -30,7 +30,7 @@ function put(name: string, nodeName = 'node-1'): void {
   server.store.put('pods', { metadata: { namespace: 'a', name }, spec: { nodeName, containers: [] } });
 }
 
-it('the library lists this node’s pods page by page', async () => {
+it('@kubernetes/client-node lists this node’s pods page by page', async () => {
   for (const name of ['x', 'y', 'z']) put(name);
   put('elsewhere', 'node-2');
   const api = library().makeApiClient(CoreV1Api);
@@ -48,7 +48,7 @@ it('the library lists this node’s pods page by page', async () => {
   });
 });
 
-it('the library’s list drops unknown fields, which is why nodeqos parses the response itself', async () => {
+it('@kubernetes/client-node drops unknown fields from a list, which is why nodeqos parses the response itself', async () => {
   const spec = { nodeName: 'node-1', containers: [], schedulingGroup: { podGroupName: 'g' }, newField: 1 };
   server.store.put('pods', { metadata: { namespace: 'a', name: 'x' }, spec });
   const list = await library().makeApiClient(CoreV1Api).listPodForAllNamespaces({ fieldSelector: ON_NODE });
@@ -56,7 +56,7 @@ it('the library’s list drops unknown fields, which is why nodeqos parses the r
   expect(JSON.stringify(list)).not.toContain('podGroupName');
 });
 
-it('the library watches, with bookmarks and an expired version', async () => {
+it('@kubernetes/client-node can watch, with bookmarks and an expired version', async () => {
   put('x');
   const seen: string[] = [];
   const from = String(server.store.revision);
@@ -84,7 +84,7 @@ it('the library watches, with bookmarks and an expired version', async () => {
   });
 });
 
-it('the library is refused with an unknown token', async () => {
+it('@kubernetes/client-node is refused with an unknown token', async () => {
   const api = library('bad').makeApiClient(CoreV1Api);
   await expect(api.listPodForAllNamespaces()).rejects.toMatchObject({ code: 401 });
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LineSplitter } from '#agent/peers/api/transport.ts';
 
-it('gives the same lines however the bytes are cut, also inside a character', () => {
+it('LineSplitter gives the same lines wherever the bytes are split, even inside a character', () => {
   const texts = fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/\n/g, '')));
   fc.assert(
     fc.property(texts, fc.array(fc.nat(400)), (lines, cuts) => {
@@ -15,7 +15,7 @@ it('gives the same lines however the bytes are cut, also inside a character', ()
   );
 });
 
-it('holds back a line until its newline arrives', () => {
+it('LineSplitter holds back a line until its newline arrives', () => {
   const splitter = new LineSplitter(100);
   expect(splitter.push(Buffer.from('{"a":'))).toEqual([]);
   expect(splitter.push(Buffer.from('1}\n{"b"'))).toEqual(['{"a":1}']);

@@ -109,8 +109,8 @@ function history(steps: readonly (readonly [number, number])[]): readonly PodCha
 const STEPS = fc.array(fc.tuple(fc.nat(2), fc.nat(3)), { minLength: 1, maxLength: 60 });
 const EMPTY = storeOf([], '0');
 
-describe('a history of changes', () => {
-  it('is unchanged by replayed events', () => {
+describe('a sequence of watch events', () => {
+  it('gives the same pods if some events are replayed', () => {
     fc.assert(
       fc.property(STEPS, fc.array(fc.tuple(fc.nat(60), fc.nat(60))), (steps, repeats) => {
         const changes = history(steps);

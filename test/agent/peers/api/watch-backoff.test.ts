@@ -67,7 +67,7 @@ const FORBIDDEN =
 const STARTING =
   'lack the API server refuses requests for pods, which is normal while it starts; retrying every second';
 
-it('a burst of events is passed on as its first change and then as one list', async () => {
+it('in a burst of events, the first change is reported at once and the rest as one list', async () => {
   client.onWatch = async (listener, signal) => {
     listener.begun();
     for (const name of ['a', 'b', 'c', 'd']) client.add(listener, name);
@@ -89,7 +89,7 @@ it('a burst of events is passed on as its first change and then as one list', as
 });
 
 describe('watches that keep ending', () => {
-  it('immediately lead to a list every two seconds, which shows new pods', async () => {
+  it('immediately cause a relist every two seconds, which shows new pods', async () => {
     follow();
     await clock.advance(8500);
     expect(client.asked).toEqual([
@@ -118,7 +118,7 @@ describe('watches that keep ending', () => {
     expect(told).toEqual(['0 x', '10000 x y']);
   });
 
-  it('immediately are restarted without delay again once one has lasted', async () => {
+  it('immediately are reopened without delay again once a watch has stayed open', async () => {
     follow();
     await clock.advance(60_000);
     client.onWatch = lasts(3000);
@@ -150,7 +150,7 @@ describe('watches that keep ending', () => {
     ]);
   });
 
-  it('with replayed events only: no progress, so the pods are relisted', async () => {
+  it('with only replayed events count as no progress, and cause a relist', async () => {
     client.onWatch = (listener) => {
       listener.begun();
       listener.event({ type: 'BOOKMARK', object: { metadata: { resourceVersion: '10' } } });
@@ -209,7 +209,7 @@ describe('watches that keep ending', () => {
     expect(told).toEqual(['0 x', '1000 ']);
   });
 
-  it('with invalid data are reported once, and the lists are used instead', async () => {
+  it('with invalid data are reported once, and the pods come from relists instead', async () => {
     client.onWatch = (listener) => {
       listener.begun();
       throw new Failure(EXIT.unavailable, 'it sends something else');
@@ -233,7 +233,7 @@ describe('watches that keep ending', () => {
 });
 
 describe('an unavailable API server', () => {
-  it('is reported at once, retried every four seconds at most, and stays unavailable', async () => {
+  it('is reported at once, is retried at least every four seconds, and stays reported as unavailable', async () => {
     client.onList = isAway;
     follow();
     await clock.advance(16_000);

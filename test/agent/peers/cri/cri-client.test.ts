@@ -57,13 +57,13 @@ describe('a client of a container runtime', () => {
     ]);
   });
 
-  it('knows a pod without labels by the metadata of its sandbox', async () => {
+  it('identifies a pod without labels by the metadata of its sandbox', async () => {
     server.pod({ name: 'bare', namespace: 'lab', uid: 'u-2', isUnlabelled: true });
     const [sandbox] = await client.sandboxes(never);
     expect(sandbox).toMatchObject({ namespace: 'lab', name: 'bare', uid: 'u-2', labels: new Map() });
   });
 
-  it.each(['status', 'specification'] as const)('reads limits where they are in the %s', async (place) => {
+  it.each(['status', 'specification'] as const)("reads a container's limits from its %s", async (place) => {
     server.limitsIn = place;
     const pod = server.pod({ name: 'cart' });
     const limited = server.container(pod, { name: 'a', memoryLimitBytes: 64 << 20, cpuQuota: 25_001 });
@@ -155,7 +155,7 @@ describe('a misbehaving runtime', () => {
     });
   });
 
-  it('a call that hangs is given up at the deadline, and a later call works', async () => {
+  it('a call that hangs times out at the deadline, and a later call works', async () => {
     const hasty = clientOf(server.socket, 50);
     server.troubles.set('ListPodSandbox', 'hang');
     await expect(hasty.sandboxes(never)).rejects.toMatchObject({
@@ -205,7 +205,7 @@ describe('a misbehaving runtime', () => {
     await expect(stopped).resolves.toBeUndefined();
   });
 
-  it('a socket that never responds is given up too', async () => {
+  it('a call to a socket that never responds times out too', async () => {
     const path = `${server.folder}/mute.sock`;
     const mute = await muteSocket(path);
     const hasty = clientOf(path, 50);

@@ -299,7 +299,7 @@ describe("listing the runtime's pods again", () => {
     expect(server.asked.filter((call) => !call.startsWith('List'))).toEqual([`ContainerStatus ${side}`]);
   });
 
-  it('sees a limit that was changed after a minute, a few containers at a time', async () => {
+  it('picks up a changed limit after a minute, refreshing a few containers at a time', async () => {
     const pod = server.pod({ name: 'cart', uid: 'u-1' });
     const ids = Array.from({ length: 6 }, (_, at) =>
       server.container(pod, { name: `c${at}`, memoryLimitBytes: MIB }),

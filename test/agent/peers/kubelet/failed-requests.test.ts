@@ -347,7 +347,7 @@ describe('a request to the kubelet', () => {
   });
 });
 
-it('goes to the kubelet and not to the proxy of the environment', async () => {
+it('goes directly to the kubelet, ignoring a proxy that is set in the environment', async () => {
   const proxy = await KubeletServer.start({});
   const before = process.env;
   const names = ['HTTP_PROXY', 'HTTPS_PROXY', 'http_proxy', 'https_proxy', 'ALL_PROXY'];

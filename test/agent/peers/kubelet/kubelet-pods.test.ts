@@ -11,13 +11,11 @@ import { parseJson } from '#config/text/document.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { container, podDocument } from '#test/fakes/cluster/pods.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 import { KubeletServer } from '#test/fakes/peers/kubelet-server.ts';
 
-const fixtures = process.env['NODEQOS_FIXTURES'];
-if (fixtures === undefined) {
-  console.info('Answers of real kubelets over TLS are skipped: NODEQOS_FIXTURES does not name their folder.');
-}
+const { folder, isMissing } = dataSetForTests('kubelet-api');
 
 let scene: KubeletHarness;
 let server: KubeletServer;
@@ -58,7 +56,7 @@ function podList(...items: readonly PlainRecord[]): PlainRecord {
 }
 
 describe('the pods of a kubelet', () => {
-  it('are read as those of a file, in the order of their names', async () => {
+  it('are parsed like the pods of a file, and sorted by name', async () => {
     const annotations = { 'kubernetes.io/config.source': 'file', 'kubernetes.io/config.hash': 'abc' };
     server.pods = podList(
       listed('web', {}, { phase: 'Running', qosClass: 'Burstable' }),
@@ -233,9 +231,7 @@ describe('polling a kubelet', () => {
   });
 });
 
-describe.skipIf(fixtures === undefined)('answers of real kubelets, over TLS', () => {
-  const folder = join(fixtures ?? '', 'kubelet-api');
-
+describe.skipIf(isMissing)('answers of real kubelets, over TLS', () => {
   it.each(['1.9-minikube-2018', '1.31-kubelet', '1.34-kubelet'])(
     'of %s are read like the same data from files',
     async (version) => {

@@ -27,7 +27,7 @@ describe('the text of an audit record', () => {
     expect(JSON.parse(line)).toMatchObject({ kind: 'evicting', name });
   });
 
-  it('of lost records counts them', () => {
+  it('contains the number of lost records, if its kind is lost', () => {
     const last = { event: { kind: 'stop', reason: '' }, wallMs: WALL_MS, mode: 'enforce' } as const;
     expect(lostRecord(last, 3)).toEqual({
       time: '2026-03-04T05:06:07.500Z',

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { TickRecord } from '#agent/model/tick.ts';
+import type { ComponentFailure, TickRecord } from '#agent/model/tick.ts';
 import { type HealthInput, health, readiness } from '#agent/report/http/health.ts';
 import { tickRecord } from '#test/fakes/program/tick-records.ts';
 
 /** A tick that finished at 100 008 ms. */
 function record(
   blindTicks: number,
-  failures: readonly string[] = [],
+  failures: readonly ComponentFailure[] = [],
   ownBlindTicks = blindTicks,
 ): TickRecord {
   return tickRecord({ agent: { ...tickRecord().agent, blindTicks, ownBlindTicks, failures } });
@@ -23,7 +23,7 @@ describe('health', () => {
     ['the interval is short and the last tick finished 5 s ago', { intervalMs: 10, nowMs: 105_008 }],
     ['no tick has finished yet, ten intervals after the start', { record: undefined, nowMs: 60_000 }],
     ['the agent has had no readings for four ticks', { record: record(4) }],
-  ])('is good where %s', (_, parts) => {
+  ])('is ok when %s', (_, parts) => {
     expect(health(look(parts))).toEqual({ ok: true });
   });
 
@@ -50,26 +50,34 @@ describe('health', () => {
     ],
     [
       'the agent has no readings, with the known failures as the reason',
-      { record: record(7, ['pods: no list', 'statistics: none']) },
+      {
+        record: record(7, [
+          { component: 'blindness', message: 'nothing can be read' },
+          { component: 'pods', message: 'no list' },
+          { component: 'statistics', message: 'none' },
+        ]),
+      },
       'blind for 7 ticks: pods: no list; statistics: none',
     ],
-  ])('is bad where %s', (_, parts, why) => {
+  ])('is not ok when %s', (_, parts, why) => {
     expect(health(look(parts))).toEqual({ ok: false, why });
     expect(readiness(look(parts))).toEqual({ ok: false, why });
   });
 });
 
 describe('readiness', () => {
-  it('needs a tick that saw memory and pods', () => {
+  it('requires a tick that has read memory and the pod list', () => {
     expect(readiness(look({}))).toEqual({ ok: true });
     expect(readiness(look({ record: undefined, nowMs: 50_100 }))).toEqual({
       ok: false,
       why: 'no tick has finished yet',
     });
-    const ofPeer = look({ record: record(500, ['pods: the API server does not answer'], 0) });
+    const ofPeer = look({
+      record: record(500, [{ component: 'pods', message: 'the API server does not answer' }], 0),
+    });
     expect(health(ofPeer)).toEqual({ ok: true });
     expect(readiness(ofPeer)).toEqual({ ok: false, why: 'blind: pods: the API server does not answer' });
-    expect(readiness(look({ record: record(1, ['pods: no list']) }))).toEqual({
+    expect(readiness(look({ record: record(1, [{ component: 'pods', message: 'no list' }]) }))).toEqual({
       ok: false,
       why: 'blind: pods: no list',
     });

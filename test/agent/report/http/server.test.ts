@@ -127,7 +127,7 @@ describe('the server', () => {
     });
   });
 
-  it('has no state before the first tick', async () => {
+  it('answers /state with an error before the first tick', async () => {
     const address = await startAt('127.0.0.1:0', { ...ANSWERS, state: () => Promise.resolve(undefined) });
     expect(await ask(address, '/state')).toMatchObject({ status: 503, text: 'no tick has finished yet\n' });
   });
@@ -257,7 +257,7 @@ describe('the server at a unix socket', () => {
     expect(reply).toMatchObject({ status: 200, text: 'ok\n' });
   });
 
-  it('takes the place of a socket that a killed process left', async () => {
+  it('replaces a stale socket that a killed process left', async () => {
     const path = join(folder, 'stale.sock');
     const left = createServer().listen(path);
     await once(left, 'listening');

@@ -45,7 +45,7 @@ describe('the log', () => {
     expect(decisions).toMatch(/^<6>memory.min of shop\/db was reset from 4Ki to 0.*\n$/);
   });
 
-  it('gives the details of the start their own lines', async () => {
+  it('prints each detail of the start event on its own line', async () => {
     const host = {
       profile: 'protect',
       kernel: '6.12',
@@ -60,13 +60,13 @@ describe('the log', () => {
     );
   });
 
-  it('has a prefix and no time under the journal', async () => {
+  it('has a level prefix and no time under journald', async () => {
     expect(await logged({ underJournal: true, dated: true, coloured: true }, [STOP, TROUBLE])).toEqual({
       decisions: '<6>nodeqos is stopping: SIGTERM\n',
       failures: '<2>pods: no list\n',
     });
   });
-  it('has time and level elsewhere', async () => {
+  it('has the time and the level when not under journald', async () => {
     expect(await logged({ underJournal: false, dated: true }, [STOP, TROUBLE])).toEqual({
       decisions: '2026-03-04T05:06:07.500Z info: nodeqos is stopping: SIGTERM\n',
       failures: '2026-03-04T05:06:07.500Z crit: pods: no list\n',
@@ -89,7 +89,7 @@ describe('the log', () => {
     expect(decisions).toBe('<4>drift in memory.min of /: wrote 4Ki, found 0\n');
     expect((await logged({ underJournal: true, level: 'debug' }, events)).decisions).toContain('<7>');
   });
-  it('says nothing at all for a tick', () => {
+  it('prints nothing for a tick', () => {
     const stream = new PassThrough();
     const target = { stream, underJournal: false, level: 'info' };
     expect(createLogSink({ decisions: target, failures: target })).not.toHaveProperty('tick');

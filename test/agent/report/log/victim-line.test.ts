@@ -24,7 +24,7 @@ describe("an eviction's log line", () => {
       [web, used('new'), used('newer')],
       'third in the ranking, after skipping default/new (unmeasured) and 1 more. ',
     ],
-  ])("gives the victim's place and the pods skipped before it (%#)", (pods, place) => {
+  ])("gives the victim's rank and the pods skipped before it (%#)", (pods, place) => {
     expect(lineFor(pods)).toContain(place);
   });
 });

@@ -12,7 +12,7 @@ it.each<[string, { readonly writer?: LimitWriter; readonly because?: string }, s
     { writer: 'cgroupfs', because: 'systemd has no unit pod1' },
     `${CHANGE}, directly, since systemd has no unit pod1 (r)`,
   ],
-])('the line of a write says that it went %s', (_, way, line) => {
+])('the log line of a write says that the value was written %s', (_, way, line) => {
   const owner = { pod: null, container: null, cgroup: 'kubepods/pod1', file: 'memory.high' } as const;
   const change = { from: 'max', to: '1048576', reason: 'r', outcome: 'written' } as const;
   const event = { kind: 'write', ...owner, ...change, ...way } as const;

@@ -178,7 +178,7 @@ describe('metrics', () => {
     ]);
   });
 
-  it('lose the series of what is no longer known', async () => {
+  it('drop a series when its value is no longer known', async () => {
     metrics.tick?.(tickRecord());
     await metrics.text();
     const { atMs, wallMs, tookMs, nextInMs, podCount, decision, agent } = tickRecord();
@@ -197,7 +197,7 @@ describe('metrics', () => {
     });
   });
 
-  it('forget thresholds that a reload took away', async () => {
+  it('drop the series of thresholds that a reload removed', async () => {
     metrics.tick?.(tickRecord());
     await metrics.text();
     const { decision } = tickRecord();

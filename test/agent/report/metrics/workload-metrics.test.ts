@@ -69,7 +69,7 @@ it.each([
   [{ firstBy: 'annotation' }, 'marked-first'],
   [{ overRequest: 1n }, 'over-request'],
   [{ overRequest: -1n }, 'ranking'],
-])('says why dry-run chose a pod: %o', async (candidate, reason) => {
+])('exports the reason why dry-run chose a pod: %o', async (candidate, reason) => {
   expect(await decide(await nodeOf(0), 'a', 1, candidate)).toEqual([
     expect.stringContaining(`reason="${reason}"`),
   ]);

@@ -1,17 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { History } from '#agent/report/page/history.ts';
+import { MemorySampleHistory } from '#agent/report/page/history.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';
 import { evictionOrder } from '#test/fakes/program/tick-records.ts';
 
-function filled(history: History, at: (second: number) => number | null): History['samples'] {
+function filled(
+  history: MemorySampleHistory,
+  at: (second: number) => number | null,
+): MemorySampleHistory['samples'] {
   for (let second = 0; second < 1024; second += 1)
     history.add({ atMs: second * 1000, availableBytes: at(second) });
   return history.samples;
 }
 
 describe('the history of memory', () => {
-  it('covers everything in bounded space, and keeps a single dip', () => {
-    const samples = filled(new History(4), (second) => (second === 300 ? 0 : 9));
+  it('covers the whole period with a bounded number of samples, and keeps a single dip', () => {
+    const samples = filled(new MemorySampleHistory(4), (second) => (second === 300 ? 0 : 9));
     expect(samples.map(({ atMs, availableBytes }) => `${atMs / 1000}:${String(availableBytes)}`)).toEqual([
       '0:9',
       '300:0',
@@ -21,17 +24,19 @@ describe('the history of memory', () => {
   });
 
   it('drops the oldest samples once the maximum step is reached', () => {
-    expect(filled(new History(3, 16_000), () => 9).map(({ atMs }) => atMs / 1000)).toEqual([976, 992, 1008]);
+    expect(filled(new MemorySampleHistory(3, 16_000), () => 9).map(({ atMs }) => atMs / 1000)).toEqual([
+      976, 992, 1008,
+    ]);
   });
 
   it('has a gap only where a whole step was not observed', () => {
-    const samples = filled(new History(4), (second) => (second > 200 && second < 600 ? null : 9));
+    const samples = filled(new MemorySampleHistory(4), (second) => (second > 200 && second < 600 ? null : 9));
     expect(samples.map(({ availableBytes }) => availableBytes)).toEqual([9, null, 9, 9]);
   });
 });
 
 describe('the history of decisions', () => {
-  it('keeps the latest, with one entry for the start and the outcome of an eviction', () => {
+  it('keeps the latest decisions, and merges the start and the outcome of an eviction into one entry', () => {
     const recorder = new DecisionRecorder();
     for (let wallMs = 0; wallMs < 60; wallMs += 1) {
       const base = evictionOrder();

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decideEviction } from '#agent/decide/eviction/decide.ts';
-import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
+import { INITIAL_EVICTION_STATE, podKey } from '#agent/decide/eviction/state/state.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
 import { evictionDecision } from '#agent/report/page/content.ts';
 import { DecisionRecorder } from '#agent/report/page/recorder.ts';
@@ -58,11 +58,16 @@ describe('a pod that leaves the list', () => {
   const { observation } = overviewInputs([memoryPod('a', 100), memoryPod('b', 100)], '1Mi');
   const [a, b] = observation.pods;
 
-  function texts(later: object, isShort = true, first = b): readonly string[] {
+  function texts(
+    later: object,
+    isShort = true,
+    first = b,
+    state = INITIAL_EVICTION_STATE,
+  ): readonly string[] {
     const recorder = new DecisionRecorder();
     const node = { hasKubelet: true };
-    recorder.followPods({ ...observation, node, pods: [a, first] }, 0, isShort);
-    recorder.followPods({ ...observation, node, pods: [a], ...later }, 1, isShort);
+    recorder.trackEndedPods({ ...observation, node, pods: [a, first] }, 0, isShort, state);
+    recorder.trackEndedPods({ ...observation, node, pods: [a], ...later }, 1, isShort, state);
     return recorder.others.map(({ text }) => text);
   }
 
@@ -73,20 +78,25 @@ describe('a pod that leaves the list', () => {
     ]);
   });
 
-  it('is listed with the command that tells why, if it ends in a shortage', () => {
+  it('is listed with the command that shows the reason, if it ends during a shortage', () => {
     expect(texts({})).toEqual([
       expect.stringContaining('nodeqos explain default/b says whether the kubelet'),
     ]);
   });
 
+  it('is not listed if an earlier run of the agent has evicted it', () => {
+    const recent = [{ key: podKey(b), atMs: 0, isSuccessor: false }];
+    expect(texts({}, true, b, { ...INITIAL_EVICTION_STATE, recent })).toEqual([]);
+  });
+
   it('is not listed if it has succeeded, or if the shortage was over a minute before', () => {
     const recorder = new DecisionRecorder();
-    recorder.followPods(observation, 0, true);
-    recorder.followPods({ ...observation, pods: [a] }, 61_000, false);
+    recorder.trackEndedPods(observation, 0, true, INITIAL_EVICTION_STATE);
+    recorder.trackEndedPods({ ...observation, pods: [a] }, 61_000, false, INITIAL_EVICTION_STATE);
     expect([recorder.others, texts({ pods: [a, { ...b, phase: 'Succeeded' }] })]).toEqual([[], []]);
   });
 
-  it('is not listed on a calm node, if it was being deleted, or if the whole list is missing', () => {
+  it('is not listed if there was no shortage, if it was being deleted, or if the whole list is missing', () => {
     const missing = texts({ pods: [], podsAgeMs: Infinity });
     expect([texts({}, false), texts({}, true, { ...b, terminating: true }), missing]).toEqual([[], [], []]);
   });

@@ -55,7 +55,7 @@ describe("the page's routes", () => {
     expect((await get('/snapshot')).statusCode).toBe(200);
   });
 
-  it('take eight viewers, and another when one has left', async () => {
+  it('accept at most eight viewers, and accept another when one has left', async () => {
     const get = await served();
     const viewers = await Promise.all(Array.from({ length: 8 }, () => get('/events')));
     expect(viewers.map(({ statusCode }) => statusCode)).toEqual(Array(8).fill(200));

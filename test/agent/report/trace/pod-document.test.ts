@@ -6,6 +6,7 @@ import { readPodDocuments } from '#agent/observe/pods/pod-documents.ts';
 import { podDocument, podListText } from '#agent/report/trace/pod-document.ts';
 import { compareQuantities } from '#config/numbers/quantity.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 
 /** The pods again, after they were written down and read. */
 function again(pods: readonly Pod[]): readonly Pod[] {
@@ -148,20 +149,16 @@ describe('a pod', () => {
     });
   });
 
-  const data = process.env['NODEQOS_FIXTURES'];
-  it.skipIf(data === undefined)(
-    'from every fixture manifest is unchanged by a round trip (skipped if NODEQOS_FIXTURES is unset)',
-    () => {
-      const folder = join(data ?? '', 'pods');
-      let count = 0;
-      for (const name of readdirSync(folder).filter((file) => /\.(yaml|json)$/.test(file))) {
-        const read = readPodDocuments({ file: name, text: readFileSync(join(folder, name), 'utf8') });
-        if (read.ok) {
-          count += read.value.pods.length;
-          expect([name, plain(again(read.value.pods))]).toEqual([name, plain(read.value.pods)]);
-        }
+  const { folder, isMissing } = dataSetForTests('pods');
+  it.skipIf(isMissing)('from every fixture manifest is unchanged by a round trip', () => {
+    let count = 0;
+    for (const name of readdirSync(folder).filter((file) => /\.(yaml|json)$/.test(file))) {
+      const read = readPodDocuments({ file: name, text: readFileSync(join(folder, name), 'utf8') });
+      if (read.ok) {
+        count += read.value.pods.length;
+        expect([name, plain(again(read.value.pods))]).toEqual([name, plain(read.value.pods)]);
       }
-      expect(count).toBeGreaterThan(20);
-    },
-  );
+    }
+    expect(count).toBeGreaterThan(20);
+  });
 });

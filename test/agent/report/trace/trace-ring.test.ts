@@ -50,8 +50,8 @@ function texts(): readonly (string | undefined)[] {
   return [file, `${file}.1`].map((path) => (existsSync(path) ? readFileSync(path, 'utf8') : undefined));
 }
 
-describe('a ring of observations', () => {
-  it('is a file in a directory that is created for it, which others may not read', () => {
+describe('the rotating trace file', () => {
+  it('is created together with its directory, and is not readable by others', () => {
     const ring = ringOf();
     expect([ring.write(at(1)), ring.write(at(2))]).toEqual([undefined, undefined]);
     expect(texts()).toEqual([full(1) + short(2), undefined]);
@@ -75,7 +75,7 @@ describe('a ring of observations', () => {
     expect([readFileSync(file, 'utf8'), statSync(`${file}.1`).size]).toEqual([full(2), 10e9]);
   });
 
-  it('rotates one byte earlier if one byte less is allowed', () => {
+  it('rotates as soon as a line would exceed the limit by one byte', () => {
     const ring = ringOf(2 * FILE_BYTES - 2);
     for (const atMs of [1, 2, 3]) ring.write(at(atMs));
     expect(texts()).toEqual([full(3), full(1) + short(2)]);
@@ -106,7 +106,7 @@ describe('a ring of observations', () => {
   });
 
   it.each([
-    ['of a former boot', short(100)],
+    ['from an earlier boot', short(100)],
     ['of something else', 'hello\n'],
   ])('rotates a file that is %s, since time would step back in it', (_, text) => {
     mkdirSync(join(folder, 'state'));
@@ -142,8 +142,8 @@ describe('a ring of observations', () => {
   });
 });
 
-describe('a ring that cannot be written', () => {
-  it('reports it, and retries with the next observation', () => {
+describe('a trace file that cannot be written', () => {
+  it('returns an error message, and retries with the next observation', () => {
     writeFileSync(join(folder, 'state'), '');
     const ring = ringOf();
     const said = `${file}: this observation is not in the trace, since writing it failed (EEXIST)`;
@@ -163,7 +163,7 @@ describe('a ring that cannot be written', () => {
     expect(readFileSync(file, 'utf8')).toBe('');
   });
 
-  it('on a full disk says so', () => {
+  it('returns an error message on a full disk', () => {
     const ring = new TraceRing({ file: '/dev/full', maxBytes: 1n << 20n });
     expect(ring.write(at(1))).toBe(
       '/dev/full: this observation is not in the trace, since writing it failed (ENOSPC)',

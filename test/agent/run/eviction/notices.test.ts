@@ -5,7 +5,7 @@ import type { AgentEvent } from '#agent/model/agent-event.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { EvictionNotices } from '#agent/run/eviction/notices.ts';
 
-it("a short disk is reported when the reason changes, and not whenever the pods' share does", async () => {
+it("a disk shortage is reported when the reason changes, and not whenever the pods' disk usage does", async () => {
   const events: AgentEvent[] = [];
   const reporter = { event: (event: AgentEvent) => Promise.resolve(void events.push(event)) };
   const notices = new EvictionNotices(reporter as unknown as EventReporter);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { BUDGET, BUSY } from '#test/fakes/api-server/scripted-eviction.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
-import { db, deedsOf, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { actionsOf, db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import { RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 const LATER = { growsFromMs: 20_000 };
@@ -14,14 +14,14 @@ describe('while an eviction request is unanswered', () => {
       answerMs: 12_000,
     });
     await node.runFor(55_000);
-    expect(deedsOf(node)).toBe('POST a');
+    expect(actionsOf(node)).toBe('POST a');
   });
 
   it('the growing pod is thawed when its freeze time is up, and the victim is still killed once the request is accepted', async () => {
     const node = shipped(600, [db(100, LATER), A]);
     node.webhooks.set('a', [5500]);
     await node.runUntil(() => node.records.length === 1);
-    expect(deedsOf(node)).toBe('freeze db, POST a, thaw db, kill a/app');
+    expect(actionsOf(node)).toBe('freeze db, POST a, thaw db, kill a/app');
   });
 
   it.each([
@@ -31,7 +31,7 @@ describe('while an eviction request is unanswered', () => {
     const node = shipped(600, [db(100, LATER), A, B], thresholds);
     node.webhooks.set('a', [30_000, BUSY]);
     await node.runUntil(() => node.leftMib === 0);
-    expect(deedsOf(node)).toBe('freeze db, POST a, thaw db');
+    expect(actionsOf(node)).toBe('freeze db, POST a, thaw db');
   });
 });
 
@@ -73,5 +73,5 @@ it('a pod whose budget refuses is not deleted if the shortage has ended meanwhil
   await untilAsked(node);
   node.pod('a').racer.usedMib = 1000;
   await node.runFor(2000);
-  expect(deedsOf(node)).toBe('POST a');
+  expect(actionsOf(node)).toBe('POST a');
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { refusal } from '#test/fakes/api-server/scripted-api.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
-import { db, deedsOf, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
+import { actionsOf, db, shipped, steady, untilAsked } from '#test/fakes/eviction/important-peak.ts';
 import type { Racer, RacingNode } from '#test/fakes/eviction/racing-node.ts';
 
 /** `db` peaks, and a budget protects `a`, which is first in line. */
@@ -38,7 +38,7 @@ describe('budgetRefused: delete', () => {
     node.budgetRefused = 'pass-over';
     node.agent.reload();
     await node.runFor(10_000);
-    expect(deedsOf(node)).not.toContain('DELETE');
+    expect(actionsOf(node)).not.toContain('DELETE');
     expect(node.records[0]).toMatchObject({ name: 'a', outcome: 'refused' });
   });
 

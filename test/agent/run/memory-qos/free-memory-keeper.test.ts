@@ -69,7 +69,7 @@ class Node {
       machine: { pageSizeBytes: 4096 },
       layout: { kubepods: 'kubepods' },
     })),
-    workloads: { workloads: () => [], holding: () => undefined },
+    workloads: { workloads: () => [], memoryOf: () => undefined },
     reclaim: async (request) => {
       this.requests.push(request);
       this.#writing += 1;
@@ -128,8 +128,8 @@ class Node {
   }
 }
 
-describe('the keeper of free memory', () => {
-  it('asks for nothing until a plan has been written, and goes on while a later pod waits for its values', async () => {
+describe('the free memory keeper', () => {
+  it('reclaims nothing until a plan has been written, and continues while a later pod waits for its values', async () => {
     const node = Node.with({ freeMib: 112, isPlanWritten: false });
     await node.tick();
     expect([node.sizes, node.keeper.stats]).toMatchObject([
@@ -157,7 +157,7 @@ describe('the keeper of free memory', () => {
     expect(node.events).toEqual([{ kind: 'keep-free', state: 'started', bytes: bytes(192) }]);
   });
 
-  it('answers a flood between two ticks', async () => {
+  it('reclaims during a flood between two ticks', async () => {
     const node = Node.with();
     await node.tick(300);
     node.freeMib -= 32;
@@ -165,14 +165,14 @@ describe('the keeper of free memory', () => {
     expect(node.sizes).toEqual([16, 16]);
   });
 
-  it('neither ends a rest nor walks the pods more than once a second, however often the agent ticks', async () => {
+  it('neither ends a backoff early nor scans the pods more than once a second, however often the agent ticks', async () => {
     const node = Node.with({ freeMib: 8, answer: () => ({ kind: 'partial' }) });
     for (let ticks = 0; ticks < 30; ticks += 1) await node.tick(100);
     const walks = node.cgroups.reads.filter((path) => path === 'kubepods/db/app/memory.stat');
     expect([node.sizes.length, walks.length]).toEqual([3, 3]);
   });
 
-  it('goes on beside a pod that counts low events at its own limit, but rests when a request takes protected memory', async () => {
+  it('ignores the low events of a pod at its own limit, but backs off when a request takes protected memory', async () => {
     const node = Node.with({ freeMib: 8 });
     node.answer = () => {
       node.countLowEvents('kubepods/streamer/app');
@@ -185,7 +185,7 @@ describe('the keeper of free memory', () => {
     expect(node.sizes).toHaveLength(7);
   });
 
-  it('starts no write while relief or the ladder is writing', async () => {
+  it('starts no write while relief or reclaim before eviction is writing', async () => {
     const node = Node.with({ freeMib: 112, mustYield: true });
     await node.tick();
     expect(node.sizes).toEqual([]);
@@ -208,7 +208,7 @@ describe('the keeper of free memory', () => {
     );
   });
 
-  it('reports a write that hangs for 10 s, and gives the free memory of the moment meanwhile', async () => {
+  it('reports a write that hangs for 10 s, and still reports the current free memory meanwhile', async () => {
     const node = Node.with({ freeMib: 112, writeMs: 20_000 });
     await node.tick(9999);
     await node.tick(1);
@@ -232,7 +232,7 @@ describe('the keeper of free memory', () => {
     expect(node.keeper.stats.keptBytes).toBeUndefined();
   });
 
-  it('says nothing on a node where it never applies', async () => {
+  it('reports nothing on a node that never needs memory kept free', async () => {
     const node = Node.with({ freeMib: 0, kernelRelease: '6.1.0' });
     await node.tick();
     expect([node.events, node.files.reads]).toEqual([[], []]);
@@ -259,7 +259,7 @@ describe('the keeper of free memory', () => {
   });
 });
 
-describe('the keeper of free memory on a node with swap', () => {
+describe('the free memory keeper on a node with swap', () => {
   const refusing = ({ isFileOnly }) =>
     isFileOnly ? { kind: 'failed', code: 'EINVAL', error: 'invalid argument' } : { kind: 'reclaimed' };
 
@@ -272,11 +272,14 @@ describe('the keeper of free memory on a node with swap', () => {
   it.each([
     ['6.12.9', [16, 16]],
     ['5.14.0-900.el9', [0, 16, 16]],
-  ])('asks Linux %s for page cache alone if it accepts that', async (kernelRelease, sizes) => {
-    const node = await after5Ticks({ kernelRelease });
-    expect(node.sizes).toEqual(sizes);
-    expect(node.requests.filter(({ isFileOnly }) => !isFileOnly)).toEqual([]);
-  });
+  ])(
+    'reclaims only page cache on Linux %s if the kernel accepts swappiness=0',
+    async (kernelRelease, sizes) => {
+      const node = await after5Ticks({ kernelRelease });
+      expect(node.sizes).toEqual(sizes);
+      expect(node.requests.filter(({ isFileOnly }) => !isFileOnly)).toEqual([]);
+    },
+  );
 
   it.each([
     ['6.8.0-51-generic', []],

@@ -2,8 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { nextRereads } from '#agent/decide/rereads/ledger.ts';
 import type { ProtectionFacts } from '#agent/decide/rereads/outcome.ts';
 import type { AgentEvent } from '#agent/model/agent-event.ts';
+import type { FailureCause, StoredVerdict } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { ProtectionStep } from '#agent/run/memory-qos/protection-step.ts';
+import { FAILURE_CAUSES } from '#agent/text/failure-causes.ts';
 import { protectionText } from '#agent/text/rereads.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
@@ -16,10 +18,20 @@ const UNWRITTEN = { code: 'unwritten', message: 'memory.low of shop/db cannot be
 class Followed {
   facts: ProtectionFacts = { mode: 'enforce', policy: policyWith({ memoryReservationPolicy: 'Soft' }) };
   readonly events: AgentEvent[] = [];
+  /** The likely cause of the next losses. */
+  cause: FailureCause = FAILURE_CAUSES.unknown;
+  readonly saved: StoredVerdict[] = [];
   #nowMs = 0;
+  #isFirstTick = true;
   #db: WatchedContainer = {
     ...watchedContainer('db', [{}]),
     terms: { requestBytes: 1024n * MIB, isProtected: true },
+  };
+  readonly #containers = {
+    all: [this.#db],
+    resume: () => undefined,
+    noteEnforced: () => undefined,
+    noteConditions: () => undefined,
   };
   readonly step = new ProtectionStep({
     clock: {
@@ -28,7 +40,9 @@ class Followed {
       sleep: () => Promise.resolve(),
     },
     reporter: { events: (events) => Promise.resolve(void this.events.push(...events)) },
-    containers: () => [this.#db],
+    containers: this.#containers,
+    store: { read: () => undefined, write: (verdict) => Promise.resolve(void this.saved.push(verdict)) },
+    conditions: () => ({}),
     facts: () => this.facts,
   });
 
@@ -36,19 +50,25 @@ class Followed {
   async tick(afterMinutes: number, lostMib = 0n, rereadMib = lostMib): Promise<string> {
     this.#nowMs += afterMinutes * MINUTE_MS;
     const bytes = lostMib * MIB;
+    const lostAt = new Date(Date.UTC(2026, 4, 6, 3) + this.#nowMs).toISOString();
+    const loss = this.facts.mode === 'enforce' ? { lostAt, cause: this.cause } : undefined;
     const turnover = {
-      reclaimed: [{ cause: 'within-request', bytes }],
+      reclaimed: bytes === 0n ? [] : [{ cause: 'within-request', bytes, loss } as const],
       rereadBytes: rereadMib * MIB,
       atMs: this.#nowMs,
     } as const;
     const hasChanged = lostMib + rereadMib > 0n;
-    if (hasChanged) this.#db = { ...this.#db, rereads: nextRereads(this.#db.rereads, turnover) };
-    await this.step.run(hasChanged);
+    if (hasChanged) {
+      this.#db = { ...this.#db, rereads: nextRereads(this.#db.rereads, turnover) };
+      this.#containers.all = [this.#db];
+    }
+    await this.step.run(hasChanged || this.#isFirstTick);
+    this.#isFirstTick = false;
     return protectionText(this.step.outcome);
   }
 }
 
-describe('the verdict over time', () => {
+describe('the protection verdict over time', () => {
   it('reports each failure once, and names the last one when protection holds again', async () => {
     const node = new Followed();
     expect(await node.tick(0)).toBe(
@@ -56,7 +76,7 @@ describe('the verdict over time', () => {
     );
     await node.tick(5, 300n);
     expect(await node.tick(1, 100n)).toMatch(
-      /^does not hold; .* shop\/db \(app\) lost 400Mi and reread 400Mi$/,
+      /^does not hold; .* shop\/db \(app\) lost 400Mi and reread 400Mi; .*: the agent does not know; remedy: /,
     );
     node.facts = { ...node.facts, isBlind: true };
     expect(await node.tick(1)).toMatch(/^unknown/);
@@ -64,7 +84,7 @@ describe('the verdict over time', () => {
     await node.tick(1, 10n);
     expect(node.events).toMatchObject([{ kind: 'protection-failed', pod: 'shop/db', lostBytes: 300 << 20 }]);
     expect(await node.tick(10)).toMatch(
-      /^holds; it last failed for shop\/db \(app\) at 2026-05-06 03:05:00 UTC;/,
+      /^holds; the agent started watching at .*; it last failed for shop\/db \(app\) at 2026-05-06 03:05:00 UTC;/,
     );
     await node.tick(60, 300n);
     expect(node.events).toHaveLength(2);
@@ -89,10 +109,63 @@ describe('the verdict over time', () => {
     expect(node.events).toEqual([]);
   });
 
-  it('is "not in force" beside an obstacle, which becomes the likely cause of a failure', async () => {
+  it('says in dry-run since when it has been watching', async () => {
     const node = new Followed();
+    node.facts = { ...node.facts, mode: 'dry-run' };
+    await node.tick(2);
+    expect(await node.tick(1)).toBe(
+      'not enforced in dry-run; no container would have needed it recently (the agent started watching at 2026-05-06 03:02:00 UTC, and looks back 10 minutes at most)',
+    );
+  });
+
+  it('is "not in force" while there is an obstacle, and does not blame the obstacle for an earlier loss', async () => {
+    const node = new Followed();
+    node.cause = FAILURE_CAUSES.waitingForCpu;
+    await node.tick(0, 300n, 0n);
     node.facts = { ...node.facts, obstacle: UNWRITTEN };
-    expect(await node.tick(0)).toBe(`not in force; ${UNWRITTEN.message}`);
-    expect(await node.tick(1, 300n)).toMatch(/^does not hold; .*; likely cause: memory.low of shop/);
+    expect(await node.tick(1)).toBe(`not in force; ${UNWRITTEN.message}`);
+    expect(await node.tick(90, 0n, 20n)).toMatch(
+      /^does not hold; .*; likely cause of the loss at 2026-05-06 03:00:00 UTC: the agent was waiting for CPU.*; protection is not in force now: memory.low of shop/,
+    );
+  });
+
+  it('names the cause of most of the loss, and keeps it with its remedy after the failure has ended', async () => {
+    const node = new Followed();
+    node.cause = FAILURE_CAUSES.fastReader({ name: 'ops/backup (tar)', bytesPerSecond: 700 << 20 });
+    await node.tick(0, 90n, 5n);
+    expect(node.events).toMatchObject([
+      { lostAt: '2026-05-06T03:00:00.000Z', cause: { code: 'fast-reader', workload: 'ops/backup (tar)' } },
+    ]);
+    node.cause = FAILURE_CAUSES.noUnprotectedCache;
+    await node.tick(1, 60n);
+    await node.tick(1, 50n);
+    expect(await node.tick(11)).toMatch(
+      /^holds; .* it last failed .* loss at 2026-05-06 03:01:00 UTC: the node had no unprotected page cache .*; remedy: set a memory limit/,
+    );
+    expect(node.events).toHaveLength(1);
+  });
+
+  it('lists a failure as recent for a day, and never claims afterwards that there was none', async () => {
+    const node = new Followed();
+    await node.tick(0, 300n);
+    await node.tick(11);
+    await node.tick(23 * 60);
+    expect(node.step.outcome.recentFailures).toMatchObject([{ pod: 'shop/db' }]);
+    expect(await node.tick(2 * 60)).toContain('it last failed for shop/db');
+    expect(node.step.outcome.recentFailures).toBeUndefined();
+  });
+
+  it('is saved for a newly protected container, a loss and a failure, but not while nothing changes', async () => {
+    const node = new Followed();
+    const savesAfter = async (minutes: number, lostMib = 0n, rereadMib = 0n): Promise<number> => {
+      await node.tick(minutes, lostMib, rereadMib);
+      return node.saved.length;
+    };
+    expect(await savesAfter(0)).toBe(1);
+    expect(await savesAfter(60)).toBe(1);
+    expect(await savesAfter(1, 200n)).toBe(2);
+    expect(await savesAfter(0, 10n)).toBe(2);
+    expect(await savesAfter(0, 0n, 5n)).toBe(3);
+    expect(node.saved.at(-1)?.failures).toMatchObject([{ isOngoing: true }]);
   });
 });

@@ -42,7 +42,7 @@ describe('a reconcile pass', () => {
     expect(scene.loop.totals).toMatchObject({ hasWritten: true, lacksAccess: false, failures: new Set() });
   });
 
-  it('logs the first value that follows usage, and its adjustments only at the level debug', async () => {
+  it('logs the first write of a usage-based value, and its later adjustments only at debug level', async () => {
     const levels = async (bytes: bigint, atMs: number): Promise<readonly string[]> => {
       scene.wanted = [{ ...want('pods', 'memory.low', bytes), followsUsage: true }];
       const events = await scene.turn(atMs, [...PODS]);
@@ -106,7 +106,7 @@ describe('a reconcile pass', () => {
     const { rules } = scene;
     scene.use({ desired: (pods, atMs) => ({ ...rules.desired(pods, atMs), warnings: ['one', 'two'] }) });
     await scene.turn(0);
-    expect(scene.reporter.failures).toEqual(['plan: one; two']);
+    expect(scene.reporter.failures).toEqual([{ component: 'plan', message: 'one; two' }]);
     expect(await scene.turn(1000)).toEqual([]);
     scene.use(rules);
     expect(await scene.turn(2000)).toMatchObject([{ part: 'plan', over: true }]);
@@ -248,7 +248,7 @@ describe('the desired state', () => {
         const desired = rules.desired(pods, atMs);
         const [first, ...others] = desired.values;
         const moved = first && [{ ...first, desired: 12288n }, ...others];
-        return { ...desired, followUsage: (nowMs) => (nowMs === 2000 ? moved : undefined) };
+        return { ...desired, updateForUsage: (nowMs) => (nowMs === 2000 ? moved : undefined) };
       },
     });
     await scene.turn(0);

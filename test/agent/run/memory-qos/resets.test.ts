@@ -1,6 +1,7 @@
 import { EventEmitter, once } from 'node:events';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type AgentEvent, isRoutine } from '#agent/model/agent-event.ts';
+import { componentFailureText } from '#agent/text/component-failure.ts';
 import { MemoryQosHarness, PODS, UNTOUCHED, want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const MINUTE = 60_000;
@@ -187,7 +188,8 @@ describe('an early reconcile pass', () => {
 });
 
 describe('protection that is not in force', () => {
-  const trouble = () => scene.reporter.failures.find((one) => one.startsWith('protection: '));
+  const trouble = () =>
+    scene.reporter.failures.map(componentFailureText).find((one) => one.startsWith('protection: '));
   async function notInForce(atMs: number) {
     const stats = await scene.loop.reconcile(PODS, atMs);
     await scene.loop.idle(atMs);
@@ -217,11 +219,14 @@ describe('protection that is not in force', () => {
   it.each([
     ['4096', 1],
     ['16384', 0],
-  ])('with repairs paused at a value of %s instead of 8192 is counted as %d', async (text, count) => {
-    await loseFight(text);
-    expect(await notInForce(2 * MINUTE)).toBe(count);
-    expect(trouble()?.includes('repairs are paused') ?? false).toBe(count === 1);
-  });
+  ])(
+    'with repairs paused at a value of %s instead of 8192, counts %d values as not in force',
+    async (text, count) => {
+      await loseFight(text);
+      expect(await notInForce(2 * MINUTE)).toBe(count);
+      expect(trouble()?.includes('repairs are paused') ?? false).toBe(count === 1);
+    },
+  );
 
   it('is reported as a single failure while every repair is undone at once', async () => {
     const events: AgentEvent[] = [];

@@ -14,7 +14,7 @@ describe('the memory.low of services', () => {
     expect(scene.files.contents()['daemons/memory.low']).toBe('max\n');
   });
 
-  it('is reported once if it cannot be written, and holds up no other write', async () => {
+  it('is reported once if it cannot be written, and delays no other write', async () => {
     const scene = node();
     const write = scene.files.write.bind(scene.files);
     scene.files.write = async (target, text) =>

@@ -41,7 +41,7 @@ describe('check, on a node of 16Gi', () => {
     expect(await node.replayed()).toMatchObject({ evict: null });
   });
 
-  it('accepts a sum of exactly the capacity, as a kubelet does', async () => {
+  it('accepts amounts that add up to exactly the capacity, as a kubelet does', async () => {
     const node = await nodeWith({ kubeReserved: { memory: '15Gi' }, evictionHard: memory('1Gi') });
     expect((await node.run('check')).status).toBe(0);
   });
@@ -51,20 +51,23 @@ describe('check, on a node of 16Gi', () => {
     ['1Gi', '5%', ['never triggers on this node, where it is 819Mi and the hard threshold is 1Gi']],
     ['2Gi', '1Gi', ['never triggers, because the hard threshold is at least as high']],
     ['5%', '1Gi', null],
-  ])('compares a hard threshold of %s with a soft one of %s', async (hard, value, said) => {
-    const node = await nodeWith({ evictionHard: memory(hard), ...soft(value) });
-    const { status, stdout } = await node.run('check');
-    expect([status, stdout.match(/never triggers[^;]*/g)]).toEqual([0, said]);
-  });
+  ])(
+    'with a hard threshold of %s and a soft one of %s, warns only if the soft one can never trigger',
+    async (hard, value, said) => {
+      const node = await nodeWith({ evictionHard: memory(hard), ...soft(value) });
+      const { status, stdout } = await node.run('check');
+      expect([status, stdout.match(/never triggers[^;]*/g)]).toEqual([0, said]);
+    },
+  );
 
-  it('warns of inodes in a unit of bytes', async () => {
+  it('warns about an inode threshold that is written with a unit of bytes', async () => {
     const node = await nodeWith({ evictionHard: { 'nodefs.inodesFree': '100Mi' } });
     expect((await node.run('check')).stdout).toMatch(/warning: .*inodesFree: 100Mi is a count of 104857600/);
   });
 });
 
 describe('check FILE', () => {
-  it('compares the file with the Node that is given, and not with this machine', async () => {
+  it('compares the file with the given Node, not with this machine', async () => {
     const node = await nodeWith({ evictionHard: memory('500Ti') });
     const file = node.scratch.path('kubelet.json');
     const status = { capacity: { memory: '4Gi' } };
@@ -86,7 +89,7 @@ describe('check FILE', () => {
       new RecordingIo(),
     );
     const host = { ...node, root: { ...node.root, kind: 'host' } } as const;
-    const stated = node.amounts?.stated.kubelet;
+    const stated = node.amounts?.configured.kubelet;
     const one = [{ path: 'evictionHard.memory.available' }];
     expect(nodeDiagnostics(host, stated, {}, { hasKubelet: true })).toMatchObject({
       errors: one,
@@ -99,7 +102,7 @@ describe('check FILE', () => {
   });
 });
 
-describe('an impossible amount', () => {
+describe("an amount that exceeds the node's capacity", () => {
   it('is ignored when memory.high is computed', async () => {
     const node = await nodeWith({ memoryThrottlingFactor: 0.5, systemReserved: { memory: '512Gi' } });
     expect((await node.run('plan')).stdout).toContain('max -> 8.5Gi');

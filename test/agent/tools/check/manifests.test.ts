@@ -42,7 +42,7 @@ async function reportOn(...objects: readonly object[]) {
 }
 
 describe('check on manifests', () => {
-  it('reports each DaemonSet by itself, and names the ConfigMap, key and line of a mistake', async () => {
+  it('reports each DaemonSet separately, and names the ConfigMap, key and line of a mistake', async () => {
     const { status, stdout } = await checkText(
       yamlOf([
         daemonSet(),
@@ -52,7 +52,7 @@ describe('check on manifests', () => {
       ]),
     );
     expect(status).toBe(1);
-    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nThe configuration is valid/);
+    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nMode: dry-run/);
     expect(stdout).toMatch(
       /DaemonSet tools\/pool:\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
     );
@@ -103,7 +103,10 @@ describe('check on manifests', () => {
       },
     ],
   ])('finds the settings through %s', async (_, container, volume) => {
-    const report = await reportOn(daemonSet(container, volume), configMap({ main: `${HEAD}mode: enforce` }));
+    const report = await reportOn(
+      daemonSet(container, volume),
+      configMap({ main: `${HEAD}mode: enforce\n${VALID['a.yaml']}` }),
+    );
     expect(report).toMatchObject({ status: 0, warnings: [], daemonSets: [{ mode: 'enforce' }] });
   });
 
@@ -143,16 +146,80 @@ describe('check on manifests', () => {
     [{}, { hostPath: { path: '/etc/nodeqos' } }, VALID, 'not in a ConfigMap'],
     [{ command: ['sh', '-c', 'exec nodeqos run'] }, undefined, VALID, 'another program starts it'],
     [{}, undefined, { 'a.yml': 'mode: enforce' }, 'has to end in .yaml'],
-  ])('warns of what it has not checked in %j with %j and %j', async (container, volume, data, message) => {
-    const report = await reportOn(daemonSet(container, volume), configMap(data));
-    expect(report).toMatchObject({ status: 0, warnings: [{ message: expect.stringContaining(message) }] });
-  });
+  ])(
+    'warns about what it could not check in the container %j with the volume %j and the ConfigMap data %j',
+    async (container, volume, data, message) => {
+      const report = await reportOn(daemonSet(container, volume), configMap(data));
+      expect(report).toMatchObject({ status: 0, warnings: [{ message: expect.stringContaining(message) }] });
+    },
+  );
 
   it("does not look for the pod's files on this machine", async () => {
     const data = {
       'a.yaml': 'api: {kubeconfig: /mounted/kubeconfig}\npods: {source: "file:/mounted/pods.yaml"}',
     };
     expect(await reportOn(daemonSet(), configMap(data))).toMatchObject({ status: 0, warnings: [] });
+  });
+
+  it.each([
+    ['KUBERNETES_SERVICE_HOST', false, true],
+    ['KUBERNETES_PORT_443_TCP_ADDR', false, true],
+    ['STATS_PROXY_SERVICE_HOST', undefined, true],
+    ['STATS_PROXY_SERVICE_HOST', false, false],
+    ['KUBERNETES_HOST', undefined, false],
+  ])(
+    'with $(%s) and enableServiceLinks: %s, accepts the arguments: %s',
+    async (name, enableServiceLinks, valid) => {
+      const env = [{ name: 'PORT', value: '$(KUBERNETES_SERVICE_PORT_HTTPS)' }];
+      const agent = daemonSet({ args: ['run', `--stats=kubelet:https://$(${name}):$(PORT)`], env });
+      Object.assign(agent.spec.template.spec, { enableServiceLinks });
+      expect(await reportOn(agent, configMap(VALID))).toMatchObject({ valid });
+    },
+  );
+
+  describe('with YAML that kubectl accepts and our parser does not', () => {
+    const ODD = 'extra:\n  list: [one,\n  two]\n';
+    const odd = (object: object): string => `---\n${stringify(object)}${ODD}---\n`;
+    const shipper = daemonSet(
+      { image: 'example.com/shipper', volumeMounts: [] },
+      undefined,
+      'nodeqos-shipper',
+    );
+
+    it.each([
+      ['a Deployment', { kind: 'Deployment', metadata: { name: 'settings', namespace: 'nodeqos' } }],
+      ["another program's DaemonSet", shipper],
+      ["another program's ConfigMap", configMap({}, 'settings-of-others')],
+    ])("skips %s, and still reports the agent's mistake at the right line", async (_, object) => {
+      const text = odd(object) + yamlOf([daemonSet({ args: ['run', '--enforec'] }), configMap(VALID)]);
+      const line = text.split('\n').findIndex((one) => one.includes('--enforec')) - 1;
+      const { errors } = JSON.parse((await checkText(text, '-o', 'json')).stdout);
+      expect(errors).toMatchObject([{ line, message: expect.stringContaining('did you mean --enforce') }]);
+    });
+
+    it.each([
+      [
+        "the agent's DaemonSet",
+        odd(daemonSet({}, undefined, 'pool')) + yamlOf([daemonSet(), configMap(VALID)]),
+      ],
+      [
+        "the agent's optional ConfigMap",
+        odd(configMap(VALID)) + yamlOf([daemonSet({}, { configMap: { name: 'settings', optional: true } })]),
+      ],
+    ])('fails if that YAML is in %s', async (_, text) => {
+      expect(await checkText(text)).toMatchObject({
+        status: 1,
+        stdout: expect.stringContaining('is not YAML'),
+      });
+    });
+  });
+
+  it.each([' : ', '\t:\n'])('recognises a stream of JSON objects with %j after each key', async (colon) => {
+    const text = [configMap(VALID), daemonSet()].map((one) =>
+      JSON.stringify(one).replaceAll('":', `"${colon}`),
+    );
+    const { status, stdout } = await checkText(text.join('\n'));
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/^DaemonSet tools\/agent/)]);
   });
 
   it('reads a List in JSON', async () => {

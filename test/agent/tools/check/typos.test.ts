@@ -24,7 +24,7 @@ describe('check, for a path that the agent creates', () => {
     ]);
   });
 
-  it('warns if the journal would be left behind', async () => {
+  it('warns if a new stateDir would leave the existing journal behind', async () => {
     const node = await nodeOf();
     await node.run('apply', '--profile', 'protect');
     expect((await pathWarnings(node, { stateDir: '/var/lib/nodeqso' })).join()).toContain(

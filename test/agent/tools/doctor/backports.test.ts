@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 
-it("doctor finds the same cgroup files in a capture as on its node, whatever the kernel's release", async () => {
+it('doctor finds the same cgroup files in a capture as on its node, regardless of the kernel version', async () => {
   const node = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
   await run('fake-tree', '--dir', node.root, '--kernel', '5.10.0-custom');
   rmSync(node.path('sys/fs/cgroup/kubepods/cgroup.kill'));

@@ -100,7 +100,7 @@ describe('explain --evicted', () => {
     );
   });
 
-  it('sizes a pod by its first eviction if it was evicted again while terminating', async () => {
+  it('bases its size advice on the first eviction if the pod was evicted again while terminating', async () => {
     const began = { ...BEGAN, evictor: 'api' };
     const ended = { ...ENDED, evictor: 'api' };
     const again = { time: '2099-01-01T00:00:00.000Z', rank: [], message: 'for its sandbox' };

@@ -185,7 +185,7 @@ describe('explain begins with what happened', () => {
   });
 });
 
-describe("the owner's report", () => {
+describe("the eviction report for a pod's owner", () => {
   const reportOf = async (grown: object) => {
     const node = await nodeWith({
       ...EVICTION,
@@ -200,7 +200,7 @@ describe("the owner's report", () => {
     );
   });
 
-  it('names the pod that it made room for', async () => {
+  it('names the growing pod that the eviction made room for', async () => {
     const [own] = (EVICTION as unknown as { rank: object[] }).rank;
     const rank = [{ ...own, firstBy: 'stand-in', roomFor: { pod: 'a/db', reason: 'lower-priority' } }];
     const { stdout } = await (await nodeWith({ ...EVICTION, rank })).run('explain', EVICTED);

@@ -76,7 +76,7 @@ describe('the override that ends throttling', () => {
       ofDeployment('pay', 'b6', 'v1'),
     ],
     ['scaling up', ofStatefulSet('queue', 0), ofStatefulSet('queue', 1), ofStatefulSet('cache', 0)],
-  ])('still matches after %s, and matches no other workload', async (_, first, successor, other) => {
+  ])('still matches the pod after %s, and matches no other workload', async (_, first, successor, other) => {
     const pasted = /overrides: .*/.exec(await remedyFor('throttled', first, THROTTLING))?.[0] ?? '';
     const entries = await planned([first, successor, other], { ...THROTTLING, ...parse(pasted) });
     const throttled = entries.filter(({ file, desired }) => file === 'memory.high' && desired !== 'max');

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { FAILURE_CAUSES } from '#agent/text/failure-causes.ts';
 import { readAuditPast } from '#agent/tools/inspect/explain/audit-evictions.ts';
 import type { ExplainedCgroup } from '#agent/tools/inspect/explain/rules/explain.ts';
 import {
@@ -43,7 +44,7 @@ describe("explain's remedy for rereads", () => {
       { cgroups: [entry('memory.low', '0')] },
       'the settings do not protect this pod',
     ],
-  ])('within the request %s does not blame the protection', (_, context, remedy) => {
+  ])('does not blame the protection for a loss within the request %s', (_, context, remedy) => {
     const text = explained({ cause: 'within-request' }, context);
     expect(text).toContain(remedy);
     expect(text).not.toContain('does not hold');
@@ -52,11 +53,14 @@ describe("explain's remedy for rereads", () => {
   it.each([
     [{ app: '12', team: 'x', 'pod-template-hash': 'f7' }, 'its workload', '{app: "12"}'],
     [{ 'controller-revision-hash': 'f7' }, 'its whole namespace', '{}'],
-  ])('by throttling is an override that outlasts a pod with the labels %o', (labels, scope, matching) => {
-    const text = explained({ cause: 'throttled' }, {}, labels);
-    expect(text).toContain(scope);
-    expect(text).toContain(`{namespaces: ["books"], labels: ${matching}, set: {memory-high: max}}`);
-  });
+  ])(
+    'is, for throttling, an override that also matches the replacement of a pod with the labels %o',
+    (labels, scope, matching) => {
+      const text = explained({ cause: 'throttled' }, {}, labels);
+      expect(text).toContain(scope);
+      expect(text).toContain(`{namespaces: ["books"], labels: ${matching}, set: {memory-high: max}}`);
+    },
+  );
 
   const LOSS = { pod: 'books/pg-0', container: 'pg', rereadBytes: 90 << 20 };
   it.each<[string, NonNullable<RereadContext['protection']>]>([
@@ -67,18 +71,34 @@ describe("explain's remedy for rereads", () => {
       'Protection is not in force; it is unwritten.',
       { state: 'not-in-force', containers: [], reason: { code: 'unwritten', message: 'it is unwritten' } },
     ],
-  ])('within the request says "%s" if the verdict of the agent is %j', (sentence, protection) => {
+  ])('says "%s" for a loss within the request if the agent\'s verdict is %j', (sentence, protection) => {
     expect(explained({ cause: 'within-request' }, { protection })).toContain(sentence);
   });
 
+  it("mentions this container's earlier failure of protection, although another container has failed since", () => {
+    const failure = { ...LOSS, at: '2026-03-02T01:15:00Z', cause: FAILURE_CAUSES.agentNotRunning };
+    const lastFailure = { ...failure, pod: 'books/pg-1' };
+    const protection = {
+      state: 'holds',
+      containers: [],
+      lastFailure,
+      recentFailures: [lastFailure, failure],
+    } as const;
+    const text = explained({ cause: 'within-request' }, { protection });
+    expect(text).toContain(
+      'That was a failure of its protection, which holds again now. The protection of container pg failed at 2026-03-02 01:15:00 UTC; likely cause: the agent was not running; remedy: keep',
+    );
+    expect(explained({ cause: 'limit' }, { protection })).toContain('container pg failed at');
+  });
+
   it.each(['within-request', 'beyond-request'] as const)(
-    'of the cause %s allows for a shortage of kubepods alone',
+    'says for the cause %s that the shortage may be in kubepods rather than the whole node',
     (cause) => {
       expect(explained({ cause }, { agentMode: 'dry-run' })).toContain('The node or kubepods ran short');
     },
   );
 
-  it("by another writer's throttling is to enforce, if nodeqos plans no memory.high", () => {
+  it('is to enforce, if another writer set the memory.high and nodeqos plans none', () => {
     const cgroups = [entry('memory.high', '8192', 'max')];
     expect(explained({ cause: 'throttled' }, { cgroups })).toContain('ends once nodeqos enforces');
   });
@@ -101,7 +121,7 @@ describe("explain's remedy for rereads", () => {
   });
 });
 
-describe('since when a pod has had its values', () => {
+describe('the time since which a pod has had its values', () => {
   const write = (day: number, file: string, to: string, outcome = 'written') => ({
     ...{ time: `2026-05-0${day}T08:00:00.000Z`, kind: 'write', pod: 'books/pg-0' },
     ...{ cgroup: 'pod/pg', file, to, outcome },
@@ -125,7 +145,7 @@ describe('since when a pod has had its values', () => {
       [write(3, 'memory.high', '1')],
       /does not show when its current memory.high took effect/,
     ],
-  ])('follows from the audit log after %s', async (_, later, expected) => {
+  ])('is taken from the audit log after %s', async (_, later, expected) => {
     const place = new TempFolder();
     onTestFinished(() => {
       place.remove();

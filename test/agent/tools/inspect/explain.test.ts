@@ -73,7 +73,7 @@ describe('explain', () => {
       (await explain('shop/new', '--root', node.root, '-o', 'json')).explanation().warnings,
     ).toContainEqual(expect.objectContaining({ code: 'pod-not-found', pod: 'shop/new' }));
   });
-  it("leaves advice on the node's settings to plan", async () => {
+  it("omits warnings about the node's settings, which plan shows", async () => {
     const { explanation } = await explain('shop/api', '--root', node.root, '-o', 'json', ...TIERED);
     expect(explanation().warnings.map(({ code }) => code)).toEqual([
       'container-without-id',

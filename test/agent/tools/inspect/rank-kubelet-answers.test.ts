@@ -3,14 +3,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
 import { runProgram } from '#agent/program.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
-const fixtures = process.env['NODEQOS_FIXTURES'];
-if (fixtures === undefined) {
-  console.info('Answers of real kubelets are skipped: NODEQOS_FIXTURES does not name their folder.');
-}
-
-const folder = join(fixtures ?? '', 'kubelet-api');
+const { folder, isMissing } = dataSetForTests('kubelet-api');
 
 async function answer(version: string, ...args: readonly string[]): Promise<unknown> {
   const io = new RecordingIo();
@@ -58,7 +54,7 @@ function rowsOf(order: readonly RankedPod[]): readonly (readonly unknown[])[] {
   ]);
 }
 
-describe.skipIf(fixtures === undefined)('answers of real kubelets', () => {
+describe.skipIf(isMissing)('statistics recorded from real kubelets', () => {
   it.each(['1.31', '1.34'])('rank --compat kubelet matches the ranking of kubelet %s', async (version) => {
     const { rows, text } = expectations(version);
     const ranking = (await answer(`${version}-kubelet`, 'rank', '--compat', 'kubelet')) as {
@@ -90,7 +86,7 @@ describe.skipIf(fixtures === undefined)('answers of real kubelets', () => {
     }
     expect(seen.size).toBe(9);
   });
-  it('a node without the system container pods has no allocatable memory observed', async () => {
+  it('allocatableMemory.available is not observed if the summary lacks the system container "pods"', async () => {
     const status = (await answer('1.9-minikube-2018', 'status')) as {
       readonly signals: readonly { readonly signal: string }[];
       readonly thresholds: readonly { readonly signal: string; readonly met: boolean }[];

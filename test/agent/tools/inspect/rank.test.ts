@@ -138,7 +138,7 @@ describe('rank', () => {
       ['api', 5, true],
     ]);
   });
-  it('works offline with a summary, and without one knows no usage', async () => {
+  it('works offline with a summary, and reports usage as unknown without one', async () => {
     const offline = await rank('-o', 'json', '--offline', '--stats', `summary:${node.path('summary.json')}`);
     expect(offline.ranking().order).toHaveLength(4);
     const blind = await rank('-o', 'json', '--offline', '--signal', 'nodefs.available');
@@ -179,7 +179,7 @@ describe('rank', () => {
       'Now that allocatableMemory.available meets its hard threshold, shop/cache would be evicted first',
     ]);
   });
-  it('says that no pod can be evicted, and that there is no pod', async () => {
+  it('says so if no pod can be evicted, or if the node has no pods', async () => {
     const protecting = await rank('--signal', 'pid.available', '--config', node.path('protect.yaml'));
     expect(protecting.io.stdout).toContain(
       'With a threshold, no pod may be\n  evicted (1 critical, 3 protected).\n  shop/cache: skipped',

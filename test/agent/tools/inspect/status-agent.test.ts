@@ -166,7 +166,10 @@ describe('status of a node on which an agent runs', () => {
       evictionsBecause: 'a kubelet runs here',
       configurationValid: false,
       configurationError: 'nodeqos.yaml:1:1: no\u001b',
-      failures: ['audit: one\u001b', 'lock: two'],
+      failures: [
+        { component: 'audit', message: 'one\u001b' },
+        { component: 'lock', message: 'two' },
+      ],
     } as const;
     const other = await table(await serve({ ...record, agent: held }));
     expect(other).toMatch(/Agent: enforce, PID .* ago; evictions are dry: a kubelet runs here\n/);

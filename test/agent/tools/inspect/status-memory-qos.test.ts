@@ -5,12 +5,12 @@ import type { WatchedContainer } from '#agent/model/sizing.ts';
 import {
   evictorLine,
   memoryQosLines,
-  strainedContainers,
+  mostAffectedContainers,
 } from '#agent/tools/inspect/status/memory-qos.rules.ts';
 
 const setup = { enabled: true, reservationPolicy: 'Soft', throttlingFactor: null, protection: 'safe' };
 
-it('status names the containers that are throttled now before those that were, and at most three', () => {
+it('status lists currently throttled containers before those throttled earlier, and at most three', () => {
   const totals = { calm: 0, old: 9000, busy: 40, older: 800, oldest: 700 };
   const containers = Object.entries(totals).map(([name, times]) => ({
     pod: { namespace: 'n', name },
@@ -22,7 +22,7 @@ it('status names the containers that are throttled now before those that were, a
     name,
     containers: [{ name: 'c', highHitsPerMinute }],
   })) as unknown as readonly OverviewPod[];
-  expect(memoryQosLines({ setup, ...strainedContainers(containers, rated) }, null).slice(1)).toEqual([
+  expect(memoryQosLines({ setup, ...mostAffectedContainers(containers, rated) }, null).slice(1)).toEqual([
     'Most throttled: n/busy (c) 40 times, now 12 times a minute; n/old (c) 9000 times, none in the last minute; n/older (c) 800 times',
     'Most rereads: none',
   ]);
@@ -44,11 +44,14 @@ it.each<[AgentView | null | undefined, boolean, string]>([
   [{ pid: 3, evictions: 'dry' }, false, 'none, because there is no kubelet and nodeqos only logs them'],
   [{ pid: 3 }, true, 'by the kubelet; it is not known whether nodeqos evicts'],
   [null, true, 'by the kubelet; no running agent was found'],
-])('status says who evicts with the agent %j and a kubelet: %s', (agent, hasKubelet, text) => {
-  expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
-});
+])(
+  'status says whether nodeqos or the kubelet evicts, given the agent %j and whether there is a kubelet: %s',
+  (agent, hasKubelet, text) => {
+    expect(evictorLine(agent, hasKubelet)).toBe(`Evictions: ${text}`);
+  },
+);
 
-it('status gives what is free beside the goal, and does not say that protection holds while the agent is blind', () => {
+it('status shows free memory with the keep-free goal, and does not say that protection holds while the agent cannot observe the node', () => {
   const keepFree = { keptBytes: 96n << 20n, freeBytes: 3n << 20n };
   const protection = { state: 'unknown', containers: [] } as const;
   expect(memoryQosLines({ setup, protection, keepFree }, { pid: 3 }).slice(1)).toEqual([

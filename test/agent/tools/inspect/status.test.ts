@@ -27,7 +27,7 @@ async function status(...args: string[]): Promise<RecordingIo> {
 const MI = 1024 * 1024;
 
 describe('status', () => {
-  it('has signals, thresholds, conditions and taints of one sample', async () => {
+  it('reports the signals, thresholds, conditions and taints from one sample', async () => {
     const io = await status('--root', node.root, '-o', 'json');
     const threshold = { metSinceMs: null, met: false, inGrace: false };
     expect(JSON.parse(io.stdout)).toEqual({
@@ -196,7 +196,7 @@ describe('the table of a status', () => {
     const unknown = without(STATUS, 'psi', 'memAvailableBytes');
     expect(lines(unknown, { hugepagesBytes: 0n })).toEqual(['Conditions: none', '']);
   });
-  it('shows full pressure, and the facts of a host that are known', () => {
+  it('shows the PSI "full" averages, and the known facts about the host', () => {
     const averages = { avg10: 1, avg60: 2, avg300: 3, totalUs: 4n };
     const host = {
       operatingSystem: 'Debian 13',

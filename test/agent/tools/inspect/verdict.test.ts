@@ -101,7 +101,7 @@ describe.each([['rank'], ['explain', 'default/a'], ['status']])(
       expect(await besideKubelet()).toContain('default/a is evicted first');
     });
 
-    it("says that it would be if the thresholds are nodeqos' own, and no agent runs", async () => {
+    it("says that a pod would be evicted if the thresholds are nodeqos' own and no agent runs", async () => {
       expect(await besideKubelet({ thresholds: { hard: { 'memory.available': '3Gi' } } })).toContain(
         'default/a would be evicted first',
       );

@@ -27,7 +27,7 @@ function printed(...results: readonly WriteResult<PlanEntry>[]) {
   return { entries: result.entries, warnings: io.warnings };
 }
 
-it('names the writer of each value if there is a choice', () => {
+it('the result of apply names the writer of each value if there is a choice of writers', () => {
   const { entries, warnings } = printed(
     { ...WRITTEN, writer: 'systemd' },
     { ...WRITTEN, writer: 'cgroupfs', because: 'systemd has no unit kubepods.slice' },
@@ -47,7 +47,7 @@ it('names the writer of each value if there is a choice', () => {
   ]);
 });
 
-it('gives the first reason for bypassing systemd, and counts the others', () => {
+it('the result of apply gives the first reason for bypassing systemd, and counts the others', () => {
   const direct = { ...WRITTEN, writer: 'cgroupfs' } as const;
   const { warnings } = printed(
     { ...direct, because: 'a' },
@@ -60,7 +60,7 @@ it('gives the first reason for bypassing systemd, and counts the others', () => 
   ]);
 });
 
-it('omits the writer if there is no choice', () => {
+it('the result of apply omits the writer if there is no choice of writers', () => {
   expect(printed(WRITTEN)).toEqual({
     entries: [{ ...ENTRY, outcome: 'written', error: null }],
     warnings: [],

@@ -269,13 +269,13 @@ describe('apply writes nothing', () => {
   });
 });
 
-it('says why it writes nothing where Memory QoS is off', async () => {
+it('apply says why it writes nothing if Memory QoS is off', async () => {
   const built = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
   expect((await built.run('apply')).warnings.join()).toContain('Memory QoS is off in this configuration');
   expect((await built.run('apply', '--profile', 'protect')).warnings.join()).not.toContain('is off');
 });
 
-it('does not call Memory QoS off where the values of an override are in place', async () => {
+it('apply does not say that Memory QoS is off if the values of an override are in place', async () => {
   const built = await BuiltNode.of({ pods: [runningPod('web', '1Gi')] });
   const config = built.json('nodeqos.json', {
     apiVersion: 'nodeqos.dev/v1alpha1',

@@ -36,7 +36,7 @@ describe('huge pages', () => {
   it.each([
     ['kubelet', 1024],
     ['safe', 3072],
-  ])('under protection %s give %iMi', async (protection, mib) => {
+  ])('with protection %s, result in a memory.low of %iMi at every level', async (protection, mib) => {
     const node = await database('4Gi', { memoryReservationPolicy: 'TieredReservation' });
     await node.run('apply', '--protection', protection);
     expect(lows(node)).toEqual([mib, mib, mib, mib]);

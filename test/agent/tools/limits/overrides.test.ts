@@ -158,7 +158,7 @@ describe('a memory.min that equals the limit', () => {
   const risks = async (...args: string[]) =>
     (await plan(...args)).warnings.filter(({ message }) => message.includes('OOM'));
 
-  it('is a warning, with a second one for a pod that is nearly full, unless protection is safe', async () => {
+  it('gets a warning, and a second one if the pod is nearly full, unless protection is safe', async () => {
     expect(await risks()).toMatchObject([{ code: 'min-equals-limit' }]);
     node.writeCgroups({ [`${GUARANTEED_POD}/memory.current`]: `${500 * 2 ** 20}\n` });
     expect((await onNode('explain', 'shop/till')).warnings.join()).toMatch(

@@ -52,8 +52,8 @@ function listOf(...items: object[]): string {
   return write('pods.json', { kind: 'List', apiVersion: 'v1', items });
 }
 
-describe('the report of qos', () => {
-  it('has every pod in the order of the input, the finished one too', async () => {
+describe('the JSON report of qos', () => {
+  it('lists every pod in input order, including a finished one', async () => {
     expect(await report({ pods: SHOP, memoryCapacity: '16Gi' })).toEqual({
       apiVersion: 'nodeqos.dev/v1alpha1',
       kind: 'QosReport',
@@ -264,7 +264,7 @@ describe('the pod source of qos', () => {
   });
 });
 
-describe('the capacity that oom_score_adj is made from', () => {
+describe('the capacity from which oom_score_adj is computed', () => {
   async function score(args: Partial<QosArguments>): Promise<unknown> {
     const resources = { requests: { memory: '1Gi', cpu: 1 } };
     const pods = listOf(podDocument({ spec: { containers: [{ name: 'a', resources }] } }));
@@ -272,7 +272,7 @@ describe('the capacity that oom_score_adj is made from', () => {
     return (pod?.['containers'] as { oomScoreAdj: unknown }[])[0]?.oomScoreAdj;
   }
 
-  it('comes from --memory-capacity, then from --node, and is not known without', async () => {
+  it('comes from --memory-capacity, then from --node, and is unknown without either', async () => {
     expect(await score({ memoryCapacity: '2Gi', node: SHELF })).toBe(500);
     expect(await score({ node: SHELF })).toBe(938);
     expect(await score({})).toBeNull();

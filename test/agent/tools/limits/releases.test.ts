@@ -91,7 +91,7 @@ describe('--kubelet-version', () => {
     expect(values).toMatchObject({ 'node min': 245, 'qos min': 200, 'guaranteed/a min': 45 });
   });
 
-  it('names the release', async () => {
+  it('names the release in the plan', async () => {
     expect((await plan('', '--kubelet-version', '1.34')).policy).toMatchObject({ kubeletVersion: '1.34' });
     const { stdout } = await inputs.run(['plan', ...OFFLINE, '--kubelet-version', '1.34']);
     expect(stdout).toContain('rules of kubelet 1.34, which protects every request');
@@ -105,10 +105,13 @@ describe('--kubelet-version', () => {
     ['1.37', '', TIERED, []],
     ['1.37', GATE_ON, [], []],
     ['1.37', 'memoryReservationPolicy: TieredReservation', [], ['memory-qos-gate']],
-  ])('%s with "%s" and %j warns of %j', async (version, kubelet, args, expected) => {
-    const found = codes(await plan(kubelet, '--kubelet-version', version, ...args));
-    expect(found.filter((code) => code !== 'min-equals-limit')).toEqual(expected);
-  });
+  ])(
+    '%s with the kubelet configuration "%s" and the options %j gives the warnings %j',
+    async (version, kubelet, args, expected) => {
+      const found = codes(await plan(kubelet, '--kubelet-version', version, ...args));
+      expect(found.filter((code) => code !== 'min-equals-limit')).toEqual(expected);
+    },
+  );
 });
 
 describe("the version in the Node's status", () => {
@@ -125,33 +128,36 @@ describe("the version in the Node's status", () => {
   });
 });
 
-describe.each(['None', 'TieredReservation'])('protection left in the tiers, with policy %s', (policy) => {
-  it.each([['apply'], ['run', '--once', '--enforce', '--listen', 'none']])(
-    'is cleared by %s and restored by reset',
-    async (...command) => {
-      const root = join(inputs.folder, `${policy}-${command.length}`);
-      await inputs.run(['fake-tree', '--pods', PODS, '--dir', root, '--driver', 'cgroupfs']);
-      const files = ['burstable/memory.min', 'besteffort/memory.min', 'besteffort/memory.low'].map((file) =>
-        join(root, 'sys/fs/cgroup/kubepods', file),
-      );
-      const contents = (): readonly string[] => files.map((file) => readFileSync(file, 'utf8').trim());
-      const config = inputs.write(
-        'nodeqos.yaml',
-        `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nmemoryQos: {reservationPolicy: ${policy}, onStop: keep}`,
-      );
-      const node = ['--root', root, '--pods', PODS, '--config', config];
-      for (const file of files) writeFileSync(file, '8192\n');
+describe.each(['None', 'TieredReservation'])(
+  'protection left in the QoS cgroups, with policy %s',
+  (policy) => {
+    it.each([['apply'], ['run', '--once', '--enforce', '--listen', 'none']])(
+      'is cleared by %s and restored by reset',
+      async (...command) => {
+        const root = join(inputs.folder, `${policy}-${command.length}`);
+        await inputs.run(['fake-tree', '--pods', PODS, '--dir', root, '--driver', 'cgroupfs']);
+        const files = ['burstable/memory.min', 'besteffort/memory.min', 'besteffort/memory.low'].map((file) =>
+          join(root, 'sys/fs/cgroup/kubepods', file),
+        );
+        const contents = (): readonly string[] => files.map((file) => readFileSync(file, 'utf8').trim());
+        const config = inputs.write(
+          'nodeqos.yaml',
+          `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nmemoryQos: {reservationPolicy: ${policy}, onStop: keep}`,
+        );
+        const node = ['--root', root, '--pods', PODS, '--config', config];
+        for (const file of files) writeFileSync(file, '8192\n');
 
-      expect(await inputs.run([...command, ...node])).toMatchObject({ ended: 0 });
-      expect(contents()).toEqual(['0', '0', '0']);
-      const { entries } = (await inputs.document(['plan', '--check', ...node])) as unknown as MemoryQosPlan;
-      expect(entries.filter(({ level }) => level === 'qos')).toHaveLength(1);
+        expect(await inputs.run([...command, ...node])).toMatchObject({ ended: 0 });
+        expect(contents()).toEqual(['0', '0', '0']);
+        const { entries } = (await inputs.document(['plan', '--check', ...node])) as unknown as MemoryQosPlan;
+        expect(entries.filter(({ level }) => level === 'qos')).toHaveLength(1);
 
-      await inputs.document(['reset', '--root', root]);
-      expect(contents()).toEqual(['8192', '8192', '8192']);
-    },
-  );
-});
+        await inputs.document(['reset', '--root', root]);
+        expect(contents()).toEqual(['8192', '8192', '8192']);
+      },
+    );
+  },
+);
 
 it("marks a container's limit that comes from the pod-level limit", async () => {
   const { pod: entry, sentences } = await inputs.document(['explain', 'default/shared', ...OFFLINE]);
@@ -186,7 +192,7 @@ describe('Kubernetes 1.38', () => {
     ['Soft', [...V38, ...PROTECT], SOFT],
     ['Hard', V38, { ...HARD, ...burstableBy('min') }],
     ['Soft', [...V38, ...TIERED], { ...HARD, 'node low': 200, ...burstableBy('low') }],
-  ])('protects by %s with %j', async (name, args, expected) => {
+  ])('plans the protection of the policy %s with the options %j', async (name, args, expected) => {
     expect(protection(await plan(policy(name), ...args))).toEqual(expected);
   });
 
@@ -195,7 +201,7 @@ describe('Kubernetes 1.38', () => {
     expect(protection(await plan('featureGates: {MemoryQoS: true}', ...args))).toEqual(SOFT);
   });
 
-  it('keeps Hard under the profile, with room for page cache', async () => {
+  it('keeps Hard under the protect profile, and leaves headroom for page cache', async () => {
     const values = valuesMib(await plan(policy('Hard'), ...V38, ...PROTECT));
     // The containers under a pod-level limit share their pod's value.
     expect(values).not.toHaveProperty('shared/b min');

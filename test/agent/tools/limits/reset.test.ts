@@ -104,7 +104,7 @@ describe('reset', () => {
     expect(readdirSync(node.state)).toEqual(['journal.jsonl']);
   });
 
-  it('has nothing to do without a journal', async () => {
+  it('restores nothing if there is no journal', async () => {
     const before = node.cgroups();
     const { status, result } = await reset('-o', 'json');
     expect([status, result().entries]).toEqual([0, []]);
@@ -219,7 +219,7 @@ describe('reset', () => {
     expect(node.cgroups()).toEqual(applied);
   });
 
-  it('refuses a damaged journal with the remedy', async () => {
+  it('refuses a damaged journal, and says how to recover', async () => {
     mkdirSync(node.state, { recursive: true });
     writeFileSync(join(node.state, 'journal.jsonl'), `${EMPTY_JOURNAL}junk\n`);
     const { status, stderr } = await reset();
@@ -278,5 +278,58 @@ describe('reset --neutral', () => {
     expect(result().warnings.map(({ message }) => message)).toContain(
       `there is no cgroup ${join(node.mount, 'kubepods.slice')}`,
     );
+  });
+});
+
+describe('reset, if the journal lacks values that nodeqos has written', () => {
+  const configure = (stateDir: string, memoryQos: string): void => {
+    node.write(
+      'etc/nodeqos/nodeqos.yaml',
+      `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nstateDir: ${stateDir}\nmemoryQos: {${memoryQos}}\n`,
+    );
+  };
+  const warningsOf = async (...args: string[]) => (await reset('-o', 'json', ...args)).result().warnings;
+  const leaves = (text: string) => [{ code: 'values-not-recorded', message: expect.stringContaining(text) }];
+
+  beforeEach(() => {
+    node.write(
+      'var/lib/kubelet/config.yaml',
+      'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n',
+    );
+  });
+
+  it('warns of the values in the former stateDir, and restores them once that is set back', async () => {
+    const before = node.cgroups();
+    configure('/srv/first', 'throttlingFactor: 0.8');
+    await apply();
+    configure('/srv/second', 'throttlingFactor: 0.8, reservationPolicy: Soft');
+    await apply();
+    const expected = leaves(
+      `leaves 1 value that the journal in /srv/second has no record of, such as ${BURSTABLE_CONTAINER}/memory.high`,
+    );
+    expect(await warningsOf('--dry-run')).toMatchObject(expected);
+    expect(await warningsOf()).toMatchObject(expected);
+    configure('/srv/first', '');
+    expect(await warningsOf()).toEqual([]);
+    expect(node.cgroups()).toEqual(before);
+  });
+
+  it('warns after the journal was deleted', async () => {
+    configure('/var/lib/nodeqos', 'reservationPolicy: TieredReservation');
+    await apply();
+    rmSync(join(node.state, 'journal.jsonl'));
+    expect(await warningsOf()).toMatchObject(leaves('reset --neutral'));
+  });
+
+  it('does not warn of the cgroups that a container has created', async () => {
+    node.writeCgroups({ [`${BURSTABLE_CONTAINER}/system.slice/memory.low`]: '4096000\n' });
+    expect(await warningsOf()).toEqual([]);
+  });
+
+  it('does not warn if the kubelet writes such values itself', async () => {
+    node.writeCgroups({ [`${BURSTABLE_CONTAINER}/memory.high`]: '734003200\n' });
+    expect(await warningsOf()).toMatchObject(leaves('1 value'));
+    node.edit('var/lib/kubelet/config.yaml', (text) => `${text}memoryThrottlingFactor: 0.9\n`);
+    expect(await warningsOf()).toEqual([]);
   });
 });

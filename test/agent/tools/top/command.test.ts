@@ -85,7 +85,7 @@ describe('top', () => {
   it.each([
     [4, 4],
     [0, 24],
-  ])('on a terminal that reports %i rows, draws %i', async (reported, drawn) => {
+  ])('on a terminal that reports %i rows, draws %i rows', async (reported, drawn) => {
     const io = terminal(reported, 'xterm');
     expect(await top(io, '--count', '1')).toBe(0);
     expect(io.recording.stdout.match(/\[\d+;1H/g)).toHaveLength(drawn);
@@ -110,7 +110,7 @@ describe('top', () => {
     expect(io.recording.stdout.endsWith('\u001b[?25h\u001b[?1049l')).toBe(true);
   });
 
-  it('continues when a later refresh fails, and says so', async () => {
+  it('reports a later refresh that fails, and continues', async () => {
     const broken = nodeUnderPressure();
     try {
       const io = new RecordingIo();
@@ -142,7 +142,7 @@ describe('top', () => {
     expect(io.stderr).toBe(`nodeqos: ${sentence}\n`);
   });
 
-  it('fails if the first refresh does', async () => {
+  it('fails if the first refresh fails', async () => {
     const io = new RecordingIo();
     expect(await runProgram(['top', '--root', '/nowhere/at/all'], io)).toBe(66);
     expect(io.stdout).toBe('');

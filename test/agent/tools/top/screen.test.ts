@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { nodeOverview } from '#agent/decide/overview/overview.ts';
 import { ansiText } from '#agent/tools/top/lines.ts';
-import { type Content, frameOf, type Size } from '#agent/tools/top/screen.ts';
+import { type Content, frameOf, type ScreenSize } from '#agent/tools/top/screen.ts';
 import { afterKey, INITIAL_VIEW, type View } from '#agent/tools/top/view.ts';
 import { overviewInputs } from '#test/fakes/eviction/overview.ts';
 import { memoryPod } from '#test/fakes/eviction/ranking.ts';
@@ -18,7 +18,7 @@ function contentOf(names: readonly string[], available = '8Gi'): Content {
   return { overview: nodeOverview(overviewInputs(pods, available)) };
 }
 
-function screenOf(content: Content, view: View, size: Size = SMALL): string {
+function screenOf(content: Content, view: View, size: ScreenSize = SMALL): string {
   return frameOf(content, view, size)
     .lines.map((line) => line.map(({ text }) => text).join(''))
     .join('\n');
@@ -63,7 +63,7 @@ it.each(Object.entries(HOSTILE_NAMES))(
   },
 );
 
-it('shortens a long name in the middle, and has all of it in the explanation', () => {
+it('truncates a long name in the middle, and shows it in full on the pod page', () => {
   const content = contentOf([HOSTILE_NAMES.long]);
   expect(screenOf(content, INITIAL_VIEW)).toMatch(/^> 1 default\/long-\S*…ng-end +0 +10Mi/m);
   expect(screenOf(content, pressed(content, 'enter')).replaceAll(/\s/g, '')).toContain(HOSTILE_NAMES.long);
@@ -96,7 +96,7 @@ it.each([
   expect(ansiText(line, { hasColour: false, hasUtf8: true })).toContain(`[0;1m${word}`);
 });
 
-it('names the pods that grow once memory is near a threshold', () => {
+it('names the growing pods once memory is near a threshold', () => {
   const screens = ['8Gi', '1100Mi'].map((available) => {
     const { overview } = contentOf(['a', 'b', 'c'], available);
     const pods = overview.pods.map((pod, index) => ({ ...pod, changeBytesPerMinute: index << 20 }));
@@ -105,7 +105,7 @@ it('names the pods that grow once memory is near a threshold', () => {
   expect(screens).toEqual([undefined, 'default/c +2Mi/min, default/b +1Mi/min']);
 });
 
-it('says since when and why the screen is not updated', () => {
+it('after a failed refresh, shows the time of the last update and the error', () => {
   expect(screenOf({ ...contentOf(['a']), error: 'bad file' }, INITIAL_VIEW)).toContain(
     'Not updated since 03:00:00: bad file',
   );
@@ -144,7 +144,7 @@ it.each([
   );
 });
 
-it('shows a long caveat to its end, where the remedy is', () => {
+it('shows a long caveat in full, since it ends with the remedy', () => {
   const { overview } = contentOf(['a']);
   const next = { ...overview.next, caveat: `${'a long reason; '.repeat(20)}remedy` };
   expect(screenOf({ overview: { ...overview, next } }, INITIAL_VIEW)).toContain('remedy');
@@ -186,7 +186,7 @@ it("shows a stalled container's percentage in red, and the container table only 
   expect(screenOf(withContainers(contentOf(MANY), 'app'), INITIAL_VIEW)).not.toContain('CONTAINER');
 });
 
-it.each([160, 200])('cuts no reason off at %i columns', (columns) => {
+it.each([160, 200])('truncates no ranking reason at %i columns', (columns) => {
   expect(screenOf(contentOf(MANY), INITIAL_VIEW, { columns, rows: 50 })).toMatch(
     / lower priority than #12\n/,
   );

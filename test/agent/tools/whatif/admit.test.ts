@@ -84,6 +84,7 @@ describe('admit', () => {
       message: null,
       preempts: [],
       untolerated: [],
+      placementProblems: [],
       notModelled: ['resource claims'],
       warnings: [],
     });
@@ -92,7 +93,7 @@ describe('admit', () => {
     const { status, io } = await admit('large.json');
     expect([status, io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: OutOfmemory. Node didn't have enough resource: memory,\n  requested: 524288000, used: 629145600, capacity: 1048576000\nThe pod uses features that are not simulated: resource claims\n",
+      "Pod shop/new would be rejected on node n1.\nThe kubelet's reason is OutOfmemory. Node didn't have enough resource: memory, requested: 524288000,\n  used: 629145600, capacity: 1048576000\nThe pod uses features that are not simulated: resource claims\n",
     ]);
     expect(io.warnings).toEqual([
       'pod shop/new: its toleration of every key has no key and another operator than Exists, which the API refuses; it is treated as matching every key: write Exists or a key',
@@ -110,22 +111,22 @@ describe('admit', () => {
       preempts: [{ namespace: 'shop', name: 'a', uid: null, qosClass: 'Burstable', priority: 5 }],
     });
   });
-  it('a static pod passes a NoExecute taint, another one does not', async () => {
+  it('admits a static pod despite a NoExecute taint, but rejects any other pod', async () => {
     const refused = await admit('small.json', 'tainted.json');
     expect([refused.status, refused.io.stdout]).toEqual([
       1,
-      "Pod shop/new would be rejected on node n1: TaintToleration. Predicate TaintToleration failed:\n  node(s) had taints that the pod didn't tolerate\nNot tolerated: a:NoExecute (no toleration has the key a)\nThe pod uses features that are not simulated: resource claims\n",
+      "Pod shop/new would be rejected on node n1.\nThe kubelet's reason is TaintToleration. Predicate TaintToleration failed: node(s) had taints that\n  the pod didn't tolerate\nNot tolerated: a:NoExecute (no toleration has the key a)\nThe pod uses features that are not simulated: resource claims\n",
     ]);
     expect((await admit('small.json', 'tainted.json', '--static')).status).toBe(0);
   });
-  it('admits no pod where the node states no resources, and says why', async () => {
+  it('admits no pod if the node reports no resources, and says why', async () => {
     const { status, io } = await admit('large.json', 'silent.json', '-o', 'json');
     expect([status, JSON.parse(io.stdout)]).toMatchObject([1, { admit: false, reason: 'OutOfmemory' }]);
     expect(io.warnings).toContain(
       'node n1: neither status.allocatable nor status.capacity is set, so no pod is assumed to fit',
     );
   });
-  it('says so where the node does not state how many pods it takes', async () => {
+  it('warns if the node reports no pod limit', async () => {
     const { status, io } = await admit('small.json', 'uncounted.json');
     expect([status, io.warnings]).toEqual([
       0,

@@ -185,7 +185,7 @@ describe('an update', () => {
   });
 });
 
-it('names the victims of all replicas, also where the last one fits without any', async () => {
+it('preempt names the victims of all replicas, even if the last replica fits without preemption', async () => {
   const cluster = [A, low('low', '3500Mi', 'a')];
   expect(await apply(cluster, workload('StatefulSet', spec('1Gi'), { replicas: 3 }))).toBe('planned low');
   const both = [...cluster, B, low('other', '3500Mi', 'b')];
@@ -267,9 +267,16 @@ describe('a manifest that repeats objects of the snapshot', () => {
   const expected = { outcome: 'planned', victims: [{ name: 'low', violatesPdb: false }], warnings: [] };
 
   it("replaces the cluster's pods but not its other objects, in any order of the files", async () => {
-    expect(await ask(cluster, '--pod', file(manifest))).toMatchObject(expected);
     expect(await ask(cluster, '--snapshot', file(manifest), '--pod', 'big')).toMatchObject(expected);
     expect(await ask(manifest, '--snapshot', file(cluster), '--pod', 'big')).toMatchObject(expected);
+  });
+
+  it('fails to apply if it changes the request of an existing pod, but not if it leaves the pod as it is', async () => {
+    expect((await ask(cluster, '--pod', file(manifest))).reason).toContain(
+      'applying Pod default/big fails, because spec.containers[main].resources.requests.memory cannot be changed',
+    );
+    const small = [...cluster.slice(0, -1), pod('big', spec('2Gi'), STORED)];
+    expect(await ask(small, '--pod', file(manifest))).toMatchObject(expected);
   });
 });
 
@@ -383,7 +390,7 @@ describe('pod-level resources', () => {
   });
 });
 
-it('fake-tree lays out replicas only if it is asked to, and says how', async () => {
+it("fake-tree creates a workload's replicas only on request, and says how to request that", async () => {
   const pods = file([workload('Deployment', spec('1Gi'), { replicas: 2 }), job(0, spec('1Gi'), {}, 'idle')]);
   const build = async (dir: string, ...more: string[]) => {
     const { stderr } = await run('fake-tree', '--dir', place.path(dir), '--pods', pods, ...more);
@@ -397,7 +404,7 @@ it('fake-tree lays out replicas only if it is asked to, and says how', async () 
   expect(await build('all', '--replicas')).toEqual([['app-0', 'app-1'], false]);
 });
 
-it('plan takes the reservation policy that it prints for protect', async () => {
+it('plan accepts the reservation policy that it prints for the profile protect', async () => {
   const plan = ['plan', '--offline', '--pods', 'examples/pods', '--reservation-policy', 'Soft'];
   const { status, stdout } = await run(...plan);
   expect([status, stdout]).toEqual([0, expect.stringContaining('reservation policy Soft')]);

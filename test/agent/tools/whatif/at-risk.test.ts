@@ -29,7 +29,7 @@ describe.each([
     });
   });
 
-  it('without a surge lists that victim as possible, not certain', async () => {
+  it('without a surge lists the victim as possible, not certain', async () => {
     const strategy = { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
     expect(await atRisk('Deployment', { strategy })).toEqual({
       preempts: false,

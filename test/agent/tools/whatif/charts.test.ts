@@ -12,7 +12,7 @@ const deployment = (name: string, memory: string, more = {}, podSpec = {}) =>
   workload('Deployment', spec(memory, podSpec), more, name);
 
 describe('several workloads', () => {
-  it('that each fit alone preempt together', async () => {
+  it('preempt a pod if each fits alone but they do not fit together', async () => {
     const chart = [
       deployment('web', '1Gi'),
       job(1, spec('1Gi'), {}, 'seed'),
@@ -68,14 +68,14 @@ describe('several workloads', () => {
     );
   });
 
-  it('do not count on room that another of them is yet to free', async () => {
+  it('do not count on resources that another of them has yet to free', async () => {
     const cluster = [A, low('low', '1Gi', 'a'), ...installed(deployment('old', '2Gi'), 'a')];
     const shrunk = deployment('old', '100Mi', { strategy: { type: 'Recreate' } });
     expect(await apply(cluster, shrunk, deployment('new', '2Gi'))).toBe('not-known');
     expect(await apply(cluster, shrunk, deployment('new', '500Mi'))).toBe('not-needed');
   });
 
-  it('come after the pods that are pending already', async () => {
+  it('are scheduled after the pods that are already pending', async () => {
     const chart = [deployment('web', '500Mi'), deployment('api', '500Mi')];
     const waiting = pod('waiting', spec('1Gi'), { creationTimestamp: '2026-01-01T00:00:00Z' });
     expect(await apply([A, LOW], ...chart)).toBe('not-needed');
@@ -106,7 +106,7 @@ describe('several workloads', () => {
   const rolling = deployment('other', '1Gi', { replicas: 2 });
   it.each([
     [
-      'what the controller of a Rollout creates',
+      'the pods of a Rollout come from a controller',
       { ...rolling, apiVersion: 'argoproj.io/v1alpha1', kind: 'Rollout' },
       [],
     ],
@@ -117,7 +117,7 @@ describe('several workloads', () => {
     ['more than 1000 new pods', deployment('other', '1Mi', { replicas: 1001 }), []],
     ['a pod of web, which is in the same file', deployment('other', '4Gi', {}, { priority: 200 }), []],
     ['its rolling update', rolling, installed(deployment('other', '1500Mi', { replicas: 2 }), 'aa')],
-  ])('are not known, with the reason "%s"', async (reason, other, running) => {
+  ])('have an unknown outcome, with the reason "%s"', async (reason, other, running) => {
     const answer = await ask([A, ...running], '--pod', file([deployment('web', '100Mi'), other]));
     expect(answer).toMatchObject({
       outcome: 'not-known',
@@ -135,7 +135,7 @@ describe('--namespace', () => {
   const web = deployment('web', '1Gi');
   const cluster = [A, LOW, ...installed(web, 'a').map(inShop)];
 
-  it('applies to the objects that state no namespace', async () => {
+  it('applies to the objects that declare no namespace', async () => {
     expect((await ask(cluster, '--pod', file([web]))).outcome).toBe('planned');
     expect((await ask(cluster, '--pod', file([web]), '-n', 'shop')).outcome).toBe('not-needed');
     expect((await ask(cluster, '--pod', file([inShop(web)]), '-n', 'lab')).outcome).toBe('not-needed');

@@ -36,7 +36,7 @@ it.each([
   expect(await apply(CLUSTER, web, ...hooks)).toBe(expected);
 });
 
-it('an upgrade runs its own hooks, beside the pods that are there', async () => {
+it('an upgrade runs the upgrade hooks beside the existing pods', async () => {
   const cluster = [...CLUSTER, ...installed(web, 'a')];
   expect(await apply(cluster, web, hook('one', 'pre-install', '2Gi'))).toBe('not-needed');
   expect(await ask(cluster, '--pod', file([web, hook('one', 'pre-upgrade', '2Gi')]))).toMatchObject({
@@ -45,7 +45,7 @@ it('an upgrade runs its own hooks, beside the pods that are there', async () => 
   });
 });
 
-it('a hook that stays pending holds back all of a higher weight, and the release', async () => {
+it('a hook that stays pending blocks all hooks of a higher weight, and the release', async () => {
   const weighted = (name: string, memory: string, weight: string) =>
     hook(name, 'pre-install', memory, { 'helm.sh/hook-weight': weight });
   const { outcome, workloads, victims } = await ask(
@@ -68,7 +68,11 @@ it('a test hook is never simulated, and a custom resource gets a warning about i
     spec: { instances: 3 },
   };
   const ping = hook('ping', 'test', '1Mi');
-  expect(await run('preempt', '--snapshot', file(CLUSTER), '--pod', file([database, ping]))).toMatchObject({
+  expect(await ask(CLUSTER, '--pod', file([database, ping]))).toMatchObject({
+    outcome: 'not-known',
+    notModelled: ['Cluster'],
+  });
+  expect(await run('preempt', '--snapshot', file(CLUSTER), '--pod', file([ping]))).toMatchObject({
     status: 65,
     stderr: expect.stringContaining('nothing that nodeqos can place'),
   });
@@ -78,7 +82,7 @@ it('a test hook is never simulated, and a custom resource gets a warning about i
   ]);
 });
 
-it('a workload that stays pending gets its obstacles, and what would help', async () => {
+it('a workload that stays pending is listed with its obstacles and with advice', async () => {
   const tainted = { ...node('a'), spec: { taints: [{ key: 'dedicated', effect: 'NoSchedule' }] } };
   const tolerant = workload(
     'Deployment',

@@ -78,7 +78,7 @@ describe.each(Object.entries(COMMANDS))('PriorityClasses in %s', (_name, line) =
   });
 });
 
-it('gives the global default to a manifest, and not to a pod that is bound already', async () => {
+it('the global default PriorityClass applies to a manifest, but not to a pod that is already bound', async () => {
   const items = [pod('new'), pod('old', { nodeName: 'n1' }), priorityClass('usual', 3000, true)];
   expect(await ask(COMMANDS.qos, items)).toMatchObject({ pods: [{ priority: 3000 }, { priority: 0 }] });
 });
@@ -107,7 +107,7 @@ it.each(['qos', 'admit', 'preempt'] as const)(
 
 describe('a workload where a pod is expected', () => {
   it.each(['Deployment', 'StatefulSet', 'DaemonSet', 'Job', 'CronJob'])(
-    '%s counts by its template',
+    '%s uses its pod template',
     async (kind) => {
       expect(await ask(COMMANDS.qos, [workload(kind)])).toMatchObject({
         pods: [{ name: 'web', memoryRequestBytes: 2 ** 30 }],
@@ -284,7 +284,7 @@ describe('a manifest that the API would reject', () => {
     },
   );
 
-  it('gets only a warning, and takes no room, if another pod is the preemptor', async () => {
+  it('gets only a warning, and reserves no resources, if another pod is the preemptor', async () => {
     const other = pod('other', { ...asking({ memory: '4Gi' }), priority: 9, nodeSelectors: {} });
     expect(await ask(COMMANDS.preempt, [other, pod('web', asking({ memory: '1Gi' }))])).toMatchObject({
       outcome: 'not-needed',

@@ -34,10 +34,14 @@ describe('a ResourceQuota', () => {
   };
 
   it.each([
-    ['with room', quota({ 'requests.memory': '5Gi' }, { 'requests.memory': '3Gi' }), 'planned low'],
-    ['without room', quota({ memory: '4Gi' }, { memory: '3Gi' }), 'not-eligible'],
-    ['for its class', quota({ pods: '0' }, {}, forClass('In')), 'not-eligible'],
-    ['for other classes', quota({ pods: '0' }, {}, forClass('NotIn')), 'planned low'],
+    [
+      'with enough memory left',
+      quota({ 'requests.memory': '5Gi' }, { 'requests.memory': '3Gi' }),
+      'planned low',
+    ],
+    ['with too little memory left', quota({ memory: '4Gi' }, { memory: '3Gi' }), 'not-eligible'],
+    ['of 0 pods for the pod’s priority class', quota({ pods: '0' }, {}, forClass('In')), 'not-eligible'],
+    ['of 0 pods for other priority classes', quota({ pods: '0' }, {}, forClass('NotIn')), 'planned low'],
     ['for BestEffort pods', quota({ pods: '0' }, {}, { scopes: ['BestEffort'] }), 'planned low'],
     ['for pods with a deadline', quota({ pods: '0' }, {}, { scopes: ['Terminating'] }), 'planned low'],
     ['on other objects', quota({ services: '0' }), 'planned low'],
@@ -51,9 +55,7 @@ describe('a ResourceQuota', () => {
     ).toBe(expected);
   });
 
-  it('is listed as an assumption if it admits only some of the pods, or depends on old pods ending', async () => {
-    const two = deployment('100Mi', { replicas: 2 });
-    expect(await assumed([node('a'), quota({ pods: '1' })], two)).toContain('pods: 2 needed, 1 left');
+  it('is listed as an assumption if it depends on old pods ending', async () => {
     const running = [node('a'), quota({ pods: '1' }, { pods: '1' }), ...installed(deployment('1Gi'), 'a')];
     expect(await assumed(running, deployment('2Gi'))).toContain('ResourceQuota default/team');
   });
@@ -126,13 +128,14 @@ describe('a ResourceQuota', () => {
     },
   );
 
-  it('on the number of Jobs is listed as an assumption if it is used up', async () => {
+  it('on the number of ReplicaSets is listed as an assumption for an update if it is used up', async () => {
+    const key = 'count/replicasets.apps';
     const under = (hard: string) =>
       assumed(
-        [node('a'), quota({ 'count/jobs.batch': hard }, { 'count/jobs.batch': '1' })],
-        job(1, spec('1Gi')),
+        [node('a'), quota({ [key]: hard }, { [key]: '1' }), ...installed(deployment('1Gi'), 'a')],
+        deployment('2Gi'),
       );
-    expect(await under('1')).toContain('count/jobs.batch of ResourceQuota default/team');
+    expect(await under('1')).toContain('count/replicasets.apps of ResourceQuota default/team');
     expect(await under('2')).toBe('');
   });
 
@@ -145,7 +148,7 @@ describe('a ResourceQuota', () => {
     expect(await apply([...cluster, range], limited({}))).toBe('not-needed');
   });
 
-  it('that is new, or has a new key, counts the pods that exist', async () => {
+  it('that is new, or has a new key, takes its usage from the existing pods', async () => {
     const manifest = [ofChart({ memory: '3Gi' }), deployment('1Gi')];
     expect(await apply(CROWDED, ...manifest)).toBe('not-eligible');
     expect(await apply([...CROWDED, quota({ pods: '9' }, { pods: '1' })], ...manifest)).toBe('not-eligible');
@@ -165,10 +168,13 @@ describe('a ResourceQuota', () => {
     ['an earlier Job', preHook('a', job(1, spec('3Gi'))), 'not-eligible'],
     ['a later Job', preHook('c', job(1, spec('3Gi'))), 'not-eligible low'],
     ['a Deployment, which Helm does not wait for', preHook('a', deployment('3Gi')), 'not-eligible low'],
-  ])('that refuses a pre-hook stops only what waits for it: %s', async (_, refused, expected) => {
-    const cluster = [...CROWDED, quota({ memory: '2Gi' })];
-    expect(await apply(cluster, preHook('b', job(1, spec('2Gi'))), refused)).toBe(expected);
-  });
+  ])(
+    'that refuses a pre-hook stops only the workloads that wait for that hook: %s',
+    async (_, refused, expected) => {
+      const cluster = [...CROWDED, quota({ memory: '2Gi' })];
+      expect(await apply(cluster, preHook('b', job(1, spec('2Gi'))), refused)).toBe(expected);
+    },
+  );
 
   it('does not apply to a pod that already exists', async () => {
     const pending = { ...pod('waiting', spec('2Gi'), STORED), status: { phase: 'Pending' } };
@@ -284,7 +290,7 @@ it("a LimitRange gets a warning for the manifest's pods, but not for the cluster
   ]);
 });
 
-it('-n gets a warning if the manifest states another namespace', async () => {
+it('-n gets a warning if the manifest declares another namespace', async () => {
   const stated = { ...deployment('1Gi'), metadata: { name: 'app', namespace: 'default' } };
   const codes = async (one: object) => (await ask([node('a')], '--pod', file([one]), '-n', 'shop')).warnings;
   expect(await codes(stated)).toMatchObject([{ code: 'namespace-not-used' }]);
@@ -304,16 +310,6 @@ it("an overhead that differs from the RuntimeClass's is rejected", async () => {
     return (await run('preempt', '--snapshot', file([node('a'), kata]), '--pod', manifest)).status;
   };
   expect([await status('160Mi'), await status('120Mi')]).toEqual([0, 65]);
-});
-
-it("a DaemonSet's plan assumes that disk pressure ends, since the kubelet rejects its pod until then", async () => {
-  const pressed = {
-    ...node('b'),
-    spec: { taints: [{ key: 'node.kubernetes.io/disk-pressure', effect: 'NoSchedule' }] },
-  };
-  expect(await assumed([node('a'), pressed], workload('DaemonSet', spec('1Mi')))).toContain(
-    'the pressure on b ends',
-  );
 });
 
 it("a chart's new budget gets a warning only if it covers a pod", async () => {

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { commands, node, pod, STORED, spec, workload } from './applied-manifests.ts';
 
-const { file, run, apply } = commands();
+const { file, run, ask, apply } = commands();
 
 function nodeOf(minor: number) {
   return { ...node('a'), status: { ...node('a').status, nodeInfo: { kubeletVersion: `v1.${minor}.0` } } };
@@ -25,18 +25,21 @@ it.each([
   });
 });
 
-it('a deferred resize has an unknown outcome on 1.38, and exits 65 on 1.37', async () => {
-  const conditions = [{ type: 'PodResizePending', status: 'True', reason: 'Deferred' }];
-  const db = {
-    ...pod('db', spec('2Gi', { nodeName: 'a' }), STORED),
-    status: { phase: 'Running', conditions },
+it.each([
+  [38, 'Deferred', 'not-known', 'is deferred until a has room; the scheduler of 1.38 may preempt'],
+  [37, 'Deferred', 'not-eligible', 'is deferred until a has room, and by default'],
+  [38, 'Infeasible', 'not-eligible', 'is infeasible on a'],
+])('on 1.%i, a pod whose resize is %s has the outcome %s', async (minor, reason, outcome, text) => {
+  const status = {
+    phase: 'Running',
+    conditions: [{ type: 'PodResizePending', status: 'True', reason }],
+    containerStatuses: [{ name: 'main', allocatedResources: { memory: '1Gi' } }],
   };
-  const on = (minor: number) => run('preempt', '--snapshot', file([nodeOf(minor), db]), '--pod', 'db');
-  expect(await on(38)).toMatchObject({
-    status: 1,
-    stdout: expect.stringContaining('its resize is deferred'),
+  const db = { ...pod('db', spec('3Gi', { nodeName: 'a' }), STORED), status };
+  expect(await ask([nodeOf(minor), db], '--pod', 'db')).toMatchObject({
+    outcome,
+    reason: expect.stringContaining(`its resize (memory request from 1Gi to 3Gi) ${text}`),
   });
-  expect((await on(37)).status).toBe(65);
 });
 
 it.each([

@@ -70,11 +70,12 @@ async function preempt(file: string, ...args: readonly string[]) {
 }
 
 describe('the text output of preempt', () => {
-  it('lists the victims of a pod, the reprieved and why, and what each node would cost', async () => {
+  it("lists a pod's victims, the reprieved pods with their reasons, and the cost of each node", async () => {
     const { status, stdout } = await preempt('all.json', '--pod', 'default/p');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Pod default/p preempts: n1 is nominated: its most important victim has the lowest priority.
+Pod default/p preempts default/batch to make room on n1.
+Reason: n1 is nominated because its most important victim has the lowest priority.
 The resources are freed within 30 s, the longest grace period of the pods that it waits for.
 
 Victims, most important first:
@@ -107,8 +108,9 @@ This assumes that:
     const { status, stdout } = await preempt('all.json', '--group', 'default/job');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Group default/job preempts: room is made for 2 members of PodGroup default/job, and 2 pods are
-  preempted; the assumed placement is first fit, with nodes sorted by name.
+Group default/job preempts 2 pods.
+Reason: room is made for 2 members of PodGroup default/job, and 2 pods are preempted; the assumed
+  placement is first fit, with nodes sorted by name.
 The resources are freed within 30 s, the longest grace period of the pods that it waits for.
 
 Victims, most important first:
@@ -155,7 +157,7 @@ This assumes that:
       'm1=n1,m2=n2',
     );
     expect(status).toBe(0);
-    expect(stdout).toContain('\n  preempted; the placement comes from --placement.\n');
+    expect(stdout).toContain('preempted; the placement\n  comes from --placement.\n');
     expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
     expect(stdout).toContain(
       'default/web  n1           0  1970-01-01T00:01:00Z  the preemptor still fits; it was tried first because of its PDB',
@@ -166,7 +168,7 @@ This assumes that:
     expect(await preempt('all.json', '--pod', 'default/m1')).toEqual({
       status: 1,
       stdout:
-        'Pod default/m1 may not preempt: it belongs to the PodGroup default/job, which preempts as a whole;\n  use --group default/job.\n',
+        'Pod default/m1 may not preempt.\nReason: it belongs to the PodGroup default/job, which preempts as a whole; use --group default/job.\n',
       stderr: '',
       warnings: [],
     });
@@ -176,8 +178,8 @@ This assumes that:
     const { status, stdout } = await preempt('critical.json', '--pod', 'default/p', '--kubelet', 'n1');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
-Pod default/p on node n1 preempts: the kubelet of n1 terminates it within its own grace period,
-  ignoring disruption budgets.
+Pod default/p on node n1 preempts default/small.
+Reason: the kubelet of n1 terminates it within its own grace period, ignoring disruption budgets.
 
 Victims, highest priority first:
 POD            NODE  PRIORITY  BUDGET
@@ -193,7 +195,7 @@ n1          1               0                 0    0  -
     const { status, stdout, warnings } = await preempt('gated.json', '--pod', 'default/p');
     expect(status).toBe(1);
     expect(stdout).toBe(
-      'Pod default/p may not preempt: it has scheduling gates, so the scheduler does not consider it yet.\nWhat would help most: remove its scheduling gates (quota); it then fits on n1 without preemption,\n  subject to its volumes.\n',
+      'Pod default/p may not preempt.\nReason: it has scheduling gates, so the scheduler does not consider it yet.\nWhat would help most: remove its scheduling gates (quota); it then fits on n1 without preemption,\n  subject to its volumes.\n',
     );
     expect(warnings).toEqual([
       'NODE/gated.json: 1 object was ignored, because the simulation does not use these kinds (Secret)',
@@ -249,22 +251,26 @@ describe('preempt -o json', () => {
 describe('preempt refuses', () => {
   it.each([
     ['neither a pod nor a group', [], 'specify the preemptor with either --pod or --group'],
-    ['both', ['--pod', 'a/b', '--group', 'a/b'], 'specify the preemptor with either --pod or --group'],
+    [
+      'both a pod and a group',
+      ['--pod', 'a/b', '--group', 'a/b'],
+      'specify the preemptor with either --pod or --group',
+    ],
     ['an empty name', ['--group', 'a/'], '--group: "a/" is not NAMESPACE/NAME or NAME'],
     ['an empty namespace', ['--group', '/b'], '--group: "/b" is not NAMESPACE/NAME or NAME'],
     ['a name of three parts', ['--group', 'a/b/c'], '--group: "a/b/c" is not NAMESPACE/NAME or NAME'],
     [
-      'a kubelet for a group',
+      '--kubelet with --group',
       ['--group', 'a/b', '--kubelet', 'n1'],
       '--kubelet requires --pod: a kubelet admits pods one by one',
     ],
     [
-      'a release for a kubelet',
+      '--compat with --kubelet',
       ['--pod', 'a/b', '--kubelet', 'n1', '--compat', '1.37'],
       '--compat applies to the scheduler and cannot be combined with --kubelet',
     ],
     [
-      'a placement of a pod',
+      '--placement with --pod',
       ['--pod', 'a/b', '--placement', 'b=n1'],
       '--placement requires --group: a single pod is tried on every node',
     ],
@@ -330,7 +336,7 @@ describe('preempt refuses', () => {
     expect(stderr).toMatch(sentence);
   });
 
-  it('a file that is not there', async () => {
+  it('a file that does not exist', async () => {
     const { status, stderr } = await preempt('none.json', '--pod', 'default/p');
     expect([status, stderr.split('\n').length]).toEqual([66, 2]);
   });

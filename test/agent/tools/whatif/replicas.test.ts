@@ -60,7 +60,7 @@ describe('preempt --pod FILE', () => {
     );
   });
 
-  it('tries the first 1,000 of more replicas', async () => {
+  it('simulates only the first 1,000 replicas of a larger workload', async () => {
     const tooLarge = await ask(deployment(1001, '700Mi'));
     expect([tooLarge.status, tooLarge.plan()]).toMatchObject([
       1,
@@ -93,7 +93,7 @@ describe('preempt --pod FILE', () => {
     expect((await ask(deployment(2, '700Mi'), pods)).plan().replica).toEqual({ number: 2, of: 2 });
   });
 
-  it('takes the parallelism of a Job, up to its completions', async () => {
+  it("uses a Job's parallelism as its replica count, capped at its completions", async () => {
     const template = { spec: { restartPolicy: 'Never', containers: containers('100Mi') } };
     const spec = { parallelism: 5, completions: 3, template };
     const { plan } = await ask({ apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'import' }, spec });

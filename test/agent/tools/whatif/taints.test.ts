@@ -137,6 +137,7 @@ describe('taints', () => {
           },
         },
       ],
+      placementProblems: [],
       notes: [
         expect.stringContaining(`will add ${NOT_READY}:NoSchedule`),
         expect.stringContaining('--with-defaults'),
@@ -230,13 +231,15 @@ describe('taints', () => {
     const { status, io } = await taints();
     expect([status, io.stdout]).toEqual([
       0,
-      `Taints of node n1:\n  team=a:NoSchedule\n  ${NOT_READY}:NoExecute\nExpected from its conditions, but missing: ${NOT_READY}:NoSchedule\n`,
+      `Node n1 has 2 taints.\n\nTaints:\n  team=a:NoSchedule\n  ${NOT_READY}:NoExecute\nExpected from its conditions, but missing: ${NOT_READY}:NoSchedule\n`,
     ]);
   });
   it('prints the taints and their effect on each pod as text', async () => {
     const { io } = await withPods('--add', 'soft:PreferNoSchedule', '--remove', 'team');
     expect(io.stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
-      ['Taints of node n1:'],
+      ['On node n1, 3 of 3 pods would be evicted (1 after tolerationSeconds), and 2 could not be scheduled.'],
+      [''],
+      ['Taints:'],
       ['', 'soft:PreferNoSchedule'],
       ['', `${NOT_READY}:NoExecute`],
       [`Expected from its conditions, but missing: ${NOT_READY}:NoSchedule`],
@@ -272,8 +275,6 @@ describe('taints', () => {
       ],
       ['', `${NOT_READY}:NoExecute`, `tolerated by ${NOT_READY} Exists 60 s`],
       ['', `${NOT_READY}:NoSchedule`, 'tolerates every NoSchedule taint'],
-      [''],
-      ['3 of 3 pods would be evicted (1 after tolerationSeconds); 2 could not be scheduled here.'],
       [''],
       ['AVOIDED counts the PreferNoSchedule taints that a pod does not tolerate.'],
       [''],

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import type { ProtectionOutcome } from '#agent/model/rereads.ts';
 import { AUDIT_LOG, POD_LIST, takeAuditRecords } from '#test/bench/support/guest.ts';
 import { counter, MIB, numberIn, writeCgroup } from '#test/kernel/guest/machine.ts';
 import { run, systemctl } from '#test/kernel/systemd/commands.ts';
@@ -26,11 +27,20 @@ function systemOomKills(): number {
 }
 
 /**
- * - `starved`: it has no more CPU weight than the pods. `squeezed`: it gets 5% of a busy CPU, as the chart's request gives it.
+ * - `starved`: it has no more CPU weight than the pods. `squeezed`: it gets 5% of a busy CPU, as a request of 50m gives it.
+ * - `requesting-200m`: it gets a fifth of a busy CPU, as the recommended request gives it.
  * - `frozen`: by SIGSTOP. `stopped`: by `systemctl stop`. `killed`: by SIGKILL, and then stopped.
  * - `dry-run`: by a reload.
  */
-export type AgentState = 'running' | 'starved' | 'squeezed' | 'frozen' | 'stopped' | 'killed' | 'dry-run';
+export type AgentState =
+  | 'running'
+  | 'starved'
+  | 'squeezed'
+  | 'requesting-200m'
+  | 'frozen'
+  | 'stopped'
+  | 'killed'
+  | 'dry-run';
 
 /** The bundle, run by the shipped unit. */
 export class Agent {
@@ -67,6 +77,7 @@ export class Agent {
   async become(state: AgentState): Promise<void> {
     if (state === 'starved') writeCgroup('nodeqos.slice', 'cpu.weight', '100');
     if (state === 'squeezed') writeCgroup('nodeqos.slice', 'cpu.weight', '5');
+    if (state === 'requesting-200m') writeCgroup('nodeqos.slice', 'cpu.weight', '25');
     if (state === 'frozen') await systemctl('kill', '--signal=STOP', UNIT);
     if (state === 'killed') await systemctl('kill', '--signal=KILL', UNIT);
     // systemd would restart a killed agent.
@@ -87,11 +98,13 @@ export class Agent {
     return pods;
   }
 
-  async #verdict(): Promise<string | undefined> {
+  /** Both fields are absent if the agent does not answer. */
+  async verdict(): Promise<{ readonly verdict?: string; readonly failureCause?: string }> {
     const answer = await ask({ ...httpGet(9477, '/state'), until: null }, 5000).catch(() => undefined);
-    if (answer === undefined) return undefined;
-    const state = JSON.parse(answer.slice(answer.indexOf('\r\n\r\n'))) as { protection?: { state: string } };
-    return state.protection?.state;
+    if (answer === undefined) return {};
+    const body = answer.slice(answer.indexOf('\r\n\r\n'));
+    const { protection } = JSON.parse(body) as { protection?: ProtectionOutcome };
+    return { verdict: protection?.state, failureCause: protection?.lastFailure?.cause?.code };
   }
 
   /** Gives what it did. */
@@ -102,7 +115,7 @@ export class Agent {
       kubepodsMinMib: Math.round(numberIn(KUBEPODS, 'memory.min') / MIB),
       kubepodsLowMib: Math.round(numberIn(KUBEPODS, 'memory.low') / MIB),
       systemOomKills: systemOomKills() - this.#startOomKills,
-      verdict: await this.#verdict(),
+      ...(await this.verdict()),
     };
     await systemctl('stop', UNIT);
     return { ...seen, records: takeAuditRecords() };

@@ -37,7 +37,7 @@ export async function outputOf(child: ChildProcess): Promise<string> {
   throw new Error(`${child.spawnargs.at(-1)} ended with ${how}: ${said.stderr.slice(-300).trim()}`);
 }
 
-async function execInNewCgroup(cgroup: string, command: string): Promise<string> {
+export async function execInNewCgroup(cgroup: string, command: string): Promise<string> {
   mkdirSync(`${MOUNT}/${cgroup}`);
   return await outputOf(spawnInImage(command, `echo 0 >${MOUNT}/${cgroup}/cgroup.procs`));
 }

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { sleep } from '#test/kernel/guest/machine.ts';
 import { DATABASE_MIB, WARMING_MIB } from '../stories.ts';
+import type { AgentState } from './agent.ts';
 import type { Container } from './container.ts';
 import { query, startPostgres } from './databases.ts';
 import { IMAGE } from './node.ts';
@@ -15,12 +16,12 @@ const FLOOD_SECONDS = 30;
 /** What the large node has left for page cache besides that of the databases. */
 export const LEFT_MIB = 1400;
 
-function load(args: string): string {
+export function load(args: string): string {
   return `exec python3 scripts/load.py ${args}`;
 }
 
 /** Resolves once it has read its data twice. `reads` are the reads a second from then on, and their size in Ki. */
-async function startSynthetic(
+export async function startSynthetic(
   database: Container,
   firstMib: number,
   mib: number,
@@ -34,13 +35,18 @@ async function startProtected(stage: Stage, name: string): Promise<void> {
   await startSynthetic(podOf(stage, name), 50_000 + 2000 * DATABASES.indexOf(name), DATABASE_MIB, '500 4');
 }
 
-/** Two synthetic databases fill their cache, and the node is filled up. Then `play` follows. */
-export function onLargeNode(play: Play, databases = DATABASES): Play {
+/** Two synthetic databases fill their cache, and the ballast takes all but `leftMib` of the other memory. */
+export async function setUpLargeNode(stage: Stage, databases = DATABASES, leftMib = LEFT_MIB): Promise<void> {
+  for (const name of databases) await startProtected(stage, name);
+  const idle = stage.pods.find(({ plan }) => plan.name === 'idle');
+  if (idle !== undefined) await grow(idle, (idle.plan.requestMib ?? 0) + 400, 2000);
+  await growUntil(podOf(stage, 'ballast'), leftMib + DATABASES.length * DATABASE_MIB, 4000);
+}
+
+/** The neighbour fills the rest of that node with idle page cache. Then `play` follows. */
+export function onLargeNode(play: Play, databases = DATABASES, leftMib = LEFT_MIB): Play {
   return async (stage) => {
-    for (const name of databases) await startProtected(stage, name);
-    const idle = stage.pods.find(({ plan }) => plan.name === 'idle');
-    if (idle !== undefined) await grow(idle, (idle.plan.requestMib ?? 0) + 400, 2000);
-    await growUntil(podOf(stage, 'ballast'), LEFT_MIB + DATABASES.length * DATABASE_MIB, 4000);
+    await setUpLargeNode(stage, databases, leftMib);
     await fillWithCache(podOf(stage, 'neighbour'));
     await play(stage);
   };
@@ -129,11 +135,14 @@ export const allocation: Play = async (stage) => {
   await sleep(3000);
 };
 
-export const onBusyCpu: Play = async (stage) => {
-  void podOf(stage, 'spinner').start('exec python3 scripts/load.py spin');
-  await stage.agent?.become('squeezed');
-  await flood(250)(stage);
-};
+/** A busy loop runs beside the flood, and the agent only gets its share of the CPU. */
+export function onBusyCpu(share: AgentState): Play {
+  return async (stage) => {
+    void podOf(stage, 'spinner').start('exec python3 scripts/load.py spin');
+    await stage.agent?.become(share);
+    await flood(250)(stage);
+  };
+}
 
 /** A PostgreSQL with 150Mi of data answers queries as fast as it can. With `args`, a neighbour runs load.py on a full node. */
 export function largeDatabase(args?: string): Play {

@@ -7,7 +7,7 @@ import { type Entry, type Measurement, VARIANTS } from '../entries.ts';
 import { type Aim, storyOf } from '../stories.ts';
 import { Agent } from './agent.ts';
 import { Container } from './container.ts';
-import { onFreshNode, reserve, setUpNode, switchLru } from './node.ts';
+import { onFreshNode, reserve, selectBuild, setUpNode, switchLru } from './node.ts';
 import { PLAYS } from './plays.ts';
 import { SCENES } from './shortages.ts';
 
@@ -65,6 +65,7 @@ async function measure({ story, variant, lru }: Entry): Promise<Measurement> {
   const { aim, pods: plans, swapMib = 0, reservedMib = 0, kubelet = {} } = storyOf(story);
   const settings = VARIANTS[variant];
   switchLru(lru);
+  await selectBuild(variant === 'previous');
   let played: Promise<string | null> | undefined;
   const measurement = await onFreshNode(swapMib, async () => {
     const pods = plans.map((plan) => new Container(plan, swapMib));

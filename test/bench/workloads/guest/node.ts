@@ -61,6 +61,11 @@ export function reserve(mib: number): void {
   writeCgroup(KUBEPODS, 'memory.max', String(Math.floor((meminfoMib('MemTotal') - mib) * MIB)));
 }
 
+/** Points the shipped unit at the present build, or at the earlier one. */
+export async function selectBuild(isPrevious: boolean): Promise<void> {
+  await succeed('ln', '-sf', `/app/${isPrevious ? 'previous/' : ''}nodeqos.mjs`, '/usr/lib/nodeqos');
+}
+
 /** Runs a story on a node without pods or page cache, and leaves it so. */
 export async function onFreshNode<Result>(swapMib: number, act: () => Promise<Result>): Promise<Result> {
   const swap = `${IMAGE}/swap`;

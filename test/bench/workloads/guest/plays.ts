@@ -23,6 +23,20 @@ import {
   writing,
 } from './floods.ts';
 import {
+  allocatingAfterCalm,
+  backupOnLargestNode,
+  coldStartBesideAllocation,
+  eightStreams,
+  longReread,
+  oneShortJob,
+  removedPods,
+  scanInDatabase,
+  slowProgramBesideAllocation,
+  threePasses,
+  warmingUpBesideSmallPods,
+  withBusyPods,
+} from './idle-cache.ts';
+import {
   growingService,
   pastSlab,
   startBesideReaders,
@@ -33,6 +47,7 @@ import {
 } from './shortages.ts';
 import { type Play, podOf, whileRunning } from './stage.ts';
 import { steadyQueries } from './steady.ts';
+import { restartBeforeRereads, scratchFiles } from './verdicts.ts';
 
 const PORT = 8080;
 
@@ -208,12 +223,15 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'flood-unpaced': onLargeNode(flood(1_000_000)),
   'flood-bursts': onLargeNode(running('bursts 1500 1000000 5')),
   'flood-allocation': onLargeNode(allocation),
-  'flood-busy-cpu': onLargeNode(onBusyCpu),
+  'flood-busy-cpu': onLargeNode(onBusyCpu('requesting-200m')),
+  'flood-starved': onLargeNode(onBusyCpu('squeezed')),
   'flood-swap': onLargeNode(flood(250)),
   'flood-110-pods': besideIdlePods(onLargeNode(flood(1000))),
   'flood-restarted': onLargeNode(restartingBesideSidecar),
   'flood-late-start': onLargeNode(startingInFlood, ['guaranteed']),
   'flood-full-request': onLargeNode(flood(1000)),
+  'flood-agent-restart': onLargeNode(restartBeforeRereads),
+  'scratch-files': scratchFiles,
   'unprotected-stream': withUnprotectedPods(flood(1500)),
   'unprotected-bursts': withUnprotectedPods(running('bursts 1000 800 4')),
   'unprotected-writer': withUnprotectedPods(writing('if=/dev/zero count=1600')),
@@ -226,7 +244,20 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'unprotected-random': withUnprotectedPods(running('random 0 20000 4000 64')),
   'unprotected-copy': withUnprotectedPods(writing('if=archive count=2500')),
   'unprotected-jobs': withUnprotectedPods(shortJobs),
+  'unprotected-allocation': withUnprotectedPods(allocatingAfterCalm(600, 100)),
+  'unprotected-two-databases': withBusyPods([350, 250], '2000 64', allocatingAfterCalm(450, 300)),
+  'unprotected-twelve-pods': withBusyPods(Array<number>(12).fill(48), '50 64', allocatingAfterCalm(400, 100)),
+  'unprotected-eight-streams': withUnprotectedPods(eightStreams),
+  'unprotected-one-job': withUnprotectedPods(oneShortJob),
+  'unprotected-scan': withUnprotectedPods(scanInDatabase),
+  'unprotected-three-passes': withBusyPods([900], '2000 64', threePasses),
+  'unprotected-long-reread': withBusyPods(Array<number>(5).fill(152), '200 64', longReread),
+  'unprotected-large-node': backupOnLargestNode,
+  'unprotected-slow-program': slowProgramBesideAllocation,
+  'unprotected-cold-start': onLargeNode(coldStartBesideAllocation),
+  'unprotected-removed-pods': withUnprotectedPods(removedPods),
   'warm-up': onLargeNode(warmingUp),
+  'warm-up-small-pods': warmingUpBesideSmallPods,
   nginx,
   'service-unused': growingService(16),
   'service-cache': growingService(512),

@@ -60,15 +60,15 @@ async function newPodsAreGoverned(node: TestNode): Promise<void> {
 
 export const AGENT_CASES: readonly KernelCase[] = [
   {
-    name: 'what somebody else changes is told and repaired, and what the kernel rounds is not taken for that',
+    name: "another writer's change is reported and repaired, and the kernel's rounding is not mistaken for one",
     run: () => onNode(driftIsRepaired),
   },
   {
-    name: 'an agent that was killed and started again takes over what it wrote, and reset still knows the old values',
+    name: 'an agent that is killed and restarted adopts the values that it wrote, and reset still knows the old values',
     run: () => onNode(killedAndAdopted),
   },
   {
-    name: 'a pod that comes later is governed, and onStop: reset puts everything back',
+    name: 'a pod that starts later gets its values, and onStop: reset restores everything',
     run: () => onNode(newPodsAreGoverned),
   },
 ];

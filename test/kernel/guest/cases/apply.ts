@@ -150,7 +150,7 @@ export const APPLY_CASES: readonly KernelCase[] = [
     run: () => onNode(remadeBeforeTheWrite),
   },
   {
-    name: 'apply beside pods that come and go writes what is there, and says what is not',
+    name: 'apply beside pods that come and go writes to the cgroups that exist, and reports the missing ones',
     run: () =>
       onNode(async (node) => {
         const { till, odd, batch } = shop(node);

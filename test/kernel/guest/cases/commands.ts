@@ -114,7 +114,7 @@ async function limitBelowUsage(node: TestNode): Promise<void> {
 
 export const COMMAND_CASES: readonly KernelCase[] = [
   {
-    name: "status shows the kubelet's number and the honest one side by side where page cache is read again and again",
+    name: "status shows the kubelet's and the kernel's view of available memory side by side while page cache is read repeatedly",
     // Newer kernels keep such pages on another list.
     kernels: BOTH_LRUS,
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsNoHog(node, notes))),
@@ -124,19 +124,19 @@ export const COMMAND_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => namesThrottledDatabase(node, notes)),
   },
   {
-    name: 'a plan from a captured node is the plan of the node, entry by entry',
+    name: 'a plan from a capture equals the plan from the live node, entry by entry',
     run: () => onNode(captureIsTheNode),
   },
   {
-    name: 'reset --neutral gives all pods the defaults of the kernel, and touches nothing else',
+    name: "reset --neutral gives all pods the kernel's defaults, and touches nothing else",
     run: () => onNode(neutral),
   },
   {
-    name: 'reset leaves a pod alone whose cgroup was made anew after apply',
+    name: 'reset leaves a pod alone whose cgroup was recreated after apply',
     run: () => onNode(remadeBeforeReset),
   },
   {
-    name: 'a memory.high below what is used is written, and nobody is killed for it',
+    name: 'a memory.high below the current usage is written, and no process is killed',
     run: () => onNode(limitBelowUsage),
   },
 ];

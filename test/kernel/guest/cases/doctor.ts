@@ -68,12 +68,12 @@ async function valuesToldApart(node: TestNode): Promise<void> {
 
 export const DOCTOR_CASES: readonly KernelCase[] = [
   {
-    name: 'doctor recognises all that the kernel offers, and writes nothing to find it out',
+    name: 'doctor detects every feature that the kernel offers, without writing anything',
     kernels: BOTH_FULL_KERNELS,
     run: (notes) => onNode((node) => offered(node, notes)),
   },
   {
-    name: 'doctor tells values of nodeqos from those of others',
+    name: "doctor distinguishes nodeqos' values from those of other writers",
     isFullOnly: true,
     run: () => onNode(valuesToldApart),
   },

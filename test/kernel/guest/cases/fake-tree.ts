@@ -91,8 +91,8 @@ function root(): void {
 
 export const FAKE_TREE_CASES: readonly KernelCase[] = [
   {
-    name: 'a cgroup of a fake node has files of a cgroup that was just made, and they read the same',
+    name: "the files of a fake node's cgroup exist in a new real cgroup, with the same content",
     run: newCgroup,
   },
-  { name: 'the root of a fake node has files of the root of a tree', run: root },
+  { name: "the files of a fake node's root cgroup exist in the real root cgroup", run: root },
 ];

@@ -165,7 +165,7 @@ function turn(pods: string): void {
 
 export const GUARANTEE_CASES: readonly KernelCase[] = [
   {
-    name: 'safety: an agent that nobody has allowed to act changes nothing and ends nobody',
+    name: 'safety: an agent that is not allowed to act changes nothing and kills no pod',
     run: () => onNode(nothingUnasked),
   },
   {
@@ -175,13 +175,13 @@ export const GUARANTEE_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => nothingOpened(node, notes)),
   },
   {
-    name: 'safety: killed between any two writes, it is undone by reset, or taken over by the next one',
+    name: 'safety: an agent that is killed between any two writes is undone by reset, or taken over by the next agent',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => killedAtAnyInstant(node, notes)),
   },
   {
-    name: 'safety: a number that could not be read is not zero: a blind agent says so and evicts nobody',
+    name: 'safety: an unreadable counter is not treated as zero: the agent reports it and evicts no pod',
     isFullOnly: true,
     run: () => onNode(blindWaits),
   },

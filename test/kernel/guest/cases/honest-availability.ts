@@ -154,11 +154,11 @@ export const HONEST_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => leakIsEvictedEarly(node, notes)),
   },
   {
-    name: 'pollMemory: a leak is evicted although no tick is due for an hour',
+    name: 'pollMemory: a leaking pod is evicted although no tick is due for an hour',
     run: () => onNode(suddenLeakIsPolled),
   },
   {
-    name: 'honest availability below the threshold evicts only once the pods stall at their common limit',
+    name: 'availability: honest, below the threshold, evicts only once the pods stall at their common limit',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: () => onNode(stallConfirms),
@@ -174,7 +174,7 @@ export const HONEST_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => slowLeakIsAnnounced(node, notes)),
   },
   {
-    name: 'honest availability spares a hot page cache, and evicts a fast leak before the OOM killer',
+    name: 'availability: honest spares a hot page cache, and evicts a fast leak before the OOM killer',
     run: (notes) => onNode((node) => cacheThenLeak(node, notes)),
   },
 ];

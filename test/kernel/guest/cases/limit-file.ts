@@ -127,7 +127,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'the kernel keeps whole pages of a limit, and nodeqos foretells which',
+    name: 'the kernel rounds a limit to whole pages, and nodeqos predicts the result',
     run: () =>
       inCgroup((cgroup) => {
         for (const file of FILES)
@@ -142,7 +142,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'the kernel takes some texts for other numbers and refuses others with EINVAL, the value unchanged',
+    name: 'the kernel reads some texts as a different number, and rejects others with EINVAL and keeps the old value',
     run: () =>
       inCgroup((cgroup) => {
         for (const [text, reads] of TREACHEROUS) {
@@ -162,11 +162,11 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'nodeqos hands none of those texts to the kernel',
+    name: 'nodeqos never writes a text that the kernel would misread or reject',
     run: () => inCgroup(refusesToWrite),
   },
   {
-    name: 'no limit is checked against another one: min above max, high below min',
+    name: 'the kernel does not check limits against each other: it accepts min above max, and high below min',
     run: () =>
       inCgroup((cgroup) => {
         writeCgroup(cgroup, 'memory.max', '8388608');
@@ -180,7 +180,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'a file that a cgroup does not have is ENOENT to who creates nothing, and EACCES to who would',
+    name: 'opening a file that a cgroup lacks gives ENOENT without O_CREAT, and EACCES with it',
     run: () =>
       inCgroup((cgroup) => {
         const path = `${MOUNT}/${cgroup}/memory.nothing`;
@@ -192,7 +192,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'a limit of a cgroup that was removed is ENODEV where it was open, also when there is another of that name',
+    name: 'an open limit file of a removed cgroup gives ENODEV, even if a new cgroup has the same name',
     run: () =>
       inCgroup((cgroup) => {
         const path = `${MOUNT}/${cgroup}`;
@@ -210,7 +210,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'cgroup.kill takes nothing but 1, and cgroup.freeze 0 and 1',
+    name: 'cgroup.kill accepts only 1, and cgroup.freeze only 0 and 1',
     run: () =>
       inCgroup((cgroup) => {
         const write = (file: string, text: string) => (): void => {
@@ -223,7 +223,7 @@ export const LIMIT_FILE_CASES: readonly KernelCase[] = [
       }),
   },
   {
-    name: 'the pods a node has lie in cgroups of which the root has no limits',
+    name: 'the root cgroup has no limit files, while kubepods has them',
     run: () =>
       onNode((node) => {
         for (const file of [...FILES, 'memory.max', 'memory.current', 'memory.events'])

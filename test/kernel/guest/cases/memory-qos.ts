@@ -218,7 +218,7 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => throttledBesideGuaranteed(node, notes)),
   },
   {
-    name: 'when the machine runs short a BestEffort pod gives its page cache, and a Guaranteed one keeps its own',
+    name: 'when the machine runs short, a BestEffort pod loses its page cache, and a Guaranteed pod keeps its own',
     run: (notes) => onNode((node) => shortageIsBorne(node, notes)),
   },
   {
@@ -226,11 +226,11 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
     run: () => onNode(pageCacheUnderKubelet),
   },
   {
-    name: 'protection safe: the same page cache under the same limit ends well',
+    name: 'protection safe: page cache at the limit of a Guaranteed pod causes no OOM kill',
     run: () => onNode(pageCacheUnderSafe),
   },
   {
-    name: 'protection safe: at the limit of kubepods, cache that a Guaranteed pod has read once gets nobody killed',
+    name: 'protection safe: at the limit of kubepods, cache that a Guaranteed pod has read once causes no OOM kill',
     run: () => onNode(idleCacheGivesWay),
   },
   {
@@ -244,7 +244,7 @@ export const MEMORY_QOS_CASES: readonly KernelCase[] = [
     run: () => onNode(usedCacheGivesWay),
   },
   {
-    name: 'what plan calls effective protection after apply is what reclaim of the whole machine leaves',
+    name: 'the effective protection that plan shows after apply is what node-wide reclaim leaves',
     run: (notes) => onNode((node) => planIsTrue(node, notes)),
   },
 ];

@@ -118,17 +118,17 @@ async function slowReadsAreTold(node: TestNode, notes: Notes): Promise<void> {
 
 export const NO_EVICTION_CASES: readonly KernelCase[] = [
   {
-    name: 'a node that swings around a threshold within its grace evicts nobody, and its condition stays',
+    name: 'a node that swings around a threshold within its grace period evicts no pod, and keeps its condition',
     run: (notes) => onNode((node) => swingsAround(node, notes)),
   },
   {
-    name: 'reads that take seconds: no sign of life while one hangs, one after each look, and evictions go on',
+    name: 'reads that take seconds: no watchdog ping while one hangs, a ping after each tick, and evictions continue',
     kernels: FULL_KERNEL,
     isFullOnly: true,
     run: (notes) => onNode((node) => slowReadsAreTold(node, notes)),
   },
   {
-    name: "a pod that only reads is shown with the kubelet's number and the kernel's in record, line, ranking and explanation",
+    name: "a pod that only reads files is shown with the kubelet's and the kernel's figure in the audit record, log, rank and explain",
     isFullOnly: true,
     run: (notes) => withoutGenerations(() => onNode((node) => readerIsShown(node, notes))),
   },

@@ -76,18 +76,29 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = 
 
 const CODE_MIB = 24;
 
-/** The control asks kubepods for memory whenever little is free. */
+/** The MiB that a pod rereads during some work. */
+async function rereadMibDuring({ cgroup }: TestPod, work: () => Promise<void>): Promise<number> {
+  const pages = (): number => counter(cgroup, 'memory.stat', 'workingset_refault_file');
+  const before = pages();
+  await work();
+  return Math.round(((pages() - before) * 4096) / MIB);
+}
+
+/** The control for the choice of the reclaim target: during some work, kubepods is asked for memory whenever little is free. */
+async function askingKubepods(node: TestNode, work: () => Promise<void>): Promise<void> {
+  const timer = setInterval(() => {
+    while (meminfoBytes('MemFree') < 192 * MIB && tryReclaim(node.kubepods, '16M'));
+  }, 20);
+  await work().finally(() => clearInterval(timer));
+}
+
 async function keepsCodeBesideFlood(node: TestNode, notes: Notes): Promise<void> {
   const database = node.add({ name: 'database', class: 'Burstable', request: '96Mi' });
   const proxy = node.add({ name: 'proxy', class: 'BestEffort' });
   const backup = node.add({ name: 'backup', class: 'BestEffort' });
-  const rereadMibDuring = async (flood: Promise<void>): Promise<number> => {
-    const pages = (): number => counter(proxy.cgroup, 'memory.stat', 'workingset_refault_file');
-    const before = pages();
-    await flood;
-    return Math.round(((pages() - before) * 4096) / MIB);
-  };
-  const stream = (): Promise<void> => floodCache(backup.container, { ...FLOOD, fileMib: 1536, rounds: 1 });
+  // A faster flood can outrun the agent when several emulated machines share the host's CPUs.
+  const stream = (): Promise<void> =>
+    floodCache(backup.container, { fileMib: 1536, rounds: 1, mibPerSecond: 100 });
   configure(node, RECOMMENDED);
   const agent = await node.startAgent();
   await readFileAgain(database.container, 64);
@@ -95,19 +106,52 @@ async function keepsCodeBesideFlood(node: TestNode, notes: Notes): Promise<void>
   await hog(backup.container, Math.floor(meminfoBytes('MemFree') / MIB) - 600);
   await agent.recorded('keep-free');
 
-  const rereadMib = await rereadMibDuring(stream());
+  const rereadMib = await rereadMibDuring(proxy, stream);
   const keptMib = cacheMib(database);
   await agent.kill();
-  const askKubepods = setInterval(() => {
-    while (meminfoBytes('MemFree') < 192 * MIB && tryReclaim(node.kubepods, '16M'));
-  }, 20);
-  const controlMib = await rereadMibDuring(stream()).finally(() => clearInterval(askKubepods));
+  const controlMib = await rereadMibDuring(proxy, () => askingKubepods(node, stream));
 
   notes(`of ${CODE_MIB}Mi of code, ${rereadMib}Mi were reread, and ${controlMib}Mi when kubepods was asked`);
-  // The proxy can lose its code once, before the agent has noticed the flood. In the control it loses it again and again.
-  assert.ok(rereadMib < controlMib / 5, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
+  assert.ok(rereadMib < CODE_MIB / 4, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
   assert.ok(keptMib > 0.75 * 64, `the database kept only ${keptMib}Mi`);
   assert.ok(controlMib > 2 * CODE_MIB, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
+}
+
+async function keepsCodeBesideAllocation(node: TestNode, notes: Notes): Promise<void> {
+  const starter = node.add({ name: 'starter', class: 'Burstable', request: '450Mi' });
+  const proxy = node.add({ name: 'proxy', class: 'BestEffort' });
+  const idle = node.add({ name: 'idle', class: 'BestEffort' });
+  const fillNode = async (): Promise<void> => {
+    await readFileIn(idle.container, Math.floor(meminfoBytes('MemFree') / MIB) - 200);
+  };
+  const allocate = async (): Promise<void> => {
+    const program = await hog(starter.container, 0);
+    program.order(400, 50);
+    await until(() => program.says('has 400'), 'the allocation');
+    // The proxy goes through its code once a second.
+    await sleep(2000);
+    program.child.kill();
+    await program.ended();
+  };
+  configure(node, RECOMMENDED);
+  const agent = await node.startAgent();
+  await runCode(proxy.container, CODE_MIB);
+  await hog(idle.container, Math.floor(meminfoBytes('MemFree') / MIB) - 800);
+  await agent.recorded('keep-free');
+  await fillNode();
+  const idleMib = cacheMib(idle);
+
+  const rereadMib = await rereadMibDuring(proxy, allocate);
+  const reclaimedMib = idleMib - cacheMib(idle);
+  await agent.kill();
+  await fillNode();
+  const controlMib = await rereadMibDuring(proxy, () => askingKubepods(node, allocate));
+
+  notes(`the idle pod gave ${reclaimedMib}Mi`);
+  notes(`of ${CODE_MIB}Mi of code, ${rereadMib}Mi were reread, and ${controlMib}Mi when kubepods was asked`);
+  assert.ok(reclaimedMib > 200, `the idle pod gave only ${reclaimedMib}Mi`);
+  assert.ok(rereadMib < CODE_MIB / 4, `the proxy reread ${rereadMib}Mi\n${agent.said}`);
+  assert.ok(controlMib > CODE_MIB / 2, `the proxy reread only ${controlMib}Mi when kubepods was asked`);
 }
 
 function tryReclaim(cgroup: string, amount: string): boolean {
@@ -204,6 +248,11 @@ const UNPROTECTED_CODE =
 
 export const PAGE_CACHE_CASES: readonly KernelCase[] = [
   {
+    name: 'a pod without a request keeps its code while another pod allocates, because idle page cache is reclaimed first',
+    kernels: ['qemu-6.12'],
+    run: (notes) => onNode((node) => keepsCodeBesideAllocation(node, notes)),
+  },
+  {
     name: UNPROTECTED_CODE,
     kernels: ['qemu-6.12'],
     run: (notes) => onNode((node) => keepsCodeBesideFlood(node, notes)),
@@ -230,7 +279,7 @@ export const PAGE_CACHE_CASES: readonly KernelCase[] = [
     run: (notes) => onNode((node) => keepsCacheOnFullNode(node, notes, true)),
   },
   {
-    name: 'the low events that make a cgroup rest are counted when a request takes protected memory, and not for a pod at its own limit',
+    name: 'the low events that make keep-free back off from a cgroup are counted when reclaim takes protected memory, and not for a pod at its own limit',
     kernels: BOTH_LRUS,
     run: () => onNode(tellsLowEventsApart),
   },

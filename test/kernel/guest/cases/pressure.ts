@@ -109,18 +109,18 @@ async function latencies(node: TestNode, isNative: boolean, notes: Notes): Promi
 
 export const PRESSURE_CASES: readonly KernelCase[] = [
   {
-    name: 'a stall on memory ends the sleep of an agent that would look again in an hour, and nothing else does',
+    name: 'a memory stall wakes an agent whose next tick is an hour away, and nothing else does',
     kernels: FULL_KERNEL,
     run: (notes) => onNode((node) => pressureWakes(node, notes)),
   },
   {
-    name: 'round after round with a trigger on memory pressure the pod that takes memory goes',
+    name: 'with a PSI trigger, the pod that allocates memory is evicted in every round',
     kernels: ['qemu-6.12'],
     isFullOnly: true,
     run: (notes) => onNode((node) => latencies(node, true, notes)),
   },
   {
-    name: 'round after round without the native part, and so without a trigger, the pod that takes memory goes',
+    name: 'without the native addon, and so without a PSI trigger, the pod that allocates memory is evicted in every round',
     isFullOnly: true,
     run: (notes) => onNode((node) => latencies(node, false, notes)),
   },

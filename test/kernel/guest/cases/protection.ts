@@ -28,7 +28,7 @@ interface Vector {
 
 const VECTORS: readonly Vector[] = [
   {
-    name: 'what nobody claims of the root flows to all by use',
+    name: "the root's unused protection is shared among all children by usage",
     file: 'memory.min',
     parentMib: 120,
     children: { g: [40, 40], burstable: [80, 0], besteffort: [80, 0] },
@@ -36,7 +36,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40, 0, 0],
   },
   {
-    name: 'a root that has as much low as its one claimant',
+    name: "the root's memory.low equals that of its only protected child",
     file: 'memory.low',
     parentMib: 80,
     children: { g: [40, 0], burstable: [80, 80], besteffort: [80, 0] },
@@ -44,7 +44,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0, 80, 0],
   },
   {
-    name: 'a root without low protects nobody below it',
+    name: 'a root without memory.low protects no child',
     file: 'memory.low',
     parentMib: 0,
     children: { burstable: [80, 80], besteffort: [80, 0] },
@@ -52,7 +52,7 @@ const VECTORS: readonly Vector[] = [
     plain: [0, 0],
   },
   {
-    name: 'claims beyond what the parent has are cut in proportion to what is used of them',
+    name: "protected usage above the parent's protection is scaled down in proportion",
     file: 'memory.low',
     parentMib: 60,
     children: { a: [61, 60], b: [31, 60] },
@@ -60,7 +60,7 @@ const VECTORS: readonly Vector[] = [
     plain: [39, 20],
   },
   {
-    name: 'a root that has as much min as its one claimant leaves nothing to others',
+    name: 'a root whose memory.min equals that of its only protected child leaves nothing to the others',
     file: 'memory.min',
     parentMib: 40,
     children: { g: [40, 40], burstable: [80, 0], besteffort: [80, 0] },
@@ -68,7 +68,7 @@ const VECTORS: readonly Vector[] = [
     plain: [40, 0, 0],
   },
   {
-    name: 'one that is alone with what nobody claims has all of it',
+    name: "the only child with unprotected usage gets all of the root's unused protection",
     file: 'memory.min',
     parentMib: 120,
     children: { g: [40, 40], burstable: [79, 0], besteffort: [0, 0] },
@@ -197,7 +197,7 @@ async function tried(vector: Vector, recursive: boolean, notes: Notes): Promise<
 }
 
 export const PROTECTION_CASES: readonly KernelCase[] = VECTORS.map((vector) => ({
-  name: `the effective protection that is computed is what the kernel leaves, ${vector.name}`,
+  name: `the computed effective protection is what the kernel leaves: ${vector.name}`,
   run: async (notes) => {
     await tried(vector, true, notes);
     await tried(vector, false, notes);

@@ -81,20 +81,20 @@ async function stuckIsFreed(node: TestNode, notes: Notes): Promise<void> {
 
 export const RELIEF_CASES: readonly KernelCase[] = [
   {
-    name: 'ladder: a BestEffort pod full of page cache gives it back and is not evicted',
+    name: 'reclaim before eviction: a BestEffort pod full of page cache gives it back and is not evicted',
     run: (notes) => onNode((node) => cacheSuffices(node, 2, notes)),
   },
   {
-    name: 'ladder: the same in 20 of 20 rounds',
+    name: 'reclaim before eviction: a pod full of page cache is spared in 20 of 20 rounds',
     isFullOnly: true,
     run: (notes) => onNode((node) => cacheSuffices(node, 20, notes)),
   },
   {
-    name: 'ladder: a leaking pod is throttled, released and evicted within the bounds',
+    name: 'reclaim before eviction: a leaking pod is throttled, released and evicted within the bounds',
     run: (notes) => onNode((node) => nothingSuffices(node, notes)),
   },
   {
-    name: 'stuck: a container at our memory.high is relieved up to memory.max with no setting, and stays so after a crash',
+    name: "stuck: a container at nodeqos' memory.high is relieved up to memory.max by default, and stays relieved after a crash",
     run: (notes) => onNode((node) => stuckIsFreed(node, notes)),
   },
 ];

@@ -59,11 +59,11 @@ async function evicted(node: ContainerNode, notes: Notes): Promise<void> {
 
 export const CONTAINERD_CASES: readonly KernelCase[] = [
   {
-    name: 'an update by the runtime takes limits of its container back, which are written again; nothing else that it does',
+    name: "an update by the runtime resets its container's limits, which are written again; no other runtime operation resets them",
     run: (notes) => onContainerd((node) => taken(node, notes)),
   },
   {
-    name: 'a pod under containerd is evicted by its cgroup, the runtime has it as stopped, and no second one dies',
+    name: 'a pod under containerd is evicted through its cgroup, the runtime reports it as stopped, and no second pod is killed',
     run: (notes) => onContainerd((node) => evicted(node, notes)),
   },
 ];

@@ -84,11 +84,11 @@ function below(cgroup: string): readonly string[] {
 
 export const CRI_CASES: readonly KernelCase[] = [
   {
-    name: 'a pod made through CRI is seen, planned and throttled, also after an update through CRI and while containerd is away',
+    name: 'a pod created through CRI is seen, planned and throttled, even after an update through CRI and while containerd is down',
     run: (notes) => onCri((node) => governed(node, notes)),
   },
   {
-    name: 'a pod made through CRI is evicted through it under a threshold, and no sandbox, shim or container of it is left',
+    name: 'a pod created through CRI is evicted through CRI at a threshold, and leaves no sandbox, shim or container',
     run: (notes) => onCri((node) => evicted(node, notes)),
   },
 ];

@@ -147,7 +147,7 @@ async function putsBack(
 
 export const IMAGE_CASES: readonly KernelCase[] = [
   {
-    name: 'image: run as its DaemonSet says the agent writes limits on the host, evicts, and all is put back in the end',
+    name: "image: run with the DaemonSet's settings, the agent writes limits on the host, evicts, and restores everything in the end",
     kernels: FULL_KERNEL,
     // test/kubelet/daemonset.test.ts runs the same image beside a real kubelet.
     isFullOnly: true,

@@ -24,7 +24,7 @@ async function isWhatANodeIs(notes: (note: string) => void): Promise<void> {
 
 export const MACHINE_CASES: readonly KernelCase[] = [
   {
-    name: 'the machine has systemd as its first process, a bus, and no unit that failed',
+    name: 'the machine has systemd as PID 1, a bus, and no failed unit',
     run: isWhatANodeIs,
   },
 ];

@@ -218,18 +218,21 @@ async function damagedJournal(): Promise<void> {
 /** One after the other they are the life of the package on a node. */
 export const PACKAGE_CASES: readonly KernelCase[] = [
   {
-    name: 'package: installed for the first time the agent runs, in dry-run, and no limit changes',
+    name: 'package: after the first installation, the agent runs in dry-run and no limit changes',
     run: firstInstallation,
   },
   {
-    name: 'package: an upgrade starts the agent anew, which adopts what is written, and keeps the configuration',
+    name: 'package: an upgrade keeps the configuration and restarts the agent, which adopts the written values',
     run: upgrade,
   },
   {
-    name: 'package: limits that cannot be put back are told, and do not keep it from being removed',
+    name: 'package: limits that cannot be restored are reported, and do not block the removal',
     run: damagedJournal,
   },
-  { name: 'package: removal puts every limit back, though the agent keeps them when it stops', run: removal },
+  {
+    name: 'package: removal restores every limit, although the agent keeps them when it stops',
+    run: removal,
+  },
   { name: 'package: a purge leaves nothing but the user', run: purge },
   {
     name: 'install.js: installs the service from a home directory, upgrades it and removes it',

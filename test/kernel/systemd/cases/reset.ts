@@ -56,11 +56,11 @@ async function againAndAgain(node: UnitNode): Promise<void> {
 
 export const RESET_CASES: readonly KernelCase[] = [
   {
-    name: 'what daemon-reload and daemon-reexec take back of limits in files is told and written once, and then there is peace',
+    name: 'limits written to files that daemon-reload or daemon-reexec resets are reported and rewritten once, and then stay',
     run: (notes) => onUnits((node) => reload(node, notes)),
   },
   {
-    name: 'what set-property of something else takes back of that unit is told and written, and all but protection is left alone when it goes on',
+    name: 'limits that set-property of another property resets are reported and rewritten; if that keeps happening, only protection is repaired',
     run: () => onUnits(againAndAgain),
   },
 ];

@@ -272,15 +272,15 @@ export const WRITER_CASES: readonly KernelCase[] = [
     run: (notes) => onUnits((node) => outlives(node, notes)),
   },
   {
-    name: 'reset puts back through systemd what went through it, whatever memoryQos.writer says by then',
+    name: 'reset restores through systemd the values that were set through it, whatever memoryQos.writer is by then',
     run: () => onUnits(isPutBack),
   },
   {
-    name: 'memory.max, memory.swap.max and memory.oom.group stay as they are where systemd would write them along',
+    name: 'memory.max, memory.swap.max and memory.oom.group keep their values, although systemd would rewrite them with the others',
     run: (notes) => onUnits((node) => leavesTheRest(node, notes)),
   },
   {
-    name: 'an agent whose bus goes away writes files, says so once, and goes back to systemd when the bus is there',
+    name: 'an agent that loses the bus writes files instead, says so once, and returns to systemd when the bus is back',
     run: () => onUnits(goesOnWithoutBus),
   },
   {
@@ -289,11 +289,11 @@ export const WRITER_CASES: readonly KernelCase[] = [
     run: withTheRule,
   },
   {
-    name: "without the polkit rule the service's own user writes files, and says what it lacks",
+    name: "without the polkit rule, the service's own user writes files, and reports the missing permission",
     run: withoutTheRule,
   },
   {
-    name: 'as root, by the drop-in of the package, the service sets limits through systemd without polkit',
+    name: "as root, with the package's drop-in, the service sets limits through systemd without polkit",
     run: asRoot,
   },
 ];

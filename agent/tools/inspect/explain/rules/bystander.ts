@@ -29,7 +29,8 @@ function groundsOf(kill: RecordedOomKill, container: Container | undefined): str
   const { boundPods = 0 } = spare ?? {};
   if (boundPods > 0)
     return `it could use every NUMA node, while ${counted(BigInt(boundPods), 'other pod was', 'other pods were')} bound to only some (cpuset.mems)`;
-  // Spare memory that NUMA does not explain may be what the victim allocated after its last reading.
+  // If the node still had memory at the kill and NUMA does not explain that, the victim itself may have allocated it after the
+  // last reading.
   if (spare !== undefined && (spare.numaNodes ?? 1) === 1) return undefined;
   if (growing.some(({ grownBytes }) => grownBytes >= GROWTH.othersBytes))
     return 'it was not seen to grow, and others were';

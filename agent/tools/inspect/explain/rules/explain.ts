@@ -10,7 +10,7 @@ import { groupedBy } from '#agent/text/grouped-by.ts';
 import { humanBytes, ordinal, preciseBytes } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { assumptionLines, imageLines, storageLimitLines, verdictSentence } from '#agent/text/verdict.ts';
-import { verdictSentences } from '#agent/tools/limits/outlook-text.rules.ts';
+import { throttlingVerdictSentences } from '#agent/tools/limits/outlook-text.rules.ts';
 import type { PodEntry } from '#agent/tools/limits/pod-entry.rules.ts';
 import { taintLines } from '#agent/tools/whatif/rules/taints/taint-report.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
@@ -41,7 +41,7 @@ export interface PodFacts {
   /** The pod that would be evicted for each signal in `rankings`. `next` is the same for the node's most urgent signal. */
   readonly verdicts: Readonly<Partial<Record<Signal, VerdictEntry>>>;
   readonly next: VerdictEntry;
-  /** Nobody is known to make these evictions. Only the sentences say so. */
+  /** Set if neither nodeqos nor a kubelet is known to carry out these evictions. It affects only the wording of the sentences. */
   readonly isHypothetical?: boolean;
   /** The pods of the node that exceed a limit on their own storage; absent if none does. */
   readonly overStorageLimit?: readonly StorageLimitEntry[];
@@ -130,7 +130,7 @@ export function explanationSections(
         ...(facts.lru === undefined
           ? []
           : [`The node has the ${facts.lru} LRU: ${lruConsequence({ lru: facts.lru, kernelRelease })}.`]),
-        ...verdictSentences(throttling),
+        ...throttlingVerdictSentences(throttling),
       ],
     },
     {
@@ -186,7 +186,7 @@ function podLimitLine({ containers }: PodEntry): readonly string[] {
   ];
 }
 
-/** A sentence for each value that is or will be set, and one for each reason to set none. */
+/** One sentence for each value that is or will be set, and one for each reason why a value is not set. */
 function limitLines(entries: readonly ExplainedCgroup[]): readonly string[] {
   const isUnset = ({ file, desired, current }: ExplainedCgroup): boolean =>
     desired === UNSET.get(file) && (current ?? desired) === desired;

@@ -1,8 +1,8 @@
 import { evictionReport, evictionVerdict } from '#agent/decide/explain/eviction-report.ts';
 import {
+  memoryPressureClauses,
   oomFigureSentences,
   quotedMessage,
-  strainClauses,
   timesText,
 } from '#agent/decide/explain/oom-figures.ts';
 import { withStatusLimits } from '#agent/decide/memory-qos/limits-in-force.ts';
@@ -16,16 +16,19 @@ import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { bystanderLines } from './bystander.ts';
-import type { ContainerStrain, PodPast } from './pod-past.ts';
+import type { ContainerPressureCounters, PodPast } from './pod-past.ts';
 
-/** The agent sees a kill within a tick of the runtime; the rest allows for a node that is stalling. */
+/**
+ * An audit record and a container exit this close together are the same kill. The agent sees a kill within a tick of the runtime,
+ * and the extra time allows for a stalling node.
+ */
 const SAME_KILL_MS = 30_000;
 /** 128 + SIGKILL. If a container with an OOM kill exits with another code, the killed process was not its main one. */
 const KILLED_EXIT_CODE = 137;
 /** One group kill can be counted in two consecutive ticks, so records this close together are the same kill. */
 const SAME_GROUP_MS = 1500;
 
-/** What a pod's status says of its past. */
+/** The disruption, and the containers' restarts and exits, from a pod's status. */
 export function statusPast(pod: Pod | undefined): Pick<PodPast, 'disruption' | 'containers'> {
   return {
     disruption: pod?.disruption ?? null,
@@ -68,7 +71,7 @@ function atText(time: string | undefined): string {
   return time === undefined ? '' : ` at ${clockText(time)}`;
 }
 
-/** By `status.reason`, or the reason of the condition DisruptionTarget. */
+/** The opening of the sentence for each `status.reason`, or reason of the condition DisruptionTarget. */
 const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
   ['Evicted', 'The kubelet evicted it'],
   ['TerminationByKubelet', 'The kubelet ended it'],
@@ -93,7 +96,7 @@ interface Subject {
   readonly uid: string | undefined;
 }
 
-/** A StatefulSet gives a replacement the same name. */
+/** Whether a record is about an earlier pod of the same name, as happens when a StatefulSet replaces a pod. */
 function isOfEarlierPod(
   { uid }: { readonly uid: string | null },
   subject: Pick<Pod, 'uid'> | undefined,
@@ -110,7 +113,7 @@ function evictionLines(eviction: RecordedEviction, explained: Subject): readonly
   return [`${subject} ${evictionVerdict(eviction)}${atText(eviction.time)}.`, ...happened, ...change];
 }
 
-/** A container's last kill: from the audit log, unless the status has a later one. */
+/** Describes a container's last OOM kill from the audit log, or from the status if that has a later one. */
 function oomParagraph(name: string | null, subject: Subject, past: PodPast): readonly string[] {
   const { pod } = subject;
   const records = distinctKills(past.oomKills.filter(({ container }) => container === name));
@@ -182,7 +185,7 @@ function statusLines(exit: ContainerExit, name: string, pod: Pod): readonly stri
 
 /** Reports the OOM kills that memory.events counts for a running container, unless the audit log has a record of one. */
 function countedKillLine(
-  { container, oomKills = 0n }: ContainerStrain,
+  { container, oomKills = 0n }: ContainerPressureCounters,
   pod: Pod | undefined,
   records: readonly RecordedOomKill[],
 ): readonly string[] {
@@ -260,12 +263,12 @@ function reasonText({ exitCode, reason }: ContainerExit): string {
   return reason === undefined || reason === 'Error' ? '' : ` (${reason})`;
 }
 
-function strainLine(strain: ContainerStrain): readonly string[] {
+function strainLine(strain: ContainerPressureCounters): readonly string[] {
   const { container, atHighBytes, stalledMs = 0, highEvents = 0n } = strain;
   // Every container has some stalls and refaults, so small amounts are not reported.
   if (highEvents === 0n && stalledMs < 1000) return [];
   const now = atHighBytes === undefined ? '' : ` It is at its memory.high of ${humanBytes(atHighBytes)} now.`;
-  return [`Since it started, container ${container} ${listed(strainClauses(strain))}.${now}`];
+  return [`Since it started, container ${container} ${listed(memoryPressureClauses(strain))}.${now}`];
 }
 
 function stallLine(stalls: readonly RecordedStall[]): readonly string[] {

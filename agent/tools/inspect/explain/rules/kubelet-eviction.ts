@@ -8,7 +8,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { listed } from '#agent/text/sentences.ts';
 
-/** The owner's report of a pod that the kubelet evicted, from its status alone; undefined for any other pod. */
+/** The report for the owner of a pod that the kubelet evicted, made from the pod's status alone; undefined for any other pod. */
 export function kubeletEvictionReport(pod: Pod, happened: readonly string[]): EvictionReport | undefined {
   const eviction = kubeletEviction(pod);
   if (eviction === undefined) return undefined;

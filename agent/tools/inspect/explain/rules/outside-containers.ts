@@ -1,7 +1,7 @@
 import {
-  type Holder,
-  holderText,
-  isOfContainers,
+  type CgroupConsumer,
+  consumerText,
+  isContainerEngineCgroup,
   type OutsideContainers,
   type OutsidePods,
   outsideContainersText,
@@ -10,9 +10,9 @@ import {
 import { greatest, MIB } from '#config/numbers/bytes.ts';
 
 /** Current memory usage outside any container. A field is absent if the amount is too small to explain anything. */
-export interface HiddenUse {
+export interface UsageOutsideContainers {
   readonly inPod?: OutsideContainers;
-  readonly outsidePods?: Holder;
+  readonly outsidePods?: CgroupConsumer;
   readonly unaccountedBytes?: bigint;
 }
 
@@ -20,13 +20,15 @@ export interface HiddenUse {
 const NOTABLE = { leastBytes: 256n * MIB, programsDivisor: 3n, containersDivisor: 16n } as const;
 
 /** undefined if no amount is worth reporting. */
-export function hiddenUse(
+export function usageOutsideContainers(
   inPod: OutsideContainers | undefined,
   { holder, unaccountedBytes }: OutsidePods,
   capacityBytes = 0n,
-): HiddenUse | undefined {
+): UsageOutsideContainers | undefined {
   const divisor =
-    holder !== undefined && isOfContainers(holder) ? NOTABLE.containersDivisor : NOTABLE.programsDivisor;
+    holder !== undefined && isContainerEngineCgroup(holder)
+      ? NOTABLE.containersDivisor
+      : NOTABLE.programsDivisor;
   const isNotable = (holder?.heldBytes ?? 0n) >= greatest(NOTABLE.leastBytes, capacityBytes / divisor);
   const outsidePods = isNotable ? holder : undefined;
   return (inPod ?? outsidePods ?? unaccountedBytes) === undefined
@@ -34,10 +36,14 @@ export function hiddenUse(
     : { inPod, outsidePods, unaccountedBytes };
 }
 
-export function hiddenUseLines({ inPod, outsidePods, unaccountedBytes }: HiddenUse = {}): readonly string[] {
+export function usageOutsideContainersLines({
+  inPod,
+  outsidePods,
+  unaccountedBytes,
+}: UsageOutsideContainers = {}): readonly string[] {
   return [
     inPod && outsideContainersText(inPod),
-    outsidePods && holderText(outsidePods),
+    outsidePods && consumerText(outsidePods),
     unaccountedBytes === undefined ? undefined : unaccountedText(unaccountedBytes),
   ].filter((line) => line !== undefined);
 }

@@ -1,4 +1,4 @@
-// What has happened to a pod, as its status, its Events and the audit log tell it. Times are RFC 3339.
+// Types for a pod's history, which comes from its status, its Events and the audit log. Times are RFC 3339.
 import type { ContainerPast, Disruption } from '#agent/model/pod-status.ts';
 import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
@@ -11,7 +11,7 @@ export interface PodEvent {
 }
 
 /** A container's counters since it started. */
-export interface ContainerStrain {
+export interface ContainerPressureCounters {
   readonly container: string;
   /** How often the container was throttled at memory.high. */
   readonly highEvents?: bigint;
@@ -23,18 +23,18 @@ export interface ContainerStrain {
   readonly oomKills?: bigint;
 }
 
-/** What the audit log has under one pod name, oldest first. */
+/** The audit log's records for one pod name, oldest first. */
 export interface RecordedPast {
   readonly evictions: readonly RecordedEviction[];
   readonly oomKills: readonly RecordedOomKill[];
   readonly stalls: readonly RecordedStall[];
 }
 
-/** The write with which a file of a cgroup got its latest value. */
+/** The write that gave a cgroup file its latest value. */
 export type RecordedWrite = Readonly<Record<'time' | 'cgroup' | 'file' | 'to', string>>;
 
 /** RecordedPast, plus the pod's values, and the profile of the last agent that wrote a start record. */
-export interface RecordedNode extends RecordedPast {
+export interface RecordedPastWithWrites extends RecordedPast {
   readonly writes?: readonly RecordedWrite[];
   readonly profile?: Profile;
 }
@@ -44,7 +44,7 @@ export interface PodPast extends RecordedPast {
   readonly disruption: Disruption | null;
   /** The containers that have restarted or failed. */
   readonly containers: readonly (ContainerPast & { readonly name: string })[];
-  readonly strain: readonly ContainerStrain[];
+  readonly strain: readonly ContainerPressureCounters[];
   /** Oldest first; fetched only with --from-cluster. */
   readonly events: readonly PodEvent[];
 }

@@ -1,4 +1,4 @@
-// Why a pod rereads its files, and the one remedy for that cause.
+// Explains why a pod rereads its files, and gives the remedy for that cause.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
@@ -6,23 +6,31 @@ import { LEAST_REREAD_BYTES } from '#agent/decide/rereads/cause.ts';
 import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { type ProtectionOutcome, REREAD_CAUSES, type RereadCause } from '#agent/model/rereads.ts';
+import {
+  PROTECTION_STATES,
+  type ProtectionFailure,
+  type ProtectionOutcome,
+  REREAD_CAUSES,
+  type RereadCause,
+} from '#agent/model/rereads.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { BECOMES_BURSTABLE } from '#agent/text/qos-change.ts';
-import { CAUSE_LABELS, protectionText } from '#agent/text/rereads.ts';
+import { causeLabel, failureText, protectionText } from '#agent/text/rereads.ts';
 import { listed } from '#agent/text/sentences.ts';
+import { isKnown } from '#agent/text/unrecognised.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
-import type { ExplainedCgroup } from './explain.ts';
+import type { Open } from '#config/text/open-enum.ts';
+import type { ExplainedCgroup, Section } from './explain.ts';
 
-/** What a container has reread since it started. The rest is known only to a running agent. */
+/** The page cache that a container has reread since it started. Only a running agent knows the optional fields. */
 export interface ContainerRereads {
   readonly container: string;
   readonly totalBytes: bigint;
   readonly bytesPerMinute?: number;
-  readonly bytesByCause?: Readonly<Partial<Record<RereadCause, number>>>;
-  /** That of its latest rereads. */
-  readonly cause?: RereadCause;
+  readonly bytesByCause?: Readonly<Record<string, number>>;
+  /** The cause of the container's latest rereads. */
+  readonly cause?: Open<RereadCause>;
 }
 
 export interface RereadContext {
@@ -31,8 +39,8 @@ export interface RereadContext {
   readonly protectsRequests: boolean;
   readonly cgroups: readonly ExplainedCgroup[];
   /** Absent unless a running agent has answered. */
-  readonly agentMode?: AgentMode;
-  /** That agent's verdict. */
+  readonly agentMode?: Open<AgentMode>;
+  /** The running agent's verdict on whether protection holds. */
   readonly protection?: ProtectionOutcome;
 }
 
@@ -44,9 +52,26 @@ const NAME_LABEL = /^(?:app|k8s-app|app\.kubernetes\.io\/(?:name|instance))$|(?:
 
 const SHORTAGE = 'The node or kubepods ran short of memory';
 
-/** For each container, how much it has reread, why, and what helps. */
+/** The section on rereads; empty if there is nothing to report. */
+export function rereadSections(all: readonly ContainerRereads[], context: RereadContext): readonly Section[] {
+  const sentences = rereadLines(all, context);
+  return sentences.length === 0 ? [] : [{ heading: 'Rereads', sentences }];
+}
+
+/** Says how much each container has reread, why, and what helps. Then lists the pod's protection failures in the last day. */
 export function rereadLines(all: readonly ContainerRereads[], context: RereadContext): readonly string[] {
-  return all.flatMap((one) => [amountSentence(one), ...causeSentences(one, context)]);
+  return [
+    ...all.flatMap((one) => [amountSentence(one), ...causeSentences(one, context)]),
+    ...failuresOfPod(context).map(
+      (failure) => `The protection of container ${failure.container} failed ${failureText(failure)}.`,
+    ),
+  ];
+}
+
+/** The pod's recent protection failures. An older agent reports only its last failure. */
+function failuresOfPod({ pod, protection }: RereadContext): readonly ProtectionFailure[] {
+  const { lastFailure, recentFailures = lastFailure === undefined ? [] : [lastFailure] } = protection ?? {};
+  return recentFailures.filter((failure) => failure.pod === podName(pod));
 }
 
 function amountSentence({ container, totalBytes, bytesPerMinute }: ContainerRereads): string {
@@ -67,18 +92,18 @@ function causeSentences(rereads: ContainerRereads, context: RereadContext): read
     return [
       'The cause is not known: its cache was reclaimed before the agent started, before the container was protected, or over a day ago.',
     ];
-  const earlier = REREAD_CAUSES.filter(
-    (other) => other !== cause && (bytesByCause[other] ?? 0) >= LEAST_REREAD_BYTES,
-  ).map(
-    (other) => `${humanBytes(BigInt(bytesByCause[other] ?? 0))} that was reclaimed ${CAUSE_LABELS[other]}`,
-  );
+  const earlier = [...new Set([...REREAD_CAUSES, ...Object.keys(bytesByCause)])]
+    .filter((other) => other !== cause && (bytesByCause[other] ?? 0) >= LEAST_REREAD_BYTES)
+    .map(
+      (other) => `${humanBytes(BigInt(bytesByCause[other] ?? 0))} that was reclaimed ${causeLabel(other)}`,
+    );
   return [
-    `Its cache was reclaimed ${CAUSE_LABELS[cause]}. ${remedy(cause, rereads.container, context)}`,
+    `Its cache was reclaimed ${causeLabel(cause)}. ${remedy(cause, rereads.container, context)}`,
     ...(earlier.length === 0 ? [] : [`Earlier it reread ${listed(earlier)}.`]),
   ];
 }
 
-function remedy(cause: RereadCause, container: string, context: RereadContext): string {
+function remedy(cause: Open<RereadCause>, container: string, context: RereadContext): string {
   const cgroups = context.cgroups.filter((one) => one.container === null || one.container === container);
   switch (cause) {
     case 'limit':
@@ -98,10 +123,15 @@ function remedy(cause: RereadCause, container: string, context: RereadContext): 
       const steps = protectionSteps({ ...context, protectsRequests: isPlanned });
       return steps.length === 0 ? verdictSentences(container, context) : [`${SHORTAGE}.`, ...steps].join(' ');
     }
+    default:
+      return "Use the agent's own version of nodeqos to see the remedy.";
   }
 }
 
-/** How to raise the request or the limit without changing the pod's QoS class, or else how that changes. */
+/**
+ * Says how to raise the request or the limit without changing the pod's QoS class. For a BestEffort pod, it says that the class
+ * will change.
+ */
 function raisingRemedy(setting: 'request' | 'limit', pod: Pod): string {
   const ofPod =
     pod.podLevel?.[`${setting}s`].has('memory') === true ? ", and the pod's in spec.resources," : '';
@@ -116,7 +146,7 @@ function raisingRemedy(setting: 'request' | 'limit', pod: Pod): string {
     : `${raise(setting)} If it has a limit, keep that above the request.`;
 }
 
-/** What has to change in nodeqos.yaml before a request protects anything. */
+/** The changes to nodeqos.yaml that are needed before a request protects anything. */
 function protectionSteps({ protectsRequests, agentMode }: RereadContext): readonly string[] {
   return [
     ...(protectsRequests
@@ -129,20 +159,26 @@ function protectionSteps({ protectsRequests, agentMode }: RereadContext): readon
 }
 
 /** The agent's verdict on a protected container that has lost page cache within its request. */
-function verdictSentences(container: string, { pod, protection }: RereadContext): string {
+function verdictSentences(container: string, context: RereadContext): string {
+  const { pod, protection } = context;
   const seeDoctor = 'Run nodeqos doctor to see what stands in the way.';
   if (protection === undefined) return seeDoctor;
   const { state, containers, reason } = protection;
-  if (containers.some((one) => one.pod === podName(pod) && one.container === container))
+  if (!isKnown(PROTECTION_STATES, state)) return `Protection is ${protectionText(protection)}.`;
+  const loss = containers.find((one) => one.pod === podName(pod) && one.container === container);
+  // Keep this short: a later sentence describes the failure, with its cause and remedy.
+  if (loss?.cause !== undefined) return 'So its protection does not hold.';
+  if (loss !== undefined)
     return `So its protection does not hold${reason === undefined ? '' : `: ${reason.message}`}. ${seeDoctor}`;
   if (reason !== undefined)
-    return `Protection is ${protectionText({ ...protection, state: 'not-in-force' })}. ${seeDoctor}`;
-  return state === 'unknown'
-    ? seeDoctor
+    return `Protection is ${protectionText({ state: 'not-in-force', containers: [], reason })}. ${seeDoctor}`;
+  if (state === 'unknown') return seeDoctor;
+  return failuresOfPod(context).some((failure) => failure.container === container)
+    ? 'That was a failure of its protection, which holds again now.'
     : 'That loss was too small or too long ago to count as a failure, so its protection holds.';
 }
 
-/** What ends the throttling of these cgroups, by their present and planned values. */
+/** Says how to end the throttling of these cgroups, based on their current and planned memory.high. */
 export function throttlingRemedy({ pod, cgroups }: RereadContext): string {
   const highs = cgroups.filter(({ file, current }) => file === 'memory.high' && current !== 'max');
   if (highs.length === 0) return 'It has no memory.high any more, so it is no longer throttled.';
@@ -156,7 +192,10 @@ export function throttlingRemedy({ pod, cgroups }: RereadContext): string {
   return `To stop throttling ${scope}, add this to nodeqos.yaml, or append the rule to the ones you have: overrides: {rules: [${rule}]}`;
 }
 
-/** The labels that the pod's replacements and its sibling replicas also have. Without a known key, those that hold the workload's name. */
+/**
+ * The labels that the pod's replacements and sibling replicas also have. If no key matches NAME_LABEL, uses the labels whose value
+ * is the workload's name.
+ */
 function workloadLabels(pod: Pod): readonly (readonly [string, string])[] {
   const { kind, workload } = workloadContainer(pod, '');
   const shared = [...pod.labels].filter(([, value]) => kind === 'Pod' || value !== pod.name);

@@ -5,7 +5,10 @@ import type { ExplainedCgroup } from './explain.ts';
 import { clockText } from './happened.ts';
 import type { RecordedWrite } from './pod-past.ts';
 
-/** Since when a pod has had the values that its files hold now, by the latest write to each kind of file. Empty if it has none. */
+/**
+ * Says when the pod's current values took effect, based on the latest write to each kind of file. Empty if no value is set or was
+ * written.
+ */
 export function valuesSinceLines(
   cgroups: readonly ExplainedCgroup[],
   writes: readonly RecordedWrite[],

@@ -1,4 +1,4 @@
-// The pods of one workload as the scheduler sees them come and go.
+// The order in which one workload's pods are created and deleted, as the scheduler sees it.
 
 import { isReplicaOf, qualifiedName } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
@@ -7,8 +7,11 @@ import { isQueued } from '../fit/node-fit.ts';
 import { daemonWorkOf, pinnedTo } from '../preempt/daemon-set.ts';
 import { surgeCount, type WorkloadChange } from '../preempt/workload-change.ts';
 
-/** A new pod arrives, or old pods go. A step that `waits` comes only once the earlier pods of its sequence have nodes. */
-export interface Step {
+/**
+ * One event: a new pod arrives, or old pods leave. A step that `waits` happens only once the earlier pods of its sequence have
+ * nodes.
+ */
+export interface ArrivalStep {
   readonly arrives?: SchedulingPod;
   readonly leave?: readonly SchedulingPod[];
   /** Pods that, from this step on, may terminate at any time, or stay until all new pods are placed. */
@@ -34,14 +37,17 @@ export const HOOK_ORDER: (a: Hook, b: Hook) => number = orderedBy<Hook>(
 
 export interface Arrivals {
   /** The steps of each sequence happen in order. Sequences do not wait for each other. */
-  readonly sequences: readonly (readonly Step[])[];
+  readonly sequences: readonly (readonly ArrivalStep[])[];
   /** The pods that the workload creates, and its existing pods that are still pending. */
   readonly newPods: readonly SchedulingPod[];
   /** Old pods, or pods of a deleted hook, that may terminate at any time, or stay until all new pods are placed. */
   readonly mayLeave: readonly SchedulingPod[];
   /** The workload's pending pods, which are taken out of the cluster's queue because they are replaced or queued again. */
   readonly withdrawn: readonly SchedulingPod[];
-  /** A DaemonSet's rollout stops at the first node where its pod stays pending, and takes the nodes in no particular order. */
+  /**
+   * Whether the rollout may stop early. A DaemonSet's stops at the first node where its pod stays pending, and has no fixed node
+   * order.
+   */
   readonly mayStop: boolean;
   readonly hook?: Hook;
 }
@@ -63,13 +69,13 @@ export function arrivalsOf(change: WorkloadChange): Arrivals {
     step: { arrives: named(pod, template, String(index + 1)), waits: pod.isAwaited },
   }));
   const arrive = replicas.map(({ step }) => step);
-  // A StatefulSet first fills its gaps, and then replaces its pods from the last.
+  // A StatefulSet first creates its missing ordinals, and then replaces its pods from the highest ordinal down.
   const inTurn = [
     ...replicas.flatMap(({ old, step }) => (old === undefined ? step : [])),
     ...replicas.toReversed().flatMap(({ old, step }) => (old ? [{ leave: [old], waits: true }, step] : [])),
   ];
   const surge = surgeCount(change);
-  const gradual: readonly Step[] = [
+  const gradual: readonly ArrivalStep[] = [
     ...arrive.slice(0, surge),
     { mayLeave: oldPods, waits: change.bounds?.unavailable === 0 },
     ...arrive.slice(surge).map((step) => ({ ...step, isLater: true as const })),

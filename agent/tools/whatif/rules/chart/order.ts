@@ -2,9 +2,9 @@
 
 /** Makes the choices that a real cluster leaves to chance. */
 export interface Order {
-  /** Which of several things happens next. The same object stands for the same source of events throughout. */
+  /** Picks the source of events that acts next. A source must be passed as the same object in every call. */
   readonly next: <T extends object>(ready: readonly T[]) => T | undefined;
-  /** One of several equal choices. */
+  /** Picks one of several equally good choices. */
   readonly pick: <T>(equals: readonly T[]) => T | undefined;
 }
 

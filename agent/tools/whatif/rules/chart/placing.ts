@@ -8,17 +8,17 @@ import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemptio
 import { type Cycle, runCycle, victimsOf } from '../preempt/cycle.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { withAlternatives, withCurrentNomination } from '../preempt/queue.ts';
-import { type Arrivals, HOOK_ORDER, type Step } from './arrivals.ts';
+import { type ArrivalStep, type Arrivals, HOOK_ORDER } from './arrivals.ts';
 import type { Order } from './order.ts';
 
 /** The scheduling cycles of each new pod, by name. A pod whose predecessor stays pending has none. */
 export type Cycles = ReadonlyMap<string, readonly Cycle[]>;
 
 interface Sequence {
-  readonly steps: readonly Step[];
+  readonly steps: readonly ArrivalStep[];
   /** Set if placing may end before this sequence has run. */
   readonly isOptional?: true;
-  /** This sequence's pods keep running until the listed sequences have created all their pods that wait for nothing. */
+  /** This sequence's pods keep running until the listed sequences have created every pod that does not wait for an earlier one. */
   readonly outlasts?: readonly Sequence[];
   done: number;
 }
@@ -31,7 +31,7 @@ interface WaitingPod {
 /** A pseudo-sequence for the event that the victims' grace periods end. */
 const VICTIMS_END: Sequence = { steps: [], done: 0 };
 
-/** Helm's pre-hooks come first. The rest of the release follows only if they have all run. */
+/** Schedules all new pods in one order. Helm's pre-hooks come first, and the rest of the release follows only if they have all run. */
 export function placeAll(
   workloads: readonly Arrivals[],
   start: Cluster,
@@ -59,7 +59,7 @@ export function placeAll(
   return placing.cycles;
 }
 
-function sequenceOf(steps: readonly Step[]): Sequence {
+function sequenceOf(steps: readonly ArrivalStep[]): Sequence {
   return { steps, done: 0 };
 }
 
@@ -80,7 +80,7 @@ function isAwaited({ hook }: Arrivals): boolean {
 }
 
 /** The pods of an awaited hook arrive, run and end before those of the next. */
-function awaitedHookSteps({ sequences, newPods }: Arrivals): readonly Step[] {
+function awaitedHookSteps({ sequences, newPods }: Arrivals): readonly ArrivalStep[] {
   return [...sequences.flat(), { leave: newPods, waits: true }];
 }
 
@@ -102,7 +102,7 @@ class Placing {
     this.#release = release;
   }
 
-  /** Goes on until every pod has a node or nothing changes any more. */
+  /** Runs the sequences until every pod has a node or nothing changes any more. */
   run(sequences: readonly Sequence[], mayLeave: readonly SchedulingPod[]): void {
     this.#letGo(mayLeave);
     for (;;) {
@@ -147,7 +147,7 @@ class Placing {
     }
   }
 
-  /** By name, since a pod is copied when it is bound or becomes a victim. */
+  /** Removes pods from their nodes. It matches by name, since a pod is copied when it is bound or becomes a victim. */
   #remove(pods: readonly SchedulingPod[]): void {
     const { nodes, assumed } = this.#cluster;
     const gone = pods.flatMap((pod) => {

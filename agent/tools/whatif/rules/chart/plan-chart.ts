@@ -1,4 +1,5 @@
-// What applying several workloads does. The answer is for the order of the file, and is given only if other orders agree.
+// Predicts the effect of applying several workloads. The result is for the order of the file, and is given only if shuffled orders
+// agree.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
@@ -20,6 +21,7 @@ import {
   atRiskIn,
   emptyPlan,
   type ListedPod,
+  type PlacedPod,
   type PreemptionOutcome,
   type PreemptionPlan,
   type SchedulerRelease,
@@ -64,7 +66,7 @@ type WorkloadAnswer = WorkloadName &
 /** The most orders that are tried, and the fewest that an answer needs. */
 const MAX_ORDERS = 100;
 const MIN_ORDERS = 4;
-/** How many ordinary cycles a search for victims costs where every node is a candidate. */
+/** The cost of a search for victims on every node, in ordinary scheduling cycles. */
 const SEARCH_COST = 10;
 
 const WORST_FIRST: readonly PreemptionOutcome[] = ['not-known', 'no-candidate', 'not-eligible', 'planned'];
@@ -131,6 +133,7 @@ export function planChart(
         ...(outcome !== 'not-known' && obstaclesOf(workload, assumed.cycles)),
       })),
     ),
+    placed: isKnown ? workloads.flatMap((one) => placedPods(one, assumed.cycles)) : [],
     queue: queue.entries,
     featureGates: tolerationGates(newPods),
     assumptions: [
@@ -145,6 +148,13 @@ export function planChart(
       snapshot,
     ),
   };
+}
+
+function placedPods({ template, newPods }: ChartWorkload, cycles: Cycles): readonly PlacedPod[] {
+  return newPods.flatMap((pod) => {
+    const last = cycles.get(podName(pod))?.at(-1);
+    return last?.outcome === 'not-needed' ? { pod: template ?? pod, node: last.node.name } : [];
+  });
 }
 
 const TOO_LARGE = notKnown({
@@ -189,8 +199,8 @@ function firstDifferent(assumed: Trial, orders: number, trial: (seed: number) =>
 }
 
 /**
- * The victims over all orders; undefined if more than the order is unknown. Each order is also tried with only the first step of
- * every rolling update, since later pods may find the room of old ones.
+ * The victims across all orders; undefined if something besides the order is unknown. Each order is also tried with only the first
+ * step of every rolling update, since later pods may fit into the resources that old ones free.
  */
 function atRiskOver(
   orders: number,
@@ -208,7 +218,7 @@ function atRiskOver(
     for (const arrivals of variants) {
       const cycles = [...place(arrivals, seed).values()].flat();
       if (cycles.some((cycle) => decisiveUnknowns(cycle).length > 0)) return undefined;
-      // Leave out the file's own new pods (named with `#`): they do not exist yet, so they are no real victims.
+      // Leave out the file's own new pods (named with `#`): they do not exist yet, so they are not real victims.
       cases.push(
         cycles
           .flatMap(victimsOf)

@@ -1,4 +1,4 @@
-// What became of one workload of a chart, in one order.
+// The outcome for one workload of a chart, in one order.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
@@ -29,7 +29,10 @@ export function notKnown(...unknowns: readonly Pick<Unknown, 'subject' | 'detail
 }
 
 export interface PlacedWorkload extends Arrivals {
-  /** Set if the room for the workload's pods depends on how far its rollout has come, unless they all fit anyway. */
+  /**
+   * Set if the resources available to the workload's pods depend on the progress of its rollout. That matters only if they do not
+   * all fit.
+   */
   readonly isInSteps: boolean;
 }
 
@@ -76,7 +79,7 @@ export function outcomeOf(
   return { outcome: stuck.outcome, reason: `${share}${pendingText(stuck)}`, victims };
 }
 
-/** What keeps a workload's first pending pod off each node, and what would help. Empty if none is pending. */
+/** The obstacles on each node for a workload's first pending pod, and the changes that would help. Empty if no pod is pending. */
 export function obstaclesOf(
   { newPods }: Arrivals,
   cycles: Cycles,
@@ -89,7 +92,7 @@ export function obstaclesOf(
   return {
     rejectedNodes:
       rejectedNodes ?? candidates.map(({ node, reason, obstacles = [] }) => ({ node, reason, obstacles })),
-    // A higher priority could merely take the room of another workload of the file.
+    // Do not advise a higher priority, which might only displace another workload of the file.
     advice: adviceFor(stuck, stuck.cluster).filter(({ kind }) => kind !== 'priority'),
   };
 }

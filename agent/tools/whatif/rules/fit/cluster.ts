@@ -11,7 +11,7 @@ export interface Cluster {
   readonly nodes: ReadonlyMap<string, OccupiedNode>;
   /** The pods that are pending in the snapshot and have been bound since, in that order. */
   readonly assumed: readonly SchedulingPod[];
-  /** Covers cpu, memory and whatever else a pending pod requests. */
+  /** The requests on each node, for cpu, memory and every other resource that a pending pod requests. */
   readonly usage: NodeUsage;
   /** Cpu and memory with the defaults that scoring assumes for containers without a request. */
   readonly scoredUsage: NodeUsage;
@@ -88,7 +88,7 @@ function withNodes(
   return { ...cluster, nodes };
 }
 
-/** Sums up the pods of each node once. */
+/** Sums the requests of each node's pods, and caches the result. */
 export class NodeUsage {
   readonly loads: Loads;
   readonly #known = new WeakMap<OccupiedNode, NodeResources>();
@@ -97,7 +97,7 @@ export class NodeUsage {
     this.loads = loads;
   }
 
-  /** Without nominated pods. The result is shared: clone it before changing it. */
+  /** The node's resources, not counting nominated pods. The result is shared: clone it before changing it. */
   of(occupied: OccupiedNode): NodeResources {
     const known = this.#known.get(occupied);
     if (known !== undefined) return known;

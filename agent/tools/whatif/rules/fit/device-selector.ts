@@ -1,6 +1,9 @@
 import type { AllocatableDevice } from '#agent/model/device-allocation.ts';
 
-/** Undefined where the device lacks an attribute that the selector reads, which is an error to the scheduler. */
+/**
+ * Tests a device against a selector. Returns undefined if the device lacks an attribute that is read, which the scheduler treats as
+ * an error.
+ */
 export type DeviceTest = (device: AllocatableDevice) => boolean | undefined;
 
 const STRING = String.raw`"[^"\\]*"|'[^'\\]*'`;

@@ -18,7 +18,7 @@ export type ObstacleKind =
   | 'device';
 
 /** Something that keeps a pod off a node. */
-export interface Obstacle {
+export interface SchedulingObstacle {
   readonly kind: ObstacleKind;
   /** False if removing pods cannot help (scheduler: UnschedulableAndUnresolvable). */
   readonly resolvable: boolean;
@@ -26,15 +26,15 @@ export interface Obstacle {
 }
 
 /** An obstacle whose message is built on demand, before the filter is next updated. Most are never shown. */
-export interface FilterFailure extends Omit<Obstacle, 'message'> {
+export interface FilterFailure extends Omit<SchedulingObstacle, 'message'> {
   readonly describe: () => string;
 }
 
 /** One of the scheduler's filters, prepared for one incoming pod. */
 export interface Filter {
-  /** The scheduler skips this plugin before it looks at nominated pods, so they do not count in it. */
+  /** Set if the scheduler skips this plugin. It decides that before it adds nominated pods, so this filter must not count them. */
   readonly isSkipped?: boolean;
-  /** Empty if the node passes. */
+  /** The reasons why the node fails this filter; empty if it passes. */
   check(node: ClusterNode): readonly FilterFailure[];
   /** Accounts for a pod that is added to any node, or removed from it. */
   update?(pod: SchedulingPod, node: ClusterNode, delta: 1 | -1): void;
@@ -60,7 +60,7 @@ export interface Unknown {
 
 /** Collects the unknowns and assumptions of an answer, without duplicates. */
 export class Caveats {
-  /** What is taken for granted because it nearly always holds, or only affects the choice among fitting nodes. */
+  /** Facts that are assumed because they nearly always hold, or only affect the choice among the nodes that fit. */
   readonly assumptions = new Set<string>();
   readonly #unknowns = new Map<string, Unknown>();
 
@@ -72,7 +72,7 @@ export class Caveats {
     this.#unknowns.set(detail, { subject, detail, effect });
   }
 
-  /** `object` is its kind and name; `kinds` is what to ask kubectl for. */
+  /** Records an object that the snapshot lacks. `object` is its kind and name, and `kinds` is the argument for `kubectl get`. */
   missing(subject: string, object: string, kinds: string): void {
     this.unknown(subject, `the snapshot contains no ${object} (add: kubectl get ${kinds} -A -o json)`);
   }
@@ -83,11 +83,11 @@ export function podList(pods: Iterable<SchedulingPod>): string {
   return truncatedList([...pods].map(podName).sort());
 }
 
-export function obstaclesText(obstacles: readonly Obstacle[]): string {
+export function obstaclesText(obstacles: readonly SchedulingObstacle[]): string {
   return obstacles.map(({ message }) => message).join('; ');
 }
 
-/** Equal for equal values, including their maps and bigints. */
+/** A string key that is the same for equal values, including their maps and bigints. */
 export function keyOf(...values: readonly unknown[]): string {
   return JSON.stringify(values, (_, value: unknown) => {
     if (value instanceof Map) return [...value];

@@ -2,7 +2,6 @@ import { isFinished } from '#agent/decide/pods/pod.ts';
 import { aggregateResource, podRequest, withClaimed } from '#agent/decide/pods/resources.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Container, ContainerType, HostPort, Pod, Resources } from '#agent/model/pod.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
 import {
   addQuantities,
   isPositive,
@@ -13,15 +12,13 @@ import {
   subtractQuantities,
   ZERO,
 } from '#config/numbers/quantity.ts';
+import { type Notice, remark } from '../notice.ts';
 import { podList } from './filter.ts';
 
 /** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */
 export type ResourceNames = readonly string[];
 
-/**
- * What a pod occupies on a node besides one pod slot: resources (millicores for cpu, otherwise whole units) and host
- * ports.
- */
+/** The resources (millicores for cpu, otherwise whole units) and host ports that a pod occupies on a node, besides one pod slot. */
 export interface Load {
   readonly amounts: readonly bigint[];
   readonly hostPorts: readonly HostPort[];
@@ -38,7 +35,10 @@ export function resourcesOf(pods: readonly Pod[]): ResourceNames {
   return [...names].sort();
 }
 
-/** The loads of pods whose containers begin with the same requests. The reader gives equal requests one identity. */
+/**
+ * A trie of cached loads, keyed by each container's type and requests in turn. The snapshot reader shares one object among equal
+ * requests, so they can be compared by identity.
+ */
 interface LoadTrie {
   load?: Load;
   readonly next: Map<Resources | ContainerType, LoadTrie>;
@@ -77,7 +77,7 @@ export class Loads {
     return trie.load;
   }
 
-  /** Rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
+  /** Computes a pod's load. Each amount is rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
   #compute(pod: SchedulingPod): Load {
     return {
       amounts: this.names.map((name) => toAmount(name, this.#requestOf(pod, name))),
@@ -108,8 +108,8 @@ export function toAmount(name: string, quantity: Quantity): bigint {
 
 function namedBy(pod: Pod): readonly string[] {
   const containers = pod.containers.filter(({ type }) => type !== 'ephemeral');
-  const stated = [...containers, ...[pod.podLevel, pod.claimed].filter((part) => part !== undefined)];
-  return [...stated.flatMap(({ requests }) => [...requests.keys()]), ...pod.overhead.keys()];
+  const declared = [...containers, ...[pod.podLevel, pod.claimed].filter((part) => part !== undefined)];
+  return [...declared.flatMap(({ requests }) => [...requests.keys()]), ...pod.overhead.keys()];
 }
 
 /** The two status views of in-place resize (KEP-1287): requests allocated by the kubelet, or actuated in the runtime. */
@@ -135,8 +135,8 @@ export function reservedRequest(pod: ResizablePod, resource: string, ifUnset?: Q
 }
 
 /**
- * The requests that count for a container. A status without `resources` is ignored. With one, the spec of an infeasible resize is
- * ignored.
+ * The requests that count for a container. A status without `resources` is ignored. If the status has them and a resize is
+ * infeasible, the spec is ignored.
  */
 function viewsOf(
   { name, type, requests, allocatedRequests, actualRequests }: Container,
@@ -155,7 +155,7 @@ function isSizedAsWhole({ podLevel, actualRequests, containers }: Pod, resource:
   );
 }
 
-/** What scoring assumes of a container without a request, so that such pods do not pile up on one node. */
+/** The requests that scoring assumes for a container without any, so that such pods do not pile up on one node. */
 const SCORING_DEFAULTS: Resources = new Map([
   ['cpu', { unscaled: 100n, exponent: -3, format: 'DecimalSI' }],
   ['memory', { unscaled: 200n << 20n, exponent: 0, format: 'BinarySI' }],
@@ -167,7 +167,7 @@ export function scoredRequest(pod: ResizablePod, resource: string): Quantity {
 }
 
 /** Warns of the pods that the scheduler of 1.37 counts differently, since it compares totals instead of containers. */
-export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning[] {
+export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Notice[] {
   const differs = (pod: SchedulingPod): boolean =>
     ['cpu', 'memory'].some(
       (name) => toAmount(name, reservedRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
@@ -177,7 +177,7 @@ export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Warning
   );
   if (affected.length === 0) return [];
   const message = `the resize of ${podList(affected)} is counted container by container; the 1.37 scheduler compares the pod's totals, and gets a different amount`;
-  return [warning('resize-counted-per-container', message)];
+  return [remark('resize-counted-per-container', message)];
 }
 
 /** The maximum of a pod's specified, allocated and actuated totals, ignoring the spec of an infeasible resize. */
@@ -213,7 +213,10 @@ type Fallback = (pod: Pod, specified: Resources) => Resources;
 const asSpecified: Fallback = (_, specified) => specified;
 const notInfeasible: Fallback = (pod, specified) => (pod.isResizeInfeasible === true ? NOTHING : specified);
 
-/** Includes overhead, which pod-level status requests already contain. Only that status overrides pod-level requests. */
+/**
+ * A pod's request according to one status view. It includes overhead, which pod-level status requests already contain. Only the
+ * pod's own status overrides pod-level requests, not that of its containers.
+ */
 function requestIn(view: StatusView, pod: Pod, resource: string, fallback: Fallback): Quantity {
   const overhead = pod.overhead.get(resource) ?? ZERO;
   const own = pod[view]?.get(resource);
@@ -221,8 +224,8 @@ function requestIn(view: StatusView, pod: Pod, resource: string, fallback: Fallb
     const rest = subtractQuantities(own, overhead);
     return addQuantities(isPositive(rest) ? rest : ZERO, overhead);
   }
-  const stated = pod.podLevel?.requests.get(resource);
-  const request = stated ?? aggregateOf(view, pod, resource, fallback);
+  const declared = pod.podLevel?.requests.get(resource);
+  const request = declared ?? aggregateOf(view, pod, resource, fallback);
   return addQuantities(request, overhead);
 }
 

@@ -6,7 +6,7 @@ import type { Taint } from '#agent/model/node.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
+import { type Notice, remark } from '../notice.ts';
 import { taintMatch } from '../taints/taint-match.ts';
 import { type FilterFailure, unresolvable } from './filter.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
@@ -88,7 +88,7 @@ export function occupiedNodes(
 type NodeAllocatable = Pick<ClusterNode, 'name' | 'allocatable'>;
 
 /** Warns about missing node status and names the assumption made instead. */
-export function nodeWarnings(nodes: readonly NodeAllocatable[]): readonly Warning[] {
+export function nodeWarnings(nodes: readonly NodeAllocatable[]): readonly Notice[] {
   const unspecified = nodes.filter(({ allocatable }) => allocatable === undefined);
   const uncounted = nodes.filter(({ allocatable }) => allocatable?.has('pods') === false);
   return [
@@ -101,8 +101,8 @@ export function nodeWarnings(nodes: readonly NodeAllocatable[]): readonly Warnin
   ];
 }
 
-function about(nodes: readonly NodeAllocatable[], code: string, what: string): readonly Warning[] {
+function about(nodes: readonly NodeAllocatable[], code: string, what: string): readonly Notice[] {
   if (nodes.length === 0) return [];
   const names = nodes.map(({ name }) => name).sort();
-  return [warning(code, `${names.length === 1 ? 'node' : 'nodes'} ${truncatedList(names)}: ${what}`)];
+  return [remark(code, `${names.length === 1 ? 'node' : 'nodes'} ${truncatedList(names)}: ${what}`)];
 }

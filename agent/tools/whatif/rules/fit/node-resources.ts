@@ -4,7 +4,7 @@ import { formatQuantity, type Quantity, quantityOf } from '#config/numbers/quant
 import { amountsOf, type Load, type ResourceNames } from './load.ts';
 
 /** A resource, pod slot or host port that a node cannot provide. Amounts are in the units of `Load`. */
-export type InsufficientResource =
+export type NodeFitShortage =
   | { readonly kind: 'resource'; readonly resource: string; readonly wanted: bigint; readonly free: bigint }
   | { readonly kind: 'pods'; readonly allowed: bigint }
   | { readonly kind: 'port'; readonly port: HostPort };
@@ -14,7 +14,7 @@ export type InsufficientResource =
  * reprieving a pod does not recompute the node.
  */
 export class NodeResources {
-  readonly #stated: Resources;
+  readonly #declared: Resources;
   readonly #names: ResourceNames;
   readonly #allocatable: readonly bigint[];
   readonly #free: bigint[];
@@ -25,7 +25,7 @@ export class NodeResources {
 
   /** Starts as an empty node with this status.allocatable. */
   constructor(allocatable: Resources, names: ResourceNames) {
-    this.#stated = allocatable;
+    this.#declared = allocatable;
     this.#names = names;
     this.#allocatable = amountsOf(allocatable, names);
     this.#free = [...this.#allocatable];
@@ -33,7 +33,7 @@ export class NodeResources {
   }
 
   clone(): NodeResources {
-    const copy = new NodeResources(this.#stated, this.#names);
+    const copy = new NodeResources(this.#declared, this.#names);
     copy.#free.splice(0, this.#free.length, ...this.#free);
     copy.#pods = this.#pods;
     copy.#hostPorts.push(...this.#hostPorts);
@@ -76,24 +76,24 @@ export class NodeResources {
   }
 
   /** Everything that is insufficient for a load, in a fixed order; empty if it fits. */
-  shortages(load: Load): readonly InsufficientResource[] {
-    const slots: readonly InsufficientResource[] = this.#hasPodSlot()
+  shortages(load: Load): readonly NodeFitShortage[] {
+    const slots: readonly NodeFitShortage[] = this.#hasPodSlot()
       ? []
       : [{ kind: 'pods', allowed: this.#podsAllowed ?? 0n }];
     const resources = this.#insufficient(load, this.#free);
     const ports = load.hostPorts
       .filter((port) => this.#isTaken(port))
-      .map((port): InsufficientResource => ({ kind: 'port', port }));
+      .map((port): NodeFitShortage => ({ kind: 'port', port }));
     return [...slots, ...resources, ...ports];
   }
 
   /** The resources that would be insufficient even on the empty node. */
-  shortagesWhenEmpty(load: Load): readonly InsufficientResource[] {
+  shortagesWhenEmpty(load: Load): readonly NodeFitShortage[] {
     return this.#insufficient(load, this.#allocatable);
   }
 
-  #insufficient(load: Load, free: readonly bigint[]): readonly InsufficientResource[] {
-    const shortages: InsufficientResource[] = [];
+  #insufficient(load: Load, free: readonly bigint[]): readonly NodeFitShortage[] {
+    const shortages: NodeFitShortage[] = [];
     this.#names.forEach((resource, at) => {
       const wanted = load.amounts[at] ?? 0n;
       const left = free[at] ?? 0n;
@@ -130,7 +130,7 @@ export function isPortTaken(port: HostPort, taken: readonly HostPort[]): boolean
 }
 
 /** For example `cpu: 300m wanted, 100m free`. */
-export function insufficiencyText(shortage: InsufficientResource): string {
+export function insufficiencyText(shortage: NodeFitShortage): string {
   switch (shortage.kind) {
     case 'resource':
       return `${shortage.resource}: ${amountText(shortage.resource, shortage.wanted)} requested, ${amountText(shortage.resource, roundedDown(shortage.resource, shortage.free))} free`;
@@ -143,7 +143,7 @@ export function insufficiencyText(shortage: InsufficientResource): string {
 
 /** Formats an amount (millicores for cpu, otherwise whole units) as a quantity. */
 export function amountText(resource: string, amount: bigint): string {
-  // A request of 2G is not shown as 1953125Ki.
+  // Use decimal units where they are exact, so that a request of 2G is not shown as 1953125Ki.
   const isDecimal = isInBytes(resource) && amount % MIB !== 0n && amount % 1_000_000n === 0n;
   return formatQuantity(isDecimal ? quantityOf(amount, 'DecimalSI') : fromAmount(resource, amount));
 }

@@ -2,7 +2,7 @@ import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from './cluster.ts';
 import { deviceFilters } from './devices.ts';
-import { Caveats, type Filter, type FilterFailure, type Obstacle } from './filter.ts';
+import { Caveats, type Filter, type FilterFailure, type SchedulingObstacle } from './filter.ts';
 import { nodeFailures } from './node-fit.ts';
 import { PodAffinityFilter } from './pod-affinity.ts';
 import { ResourceFilter } from './resource-filter.ts';
@@ -74,9 +74,9 @@ export class PodFilters {
     return failure.resolvable ? 'unschedulable' : 'unresolvable';
   }
 
-  /** Everything that keeps the pod off a node, whereas the scheduler stops at the first. */
-  obstacles(node: ClusterNode): readonly Obstacle[] {
-    const all = (): readonly Obstacle[] =>
+  /** Every obstacle that keeps the pod off a node. The scheduler itself stops at the first. */
+  obstacles(node: ClusterNode): readonly SchedulingObstacle[] {
+    const all = (): readonly SchedulingObstacle[] =>
       this.#filters
         .flatMap((filter) => filter.check(node))
         .map(({ kind, resolvable, describe }) => ({ kind, resolvable, message: describe() }));

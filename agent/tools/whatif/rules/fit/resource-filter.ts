@@ -2,7 +2,7 @@ import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from './cluster.ts';
 import { type Filter, type FilterFailure, resolvable, unresolvable } from './filter.ts';
 import type { Load } from './load.ts';
-import { type InsufficientResource, insufficiencyText, type NodeResources } from './node-resources.ts';
+import { insufficiencyText, type NodeFitShortage, type NodeResources } from './node-resources.ts';
 
 /** Host ports, then resources and the number of pods (scheduler: NodePorts, NodeResourcesFit). */
 export class ResourceFilter implements Filter {
@@ -55,6 +55,6 @@ export function resourceFailures(load: Load, resources: NodeResources | undefine
   return [...failures.filter(({ kind }) => kind === 'port'), ...tooLarge.map(beyondCapacity)];
 }
 
-function beyondCapacity(shortage: InsufficientResource): FilterFailure {
+function beyondCapacity(shortage: NodeFitShortage): FilterFailure {
   return unresolvable('resource', () => `${insufficiencyText(shortage)} even if the node were empty`);
 }

@@ -1,7 +1,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
 import type { LabelSelector, Labels, NodeSelectorTerm, SelectorRequirement } from '#agent/model/selector.ts';
-import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
+import { type Notice, remark } from '../notice.ts';
 
 /**
  * Whether labels match a selector (apimachinery: LabelSelectorAsSelector). An invalid selector (unknown operator, missing
@@ -138,7 +138,7 @@ function fieldRequirementProblem({ key, operator, values }: SelectorRequirement)
     : 'selects on metadata.name, which supports only In or NotIn with one value';
 }
 
-/** An int64 as Go reads it in base 10. */
+/** Parses a base-10 int64 as Go does. */
 function integerOf(text: string | undefined): bigint | undefined {
   if (text === undefined || !/^[+-]?[0-9]{1,40}$/.test(text)) return undefined;
   const integer = text.startsWith('-') ? -BigInt(text.slice(1)) : BigInt(text.replace('+', ''));
@@ -170,21 +170,21 @@ function firstProblem<T>(
 }
 
 /** Warns about an invalid required node affinity, which can occur in a manifest that never went through the API. */
-export function affinityWarnings(pod: SchedulingPod): readonly Warning[] {
+export function affinityWarnings(pod: SchedulingPod): readonly Notice[] {
   const { requiredNodeTerms: terms } = pod;
   const problem = terms && nodeTermsProblem(terms);
   if (problem === undefined) return [];
   const label = podName(pod);
   const message = `pod ${label}: its required node affinity ${problem}; the API rejects that, and no node matches ${terms?.length === 0 ? 'it' : 'such a term'} here`;
-  return [podWarning('node-affinity-refused', label, message)];
+  return [{ ...remark('node-affinity-refused', message), pod: label }];
 }
 
 /** Warns about budgets with an invalid selector: they protect no pod. */
-export function budgetWarnings(budgets: readonly PodDisruptionBudget[]): readonly Warning[] {
+export function budgetWarnings(budgets: readonly PodDisruptionBudget[]): readonly Notice[] {
   return budgets.flatMap(({ namespace, name, selector }) => {
     const problem = labelSelectorProblem(selector);
     if (problem === undefined) return [];
     const message = `PodDisruptionBudget ${namespace}/${name}: its selector ${problem}; the API rejects that, and it matches no pod here`;
-    return [warning('budget-selector-refused', message)];
+    return [remark('budget-selector-refused', message)];
   });
 }

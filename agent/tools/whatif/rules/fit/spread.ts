@@ -73,7 +73,7 @@ function selects({ selector }: SpreadConstraint, namespace: string, pod: Schedul
 class SpreadFilter implements Filter {
   readonly #constraint: SpreadConstraint;
   readonly #namespace: string;
-  /** What the incoming pod itself adds to its domain. */
+  /** 1 if the incoming pod matches the constraint's selector, and so counts in its own domain; otherwise 0. */
   readonly #self: number;
   readonly #included: ReadonlySet<ClusterNode>;
   readonly #podsByDomain = new Map<string, number>();

@@ -204,7 +204,7 @@ function isNew({ phase }: PersistentVolumeClaim): boolean {
 const NOT_SCORED =
   'free storage does not affect the score of a node (from 1.37 it does: StorageCapacityScoring)';
 
-/** The volumes that a claim could bind, smallest first. One that is reserved for it excludes all others. */
+/** The volumes that a claim could bind, smallest first. If a volume is reserved for the claim, no unreserved one is considered. */
 function candidateVolumes(
   claim: PersistentVolumeClaim,
   { volumes }: ClusterStorage,
@@ -238,7 +238,10 @@ const BETA_PREFIX = 'failure-domain.beta.kubernetes.io/';
 const STABLE_PREFIX = 'topology.kubernetes.io/';
 const ZONE_LABELS = [BETA_PREFIX, STABLE_PREFIX].flatMap((prefix) => [`${prefix}zone`, `${prefix}region`]);
 
-/** Older volumes name their zones in labels, separated by `__`. These do not restrict a node that has no zone label. */
+/**
+ * Why a node cannot use a bound volume. Older volumes name their zones in labels, separated by `__`, which do not restrict a node
+ * that has no zone label.
+ */
 function boundConflict(volume: PersistentVolume, node: ClusterNode): string | undefined {
   const needs = (where: string): string => `is bound to ${volume.name}, which needs ${where}`;
   if (!isReachable(volume, node)) return needs(nodeTermsText(volume.nodeTerms ?? []));

@@ -52,7 +52,10 @@ function singleUserFilter(claim: PersistentVolumeClaim, cluster: Cluster): Filte
   };
 }
 
-/** A volume that several pods share counts once. One with a VolumeAttachment counts even after its pod is preempted. */
+/**
+ * Checks a node's attach limit for a CSI driver. A shared volume counts once, and one with a VolumeAttachment counts even after its
+ * pod is preempted.
+ */
 function attachLimitFilter(
   driver: string,
   wanted: readonly CsiVolume[],

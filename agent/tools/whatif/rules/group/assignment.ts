@@ -14,7 +14,7 @@ export interface MemberAssignment {
   readonly placed: () => readonly PlacedMember[];
 }
 
-/** Members keep their nodes. */
+/** An assignment in which every member keeps its node. */
 export class FixedAssignment implements MemberAssignment {
   readonly #placer: ClusterPlacer;
   readonly #placed: readonly PlacedMember[];
@@ -63,7 +63,7 @@ export interface Mobility {
   readonly root: GroupBranch;
   /** How many members have to stay placed. */
   readonly required: number;
-  /** Members stop moving once the placer has taken so many steps. */
+  /** Members stop moving once the placer has taken this many steps. */
   readonly maxSteps: number;
 }
 

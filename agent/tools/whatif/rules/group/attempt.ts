@@ -22,8 +22,8 @@ export interface GroupAttempt {
 type Nodes = readonly CandidateNode[];
 
 /**
- * Places the pending pods of a group one by one: all that fit, even beyond the minimum. Running members count towards the
- * minimum. A child group that misses its own gives its room back to its siblings. Leaves the placer as it was.
+ * Places the pending pods of a group one by one: all that fit, even beyond the minimum. Running members count towards the minimum.
+ * A child group that misses its own minimum frees its resources for its siblings. Leaves the placer unchanged.
  */
 export function tryGroup(root: GroupBranch, placer: ClusterPlacer): GroupAttempt {
   const attempt = attemptGroup(root, placer, placer.nodes);
@@ -31,7 +31,7 @@ export function tryGroup(root: GroupBranch, placer: ClusterPlacer): GroupAttempt
   return attempt;
 }
 
-/** With a topology constraint, the first of the domains that take the most pods wins. */
+/** Places a group. With a topology constraint it tries each domain, and picks the first of those that take the most pods. */
 function attemptGroup(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): GroupAttempt {
   const [first = [], ...others] = domainsOf(branch, placer, within);
   const waiting = pendingMembersOf(branch).length;
@@ -59,7 +59,10 @@ function domainsOf(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): r
     .map(([, nodes]) => nodes);
 }
 
-/** A group has either pods or children. Every unplaced pod counts as one that preemption might help. */
+/**
+ * Places a group's pods or child groups (it never has both) on these nodes. Every unplaced pod counts as one that preemption might
+ * help.
+ */
 function attemptWithin(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): GroupAttempt {
   const pods = branch.pending.flatMap((pod) => placer.take(pod, within) ?? []);
   const children = branch.children.map((child) => attemptGroup(child, placer, within));

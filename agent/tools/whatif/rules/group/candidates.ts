@@ -1,19 +1,20 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
-import { truncatedList } from '#agent/text/sentences.ts';
-import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
+import { listed, truncatedList } from '#agent/text/sentences.ts';
+import { obstaclesText, podList, type SchedulingObstacle } from '../fit/filter.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import { explainReprieved } from '../preempt/victim-reasons.ts';
 import { tryGroup } from './attempt.ts';
 import type { ClusterVictims } from './cluster-victims.ts';
+import { branchesOf, groupLabel, pendingMembersOf, runningMembersOf } from './hierarchy.ts';
 import type { CandidateNode, ClusterPlacer } from './placement.ts';
 
 /**
- * Each node's part in a placement: its members, victims and reprieved pods. For a node that gets no member, the reason is based on
- * its victims and on what keeps the first placed member off that node.
+ * Lists each node with the members, victims and reprieved pods that a placement gives it. For a node that gets no member, the
+ * reason is based on its victims and on the obstacles for the first placed member.
  */
 export function placedCandidates(
   placer: ClusterPlacer,
@@ -41,7 +42,10 @@ export function placedCandidates(
   });
 }
 
-function unusedNodeReason(victims: readonly ExplainedPod[], obstacles: readonly Obstacle[]): string {
+function unusedNodeReason(
+  victims: readonly ExplainedPod[],
+  obstacles: readonly SchedulingObstacle[],
+): string {
   if (victims.some(({ decidedBy }) => decidedBy !== 'whole-group')) {
     return 'no member is placed there; its victims block members on other nodes';
   }
@@ -63,12 +67,13 @@ export function infeasibleCandidates(placer: ClusterPlacer, despite: string): re
   placer.onUnplaced = (pod) => {
     if (candidates !== undefined) return;
     const all = placer.obstacles(pod);
+    const outsideDomain = domainCheck(pod, placer);
     candidates = placer.nodes.map((host) => {
       const { name } = host.occupied.node;
       const obstacles = all[host.index] ?? [];
       const reason =
         given === undefined || given.get(podName(pod)) === name
-          ? failureReason(pod, host, obstacles, despite)
+          ? (outsideDomain(host) ?? failureReason(pod, host, obstacles, despite))
           : `the placement does not put ${pod.name} there`;
       return { ...infeasible(name, reason), obstacles };
     });
@@ -78,10 +83,32 @@ export function infeasibleCandidates(placer: ClusterPlacer, despite: string): re
   return candidates ?? [];
 }
 
+/** Gives the reason why a topology constraint of the pod's groups rules out a node, if one does. */
+function domainCheck(pod: SchedulingPod, placer: ClusterPlacer): (host: CandidateNode) => string | undefined {
+  const constraints = branchesOf(placer.context.root).flatMap((branch) => {
+    const { topologyKey: key } = branch.group;
+    if (key === undefined || !pendingMembersOf(branch).includes(pod)) return [];
+    const hosts = [...placer.hostsOf(runningMembersOf(branch))];
+    const inUse = [...new Set(hosts.map(({ occupied }) => occupied.node.labels.get(key)))];
+    return { key, inUse, group: groupLabel(branch.group) };
+  });
+  return ({ occupied: { node } }) => {
+    for (const { key, inUse, group } of constraints) {
+      const domain = node.labels.get(key);
+      if (domain === undefined)
+        return `it lacks the label ${key}, which the topology constraint of ${group} needs`;
+      if (inUse.every((other) => other === domain)) continue;
+      const domains = inUse.map((one) => (one === undefined ? `nodes without ${key}` : `${key}=${one}`));
+      return `${group} is bound to ${listed(domains)}, where its members already run`;
+    }
+    return undefined;
+  };
+}
+
 function failureReason(
   pod: SchedulingPod,
   { occupied: { nominated } }: CandidateNode,
-  obstacles: readonly Obstacle[],
+  obstacles: readonly SchedulingObstacle[],
   despite: string,
 ): string {
   if (obstacles.length === 0)

@@ -13,7 +13,7 @@ import { ClusterPlacer, type PlacedMember } from './placement.ts';
 /** The victims across the cluster, and the resulting placement. */
 export interface ClusterVictims extends NodeVictims {
   readonly placed: readonly PlacedMember[];
-  /** The child groups that stay out even with all potential victims removed. */
+  /** The child groups that miss their minimum even with all potential victims removed. */
   readonly shortfalls: readonly GroupShortfall[];
 }
 
@@ -42,12 +42,12 @@ export function victimsInCluster(
   return { ...found, placed: assignment.placed(), shortfalls };
 }
 
-/** The search is optional, so it gets a few seconds at most. */
+/** Limits the search for a cheaper placement to a few seconds, since it is optional. */
 const MAX_STEPS = 1_000_000;
 
 /**
- * Looks for a placement of as many members with cheaper victims, by letting members move for each reprieve. The search is
- * greedy, so it can miss one. What it finds is planned again as a given placement, so that `--placement` repeats it.
+ * Searches for a placement with the same number of members but cheaper victims, by letting members move for each reprieve. The
+ * search is greedy, so it can miss one. Its result is planned again as a given placement, so that `--placement` reproduces it.
  */
 export function cheaperPlacement(
   context: GroupContext,

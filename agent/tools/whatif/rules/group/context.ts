@@ -59,7 +59,10 @@ export function groupContext(
   };
 }
 
-/** Against a group, 1.36 forms the same units as 1.37, but only those disrupted as a whole have their group's priority. */
+/**
+ * The units of lower priority. When a group preempts, 1.36 forms the same units as 1.37, but only those that are disrupted as a
+ * whole have their group's priority.
+ */
 function potentialVictims(
   priority: number,
   cluster: Cluster,
@@ -72,19 +75,16 @@ function potentialVictims(
 }
 
 /**
- * Why a group may not preempt; undefined if it may. In 1.36 the policy of any pending member applies. From 1.37 it is the
- * group's, and the group waits while a preempted pod is still terminating on a member's nominated node.
+ * Why a group may not preempt; undefined if it may. The policy of any pending member applies, since from 1.37 the members and the group
+ * have to agree on it. From 1.37 the group also waits while a preempted pod is still terminating on a member's nominated node.
  */
 export function whyGroupNotEligibleToPreempt(context: GroupContext): string | undefined {
   const { root, pending, release } = context;
-  if (release === '1.37') {
-    return root.group.preemptionPolicy === 'Never'
-      ? 'its preemption policy is Never'
-      : stillTerminating(context);
-  }
+  const never = pending.find(({ preemptionPolicy }) => preemptionPolicy === 'Never');
+  if (release === '1.37')
+    return never === undefined ? stillTerminating(context) : 'its preemption policy is Never';
   if (root.group.topologyKey !== undefined)
     return 'in 1.36 a group with a topology constraint does not preempt';
-  const never = pending.find(({ preemptionPolicy }) => preemptionPolicy === 'Never');
   return never && `the preemption policy of its pod ${podName(never)} is Never`;
 }
 

@@ -1,5 +1,5 @@
 import { defined } from '#config/text/defined.ts';
-import type { Obstacle } from '../fit/filter.ts';
+import type { SchedulingObstacle } from '../fit/filter.ts';
 import type { ExplainedPod } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import { explainVictims, roomFreeAfterSeconds } from '../preempt/victim-reasons.ts';
@@ -13,7 +13,7 @@ import { emptyGroupPlan, type GroupPlanCore, placementOf } from './group-plan.ts
 import { groupLabel, minimumOf } from './hierarchy.ts';
 import { ClusterPlacer } from './placement.ts';
 
-/** Bounds the time for a large group of 1.36 that has to be placed anew for thousands of pods. */
+/** Bounds the time for a large group under 1.36, which is placed again for each of thousands of reprieved pods. */
 const MAX_STEPS = 3_000_000;
 
 /** One scheduling cycle for a root group. It binds members or preempts, never both: it preempts only if it places none. */
@@ -40,7 +40,10 @@ export function runGroupCycle(context: GroupContext, given: GivenPlacement | und
   return { ...plan, shortfalls, rejectedNodes };
 }
 
-/** 1.37 keeps the first placement. 1.36 places the group again for each reprieve, and asks only for its minimum. */
+/**
+ * Preempts for the group. 1.37 keeps the first placement. 1.36 places the group again for each reprieve, and requires only its
+ * minimum.
+ */
 function preempt(placer: ClusterPlacer): GroupPlanCore {
   const { context, given } = placer;
   const { root, release } = context;
@@ -113,7 +116,7 @@ function preemptingPlan(placer: ClusterPlacer, found: ClusterVictims): GroupPlan
 /** Puts each victim back alone, to see which member it would displace. */
 function explainedVictims(placer: ClusterPlacer, found: ClusterVictims): readonly ExplainedPod[] {
   const assignment = new FixedAssignment(placer, found.placed);
-  const conflicts = new Map<PreemptionUnit, readonly Obstacle[]>();
+  const conflicts = new Map<PreemptionUnit, readonly SchedulingObstacle[]>();
   for (const unit of found.victims) {
     placer.reprieve(unit);
     const conflict = assignment.conflictWith(unit);

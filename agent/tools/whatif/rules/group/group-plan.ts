@@ -27,8 +27,8 @@ export interface GroupShortfall {
 }
 
 /**
- * What the scheduler would do for a group. The domain is the cluster: a feasible candidate is a node that gets members,
- * listed with its victims and reprieved pods. Victims elsewhere are listed under their own nodes.
+ * The plan for a group. The preemption domain is the whole cluster: a feasible candidate is a node that gets members, listed with
+ * its victims and reprieved pods. Victims elsewhere are listed under their own nodes.
  */
 export interface GroupPreemptionPlan extends PreemptionPlan {
   readonly nominatedNode: null;

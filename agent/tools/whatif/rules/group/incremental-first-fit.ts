@@ -12,7 +12,10 @@ interface Run {
   placed: number;
   /** The last node with members of this run, or 0. Every node before it is full. */
   tail: number;
-  /** Nodes where such a pod does not fit even without members. This is final, since reprieved units stay. */
+  /**
+   * Nodes where this run's pod does not fit even without any members. That never changes, since reprieved units are not removed
+   * again.
+   */
   readonly exhausted: Set<number>;
 }
 
@@ -126,7 +129,7 @@ export class IncrementalFirstFit {
     const host = this.#placer.nodes[at];
     if (host === undefined || exhausted.has(at)) return 0;
     if (!this.#placer.admits(pod, host) || !host.resources.fits(load)) {
-      // The unit being reprieved may be removed again, so its nodes are not final.
+      // The unit being reprieved may be removed again, so do not mark its nodes as exhausted.
       if (!touched.has(host)) exhausted.add(at);
       return 0;
     }
@@ -150,7 +153,7 @@ function repeated(load: Load, times: number): readonly Load[] {
   return Array.from({ length: times }, () => load);
 }
 
-/** What changed since a run was placed. */
+/** The changes since a run was last placed. */
 interface Change {
   /** Nodes whose free resources, or whose share of earlier runs, changed. */
   readonly dirty: ReadonlySet<number>;

@@ -18,8 +18,8 @@ interface TopologyClass {
 }
 
 /**
- * The filters of a group's members that go beyond one node's resources: affinity, spread, volumes and devices. They follow
- * the cluster as members are placed and victims removed.
+ * The filters for a group's members that go beyond one node's resources: affinity, spread, volumes and devices. They are updated as
+ * members are placed and victims removed.
  */
 export class MemberFilters {
   /** Whether no such filter applies to any member. */
@@ -71,7 +71,10 @@ export class MemberFilters {
     return this.#classOf.get(member)?.filters ?? [];
   }
 
-  /** Valid until the next update, since each member takes volumes and devices from the later ones. */
+  /**
+   * A member's volume and device filters. They are valid only until the next update, since each placed member takes volumes and
+   * devices.
+   */
   claimFilters(member: SchedulingPod): readonly Filter[] {
     const assumed = hasClaims(member) ? [...this.#cluster.assumed, ...this.#assumed.values()] : [];
     const cluster = { ...this.#cluster, nodes: this.#volumeUsers, assumed };
@@ -140,7 +143,10 @@ function selectorsOf(pod: SchedulingPod): readonly LabelSelector[] {
   return requiredTermsOf(pod).flatMap(({ selector }) => selector ?? []);
 }
 
-/** Labels that no selector reads, such as the index in a Job, do not make a new class. Unconstrained members have none. */
+/**
+ * Groups the members that can share affinity and spread filters. Labels that no selector reads, such as the index in a Job, do not
+ * make a new class. A member without such constraints gets no class.
+ */
 function topologyClasses(
   members: readonly SchedulingPod[],
   cluster: Cluster,
@@ -181,7 +187,10 @@ function topologyClasses(
   return classes;
 }
 
-/** For a group the scheduler counts anew for each member, so terminating pods and empty selectors never count. */
+/**
+ * A member's spread filters. For a group the scheduler recounts for each member, so terminating pods and empty selectors never
+ * count.
+ */
 function recountedSpread(pod: SchedulingPod, cluster: Cluster, caveats: Caveats): readonly Filter[] {
   const constraints = pod.spreadConstraints?.filter(({ isRequired }) => isRequired) ?? [];
   return spreadFilters(pod, cluster, caveats).map((filter, index): Filter => {

@@ -1,7 +1,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { memoized } from '#agent/text/grouped-by.ts';
-import { type Filter, type FilterFailure, keyOf, type Obstacle } from '../fit/filter.ts';
+import { type Filter, type FilterFailure, keyOf, type SchedulingObstacle } from '../fit/filter.ts';
 import type { Load } from '../fit/load.ts';
 import { nodeFailures, type OccupiedNode } from '../fit/node-fit.ts';
 import type { NodeResources } from '../fit/node-resources.ts';
@@ -27,7 +27,7 @@ export interface PlacedMember {
 
 /** A placed member that no longer fits, and why. */
 export interface Conflict extends PlacedMember {
-  readonly obstacles: readonly Obstacle[];
+  readonly obstacles: readonly SchedulingObstacle[];
 }
 
 /** Places group members on a cluster's nodes, and removes and reprieves other pods. It works on a copy of the cluster. */
@@ -46,7 +46,10 @@ export class ClusterPlacer {
   readonly context: GroupContext;
   readonly given: GivenPlacement | undefined;
   readonly #byName: ReadonlyMap<string | undefined, CandidateNode>;
-  /** Leading nodes without room, per equivalence key, until resources are freed: a thousand equivalent pods need one scan. */
+  /**
+   * For each equivalence key, the number of leading nodes that are full. It is cleared when resources are freed, and lets a
+   * thousand equivalent pods share one scan.
+   */
   readonly #skipped = new Map<string, number>();
   /** Cached results of `admits`, by equivalence key and node index. */
   readonly #admitted = memoized<string, boolean[]>(() => []);
@@ -115,7 +118,10 @@ export class ClusterPlacer {
     for (const pod of pods) this.#update(pod, this.#byName.get(pod.nodeName), 1);
   }
 
-  /** Puts freed members back in order, so that each sees only those before it, until one fails. Leaves them freed. */
+  /**
+   * Puts freed members back in order, so that each sees only those before it, and returns the first that no longer fits. They are
+   * all freed again afterwards.
+   */
   firstConflict(
     members: readonly PlacedMember[],
     filtersOf: (pod: SchedulingPod) => readonly Filter[],
@@ -133,8 +139,8 @@ export class ClusterPlacer {
     return undefined;
   }
 
-  /** What keeps a member off each node now, by node index. */
-  obstacles(pod: SchedulingPod): readonly (readonly Obstacle[])[] {
+  /** The current obstacles for a member on each node, by node index. */
+  obstacles(pod: SchedulingPod): readonly (readonly SchedulingObstacle[])[] {
     const filters = this.#filtersOf(pod);
     return this.nodes.map((host) => this.#obstaclesOn(pod, host, filters));
   }
@@ -143,7 +149,7 @@ export class ClusterPlacer {
     pod: SchedulingPod,
     { occupied, resources }: CandidateNode,
     filters: readonly Filter[],
-  ): readonly Obstacle[] {
+  ): readonly SchedulingObstacle[] {
     const failures: readonly FilterFailure[] = [
       ...nodeFailures(pod, occupied.node),
       ...resourceFailures(this.loadOf(pod), occupied.node.allocatable && resources),
@@ -163,7 +169,7 @@ export class ClusterPlacer {
     return host.resources.fits(this.loadOf(pod)) && this.admits(pod, host);
   }
 
-  /** How many of the leading nodes are known to have no room. */
+  /** How many of the leading nodes are known not to fit the pod. */
   #fullNodes(pod: SchedulingPod, within: readonly CandidateNode[]): number {
     if (within !== this.nodes) return 0;
     const key = this.equivalenceKey(pod);

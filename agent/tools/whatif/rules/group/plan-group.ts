@@ -10,6 +10,7 @@ import type { PodReference } from '../preempt/pending-pod.ts';
 import { BACKOFF_ASSUMPTION, inputWarnings, unmodelledIn } from '../preempt/plan-pod.ts';
 import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { queueOf, runQueue } from '../preempt/queue.ts';
+import { groupBlockers } from './blockers.ts';
 import { groupContext } from './context.ts';
 import { checkPlacement, type GivenPlacement } from './given-placement.ts';
 import { runGroupCycle } from './group-cycle.ts';
@@ -23,7 +24,6 @@ import {
   pendingMembersOf,
   tooDeepText,
 } from './hierarchy.ts';
-import { groupWarnings } from './warnings.ts';
 
 /** The group to plan for, and how. */
 export interface GroupParams {
@@ -31,8 +31,10 @@ export interface GroupParams {
   readonly release: SchedulerRelease;
   /** Node names by member name; absent means first fit. Members not listed are not placed. */
   readonly placement?: ReadonlyMap<string, string>;
-  /** The scheduler that follows the default rules. */
+  /** The name of a scheduler that is known to follow the default rules. */
   readonly schedulerName?: string;
+  /** Set if the cluster runs 1.38 or later, which otherwise follows the rules of 1.37. */
+  readonly isNewer?: boolean;
 }
 
 type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
@@ -66,12 +68,19 @@ export function planGroupPreemption(
         );
   if (!answer.ok) return answer;
   const { assumptions = [], notModelled, ...plan } = answer.value;
+  const members = new Map(pending.map((pod) => [pod.name, pod]));
+  const placed = plan.placement.flatMap(({ name, node }) => {
+    const pod = members.get(name);
+    return pod === undefined ? [] : { pod, node };
+  });
+  const blockers = groupBlockers(root, snapshot, params.isNewer === true ? '1.38' : release);
   return parsed({
     ...plan,
+    placed,
     featureGates: featureGatesOf(root, snapshot, release),
     assumptions,
     notModelled,
-    warnings: [...inputWarnings(pending, snapshot), ...groupWarnings(root, release)],
+    warnings: [...blockers, ...inputWarnings(pending, snapshot)],
   });
 }
 

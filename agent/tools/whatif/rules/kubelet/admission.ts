@@ -5,6 +5,7 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { NodeObject, Taint } from '#agent/model/node.ts';
 import type { Pod, QosClass, Resources } from '#agent/model/pod.ts';
 import { byText } from '#agent/text/ordered-by.ts';
+import { listed } from '#agent/text/sentences.ts';
 import { ZERO } from '#config/numbers/quantity.ts';
 import { NODE_CONDITIONS } from '#config/signal.ts';
 import { matchesNodeAffinity } from '../fit/node-fit.ts';
@@ -22,6 +23,19 @@ interface Rejection {
   readonly reason: string;
   readonly message: string;
 }
+
+/** A rejection that does not depend on the node's other pods. */
+interface NodeRejection extends Rejection {
+  /** In plain words, as a clause that can follow "because". */
+  readonly cause: string;
+}
+
+/** The fields of a pod, and below of its node, that the kubelet checks before it considers the other pods. */
+export type AdmittedPod = Pod & Pick<SchedulingPod, 'osName' | 'supplementalGroupsPolicy'>;
+export type AdmittingNode = Pick<
+  NodeObject,
+  'name' | 'labels' | 'taints' | 'conditions' | 'operatingSystem' | 'hasSupplementalGroupsPolicy'
+>;
 
 /** A pod that the kubelet would preempt. */
 interface PreemptedPod {
@@ -56,7 +70,7 @@ export function kubeletAdmission(
   node: NodeObject,
   pods: readonly Pod[],
 ): AdmissionAnswer {
-  const first = pressureRejection(pod, node) ?? platformRejection(pod, node);
+  const first = nodeRejection(pod, node);
   if (first !== undefined) return rejectedFor(first);
   const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
   const preemption = kubeletPreemption(pod, others, allocatableOf(node) ?? NOTHING);
@@ -66,6 +80,11 @@ export function kubeletAdmission(
   // A failure that preemption cannot fix rejects even a critical pod, and nothing is preempted.
   if (predicateFailure !== undefined) return rejectedFor(predicateFailure);
   return answerOf(preemption);
+}
+
+/** The kubelet's first checks, none of which the scheduler makes. */
+export function nodeRejection(pod: AdmittedPod, node: AdmittingNode): NodeRejection | undefined {
+  return pressureRejection(pod, node) ?? platformRejection(pod, node);
 }
 
 /** status.allocatable, defaulted to the capacity as in the API. */
@@ -87,14 +106,15 @@ function answerOf(preemption: KubeletPreemption): AdmissionAnswer {
 }
 
 function rejectedFor(rejection: Rejection | undefined): AdmissionAnswer {
-  return rejection === undefined ? ADMITTED : { admit: false, ...rejection, preempts: [] };
+  if (rejection === undefined) return ADMITTED;
+  return { admit: false, reason: rejection.reason, message: rejection.message, preempts: [] };
 }
 
 /**
  * Critical pods are admitted under any pressure. Memory pressure alone rejects BestEffort pods that do not tolerate its
  * taint; disk and PID pressure reject all other pods.
  */
-function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
+function pressureRejection(pod: Pod, node: AdmittingNode): NodeRejection | undefined {
   const pressures = NODE_CONDITIONS.filter((type) =>
     node.conditions.some((condition) => condition.type === type && condition.status === 'True'),
   );
@@ -104,7 +124,11 @@ function pressureRejection(pod: Pod, node: NodeObject): Rejection | undefined {
     qosClassInForce(pod) !== 'BestEffort' || pod.tolerations.some((one) => tolerates(one, MEMORY_PRESSURE));
   return isMemoryAlone && toleratesMemoryPressure
     ? undefined
-    : { reason: 'Evicted', message: `The node had condition: [${pressures.join(' ')}].` };
+    : {
+        reason: 'Evicted',
+        message: `The node had condition: [${pressures.join(' ')}].`,
+        cause: `the node has ${listed(pressures)}`,
+      };
 }
 
 function firstByName(all: readonly InsufficientResource[]): Rejection | undefined {
@@ -141,30 +165,33 @@ const OS_LABEL = 'kubernetes.io/os';
  * The checks that precede resources, since preemption cannot fix them (kubelet: predicateAdmitHandler): the pod's OS
  * label, spec.os, and an unsupported supplementalGroupsPolicy.
  */
-function platformRejection(pod: SchedulingPod, node: NodeObject): Rejection | undefined {
+function platformRejection(pod: AdmittedPod, node: AdmittingNode): NodeRejection | undefined {
   const system = operatingSystemOf(node);
   if ((pod.labels.get(OS_LABEL) ?? system) !== system) {
     return {
       reason: 'PodOSSelectorNodeLabelDoesNotMatch',
       message: `Failed to admit pod as the \`${OS_LABEL}\` label doesn't match node label`,
+      cause: `the node runs ${system} and the pod's label ${OS_LABEL} names another system`,
     };
   }
   if ((pod.osName ?? system) !== system) {
     return {
       reason: 'PodOSNotSupported',
       message: "Failed to admit pod as the OS field doesn't match node OS",
+      cause: `the node runs ${system} and the pod's spec.os names another system`,
     };
   }
   return pod.supplementalGroupsPolicy === 'Strict' && node.hasSupplementalGroupsPolicy !== true
     ? {
         reason: 'SupplementalGroupsPolicyNotSupported',
         message: 'SupplementalGroupsPolicy=Strict is not supported in this node',
+        cause: 'the node does not support the supplementalGroupsPolicy Strict',
       }
     : undefined;
 }
 
 /** The OS that the kubelet reports, otherwise the node label, otherwise Linux, which nodeqos runs on. */
-function operatingSystemOf({ operatingSystem, labels }: NodeObject): string {
+function operatingSystemOf({ operatingSystem, labels }: AdmittingNode): string {
   return operatingSystem ?? labels.get(OS_LABEL) ?? 'linux';
 }
 
@@ -172,9 +199,9 @@ function operatingSystemOf({ operatingSystem, labels }: NodeObject): string {
  * The predicates other than resources, in the kubelet's order: node affinity, the node's name, host ports, NoExecute
  * taints.
  */
-function predicateRejections(
+export function predicateRejections(
   pod: SchedulingPod,
-  node: NodeObject,
+  node: AdmittingNode,
   others: readonly Pod[],
 ): readonly Rejection[] {
   const rejections: Rejection[] = [];
@@ -198,7 +225,7 @@ function predicateRejections(
 }
 
 /** The kubelet sets the label kubernetes.io/os to its own operating system before it matches node affinity. */
-function matchesAffinityAtKubelet(pod: SchedulingPod, node: NodeObject): boolean {
+function matchesAffinityAtKubelet(pod: SchedulingPod, node: AdmittingNode): boolean {
   const labels = new Map([...node.labels, [OS_LABEL, operatingSystemOf(node)]]);
   return matchesNodeAffinity(pod, { ...node, labels });
 }

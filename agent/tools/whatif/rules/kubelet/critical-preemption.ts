@@ -39,7 +39,7 @@ export function preemptForCritical<P extends Pod>(
   const candidates = others.filter((other) => isPreemptable(pod, other));
   const byResource = memoized((resource: string) => memoized((other: Pod) => freedBy(other, resource)));
   const freed: Freed = (other, resource) => byResource(resource)(other);
-  const unmet = less(requirements, candidates, freed);
+  const unmet = remainingAfter(requirements, candidates, freed);
   if (unmet.length > 0) return { kind: 'not-enough', unmet };
   const ofClass = (wanted: QosClass): readonly P[] =>
     candidates.filter((candidate) => qosClassInForce(candidate) === wanted);
@@ -47,13 +47,17 @@ export function preemptForCritical<P extends Pod>(
   const burstable = ofClass('Burstable');
   const guaranteed = nearest(
     ofClass('Guaranteed'),
-    less(requirements, [...bestEffort, ...burstable], freed),
+    remainingAfter(requirements, [...bestEffort, ...burstable], freed),
     freed,
   );
-  const fromBurstable = nearest(burstable, less(requirements, [...bestEffort, ...guaranteed], freed), freed);
+  const fromBurstable = nearest(
+    burstable,
+    remainingAfter(requirements, [...bestEffort, ...guaranteed], freed),
+    freed,
+  );
   const fromBestEffort = nearest(
     bestEffort,
-    less(requirements, [...fromBurstable, ...guaranteed], freed),
+    remainingAfter(requirements, [...fromBurstable, ...guaranteed], freed),
     freed,
   );
   return { kind: 'found', victims: [...fromBestEffort, ...fromBurstable, ...guaranteed] };
@@ -67,11 +71,11 @@ function isPreemptable(preemptor: Pod, other: Pod): boolean {
   );
 }
 
-/** What preempting each pod frees. Cached, since every selection round scans all pods. */
+/** The amount of a resource that preempting a pod frees. It is cached, since every selection round scans all pods. */
 type Freed = (pod: Pod, resource: string) => bigint;
 
-/** What is left to be freed after these pods are gone. */
-function less(
+/** The requirements that remain after these pods are gone. */
+function remainingAfter(
   requirements: readonly Requirement[],
   gone: readonly Pod[],
   freed: Freed,
@@ -107,7 +111,7 @@ function nearest<P extends Pod>(
     if (best === undefined) break;
     victims.push(best.pod);
     best.rest.pop();
-    needed = less(needed, [best.pod], freed);
+    needed = remainingAfter(needed, [best.pod], freed);
   }
   return victims;
 }
@@ -142,7 +146,7 @@ function distance(pod: Pod, needed: readonly Requirement[], freed: Freed): numbe
   }, 0);
 }
 
-/** What the kubelet's own preemption would do for a pod at its admission. */
+/** The result of the kubelet's own preemption for a pod at its admission. */
 export type KubeletPreemption<P extends Pod = Pod> =
   | { readonly outcome: 'not-needed' }
   | { readonly outcome: 'not-eligible'; readonly shortages: readonly InsufficientResource[] }
@@ -155,7 +159,7 @@ export type KubeletPreemption<P extends Pod = Pod> =
   | {
       readonly outcome: 'planned';
       readonly shortages: readonly InsufficientResource[];
-      /** BestEffort first, then Burstable, then Guaranteed, in each as the kubelet chooses them. */
+      /** BestEffort first, then Burstable, then Guaranteed, each class in the order in which the kubelet chooses them. */
       readonly victims: readonly P[];
     };
 

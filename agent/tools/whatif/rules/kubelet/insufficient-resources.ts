@@ -42,8 +42,8 @@ export function insufficientResources(
 }
 
 /**
- * What the kubelet's preemption expects a victim to free. It counts as in the eviction ranking: overhead only on top of a
- * request above zero, and with pod-level resources only what those name (kubelet: GetResourceRequest).
+ * The amount that the kubelet's preemption expects a victim to free. As in the eviction ranking, overhead is added only to a
+ * request above zero, and a pod with pod-level resources counts only the resources that they name (kubelet: GetResourceRequest).
  */
 export function freedBy(pod: Pod, resource: string): bigint {
   return resource === 'pods' ? 1n : toAmount(resource, rankingRequest(asAllocated(pod), resource, 'kubelet'));
@@ -54,12 +54,12 @@ export function requestOf(pod: Pod, resource: string): bigint {
   return resource === 'pods' ? 1n : toAmount(resource, allocatedRequest(pod, resource));
 }
 
-/** What an admitted pod holds of a resource. */
+/** The amount of a resource that an admitted pod reserves. */
 function reservedOf(pod: Pod, resource: string): bigint {
   return resource === 'pods' ? 1n : toAmount(resource, reservedAtKubelet(pod, resource));
 }
 
-/** Sums saturate here. */
+/** Sums of requests are capped at this value. */
 const INT64_MAX = (1n << 63n) - 1n;
 
 function inKubeletOrder(names: readonly string[]): readonly string[] {

@@ -1,4 +1,4 @@
-import { podName } from '#agent/decide/pods/pod.ts';
+import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { asAdmittedByRelease } from '#agent/decide/pods/pod-defaults.ts';
 import { priorityOf, whyCreationIsRefused } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
@@ -8,17 +8,20 @@ import { type Parsed, parsed, refused } from '#config/result.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { amountText } from '../fit/node-resources.ts';
 import { budgetWarnings } from '../fit/selectors.ts';
+import { type Blocker, blocker } from '../notice.ts';
 import { Budgets } from '../preempt/budgets.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
 import { notPending, type PodReference } from '../preempt/pending-pod.ts';
-import { emptyPlan, type PlanCore, type PreemptionPlan } from '../preempt/preemption-plan.ts';
+import { emptyPlan, isSuccess, type PlanCore, type PreemptionPlan } from '../preempt/preemption-plan.ts';
 import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
-import { type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
+import { withImpliedConditions } from '../taints/expected-taints.ts';
+import { nodeRejection, predicateRejections } from './admission.ts';
+import { isSamePod, type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
 
 /**
- * Plans the kubelet's preemption for a critical pod that is short of resources at admission; no other node property is
- * checked. The kubelet ignores budgets, but the plan reports violations. Rejects a pod or node missing from the snapshot,
- * and a pod that is running or bound to another node.
+ * Plans the kubelet's preemption for a critical pod that is short of resources at admission. If the kubelet rejects the pod
+ * for another reason, that is a blocker. The kubelet ignores budgets, but the plan reports violations. Rejects a pod or
+ * node missing from the snapshot, and a pod that is running or bound to another node.
  */
 export function planKubeletPreemption(
   snapshot: ClusterSnapshot,
@@ -48,7 +51,27 @@ function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapsho
   }
   const there = snapshot.pods.filter(({ nodeName }) => nodeName === node.name);
   const preemption = kubeletPreemption(pod, there, node.allocatable);
-  return { ...planOf(preemption, node.name, new Budgets(snapshot.budgets)), ...base };
+  const plan = planOf(preemption, node.name, new Budgets(snapshot.budgets));
+  return {
+    ...plan,
+    placed: isSuccess(plan.outcome) ? [{ pod, node: node.name }] : [],
+    notModelled: [],
+    warnings: [...rejections(pod, withImpliedConditions(node), there), ...base.warnings],
+  };
+}
+
+function rejections(
+  pod: SchedulingPod,
+  node: ClusterNode,
+  there: readonly SchedulingPod[],
+): readonly Blocker[] {
+  const others = there.filter((other) => !isFinished(other) && !isSamePod(other, pod));
+  const [predicate] = predicateRejections(pod, node, others);
+  const cause = nodeRejection(pod, node)?.cause ?? (predicate && `it fails the check ${predicate.reason}`);
+  if (cause === undefined) return [];
+  return [
+    blocker('kubelet-rejects', 'not-eligible', `the kubelet of ${node.name} rejects it, because ${cause}`),
+  ];
 }
 
 function planOf(preemption: KubeletPreemption<SchedulingPod>, node: string, budgets: Budgets): PlanCore {
@@ -90,7 +113,7 @@ function unitOf(pod: SchedulingPod): PreemptionUnit {
   return { namespace, name, rank: 1, priority: priorityOf(pod), pods: [pod], ...earliestStart([pod]) };
 }
 
-/** `100m of cpu`, `1 of pods`. */
+/** For example `100m of cpu` or `1 of pods`. */
 function ofResource(resource: string, amount: bigint): string {
   return `${amountText(resource, amount)} of ${resource}`;
 }

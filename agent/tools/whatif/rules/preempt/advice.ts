@@ -1,3 +1,4 @@
+import { isReplicaOf } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { byNumber, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import type { Cluster } from '../fit/cluster.ts';
@@ -5,9 +6,9 @@ import { podList } from '../fit/filter.ts';
 import {
   blockedNodes,
   budgetChanges,
-  type Change,
   constraintChanges,
   priorityChanges,
+  type SuggestedChange,
   suggestLowerRequests,
   tolerationChanges,
 } from './changes.ts';
@@ -20,7 +21,12 @@ import { queueOf, runQueue } from './queue.ts';
  * running the cycle again. The one that does the least harm comes first; `start` is the cluster before the queue.
  */
 export function adviceFor(cycle: Cycle, start: Cluster): readonly PreemptionAdvice[] {
-  const distinct = new Map(changesFor(cycle, start).map((one) => [one.change, one]));
+  const changes = changesFor(cycle, start).map((one) =>
+    FIXED_IN_PODS.includes(one.kind)
+      ? { ...one, change: `${one.change}${whereToChange(cycle.pod, start)}` }
+      : one,
+  );
+  const distinct = new Map(changes.map((one) => [one.change, one]));
   const violations =
     cycle.outcome === 'planned' ? cycle.choice.chosen.pdbViolations : Number.POSITIVE_INFINITY;
   return [...distinct.values()]
@@ -35,7 +41,7 @@ export function adviceFor(cycle: Cycle, start: Cluster): readonly PreemptionAdvi
     );
 }
 
-/** For a pod that only its scheduling gates hold back. */
+/** Advises removing a pod's scheduling gates, if it would then get a node. */
 export function gateAdvice(
   gated: SchedulingPod,
   start: Cluster,
@@ -51,17 +57,17 @@ export function gateAdvice(
   );
 }
 
-/** In the order of preference among changes that do equal harm. */
-function changesFor(cycle: Cycle, start: Cluster): readonly Change[] {
+/** The changes to try. Among changes that do equal harm, an earlier one is preferred. */
+function changesFor(cycle: Cycle, start: Cluster): readonly SuggestedChange[] {
   const { pod } = cycle;
   if (cycle.outcome === 'planned') return budgetChanges(cycle);
   const mayNotPreempt = pod.preemptionPolicy === 'Never';
   // No advice for a pod that has a node, or that only has to wait for its victims.
   if (cycle.outcome === 'not-needed' || (cycle.outcome === 'not-eligible' && !mayNotPreempt)) return [];
   const views = blockedNodes(cycle);
-  const preempting: Change = {
+  const preempting: SuggestedChange = {
     kind: 'priority',
-    change: 'give it a PriorityClass whose preemptionPolicy is PreemptLowerPriority',
+    change: 'give it another PriorityClass, whose preemptionPolicy is PreemptLowerPriority',
     pod: { ...pod, preemptionPolicy: 'PreemptLowerPriority' },
   };
   return [
@@ -73,9 +79,9 @@ function changesFor(cycle: Cycle, start: Cluster): readonly Change[] {
   ];
 }
 
-/** Empty if the change does not get the pod a node. */
+/** Runs a cycle with the change applied. Returns its advice, or nothing if the pod still gets no node. */
 function tryChange(
-  { kind, change, pod, cluster }: Change,
+  { kind, change, pod, cluster }: SuggestedChange,
   unchanged: Cluster,
   release: SchedulerRelease,
 ): readonly PreemptionAdvice[] {
@@ -94,4 +100,25 @@ function tryChange(
     ...(open.length > 0 ? [`subject to its ${open.join(' and ')}`] : []),
   ].join(', ');
   return [{ kind, change, result, node, victimCount: victims.length, pdbViolations }];
+}
+
+/**
+ * The kinds of change that need a new pod. In contrast, a toleration can be added to an existing pod, and a scheduling gate
+ * removed.
+ */
+const FIXED_IN_PODS: readonly SuggestedChange['kind'][] = ['request', 'priority', 'constraint'];
+
+/**
+ * A clause that says what must be recreated, since the API server refuses such a change to an existing pod or Job. It is empty for
+ * a manifest that can simply be edited.
+ */
+function whereToChange(pod: SchedulingPod, { snapshot }: Cluster): string {
+  const exists = ({ phase, isInCluster }: SchedulingPod): boolean =>
+    phase !== undefined || isInCluster === true;
+  if (pod.controllerKind === 'Job')
+    return snapshot.pods.some((one) => exists(one) && isReplicaOf(one, pod)) ? ', and recreate its Job' : '';
+  if (!exists(pod)) return '';
+  return pod.controllerKind === undefined
+    ? ', and recreate the pod'
+    : ", in its workload's pod template, and let the pod be replaced";
 }

@@ -65,7 +65,10 @@ export class Budgets {
   }
 }
 
-/** Before 1.38 a pod without labels matches no budget. One in disruptedPods has been counted already. */
+/**
+ * Whether preempting a pod counts against a budget. A pod in disruptedPods does not, since the budget has already counted it.
+ * Before 1.38, a pod without labels matches no budget.
+ */
 function counts(budget: PodDisruptionBudget, { labels, name }: SchedulingPod): boolean {
   const { selector, isLiteral, hasEmptySelector, disruptedPods } = budget;
   if (disruptedPods.has(name) || (labels.size === 0 && isLiteral !== true)) return false;

@@ -21,14 +21,14 @@ import type { PreemptionAdvice } from './preemption-plan.ts';
 import { queueOf, runQueue } from './queue.ts';
 
 /** One change to the pod or the cluster that is worth trying. */
-export interface Change extends Pick<PreemptionAdvice, 'kind' | 'change'> {
+export interface SuggestedChange extends Pick<PreemptionAdvice, 'kind' | 'change'> {
   readonly pod: SchedulingPod;
   readonly cluster?: Cluster;
   /** It probably defeats the pod's purpose, so it is recommended last. */
   readonly isDrastic?: boolean;
 }
 
-/** A node with what keeps the pod off it. */
+/** A node, and the kinds of obstacle that keep the pod off it. */
 export interface BlockedNode {
   readonly node: ClusterNode;
   readonly kinds: ReadonlySet<ObstacleKind>;
@@ -36,7 +36,7 @@ export interface BlockedNode {
   readonly free: ReadonlyMap<string, bigint>;
 }
 
-/** Every node as it is, and, if the pod may preempt, every node without its pods of lower priority. */
+/** Returns the nodes as they are and, if the pod may preempt, a second list of the nodes without their lower-priority pods. */
 export function blockedNodes(cycle: Cycle): readonly (readonly BlockedNode[])[] {
   const { cluster, filters } = cycle;
   const blocked = (node: ClusterNode): BlockedNode => ({
@@ -54,8 +54,11 @@ function blockedOnlyBy(kind: ObstacleKind, nodes: readonly BlockedNode[]): reado
   return nodes.filter(({ kinds }) => kinds.size === 1 && kinds.has(kind));
 }
 
-/** The smallest cut in requests with which one node has enough. */
-export function suggestLowerRequests(pod: SchedulingPod, nodes: readonly BlockedNode[]): readonly Change[] {
+/** Suggests the smallest cut in requests that lets the pod fit on some node. */
+export function suggestLowerRequests(
+  pod: SchedulingPod,
+  nodes: readonly BlockedNode[],
+): readonly SuggestedChange[] {
   const wanted = (resource: string): bigint => toAmount(resource, podRequest(pod, resource));
   const shareKept = ({ free }: BlockedNode): number =>
     Math.min(...[...free].map(([resource, amount]) => Number(amount) / Number(wanted(resource))));
@@ -84,18 +87,21 @@ export function suggestLowerRequests(pod: SchedulingPod, nodes: readonly Blocked
   ];
 }
 
-/** Each try costs a cycle. */
+/** How many sets of taints are tried, since each costs a scheduling cycle. */
 const MAX_TAINT_SETS = 3;
 
 /** Suggests tolerating the taints that block the most nodes. For taints that reflect a node's state, suggests fixing the node. */
-export function tolerationChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]): readonly Change[] {
+export function tolerationChanges(
+  pod: SchedulingPod,
+  nodes: readonly BlockedNode[],
+): readonly SuggestedChange[] {
   const byTaints = groupedBy(blockedOnlyBy('taint', nodes), ({ node }) =>
     untoleratedTaints(pod, node).map(taintText).join(' and '),
   );
   return [...byTaints]
     .sort(reversed(byNumber(([, closed]) => closed.length)))
     .slice(0, MAX_TAINT_SETS)
-    .map(([text, closed]): Change => {
+    .map(([text, closed]): SuggestedChange => {
       const taints = closed.slice(0, 1).flatMap(({ node }) => untoleratedTaints(pod, node));
       const tolerant = {
         ...pod,
@@ -112,7 +118,10 @@ export function tolerationChanges(pod: SchedulingPod, nodes: readonly BlockedNod
     });
 }
 
-/** A snapshot does not show admission plugins. A pod that a cluster has created has already passed them. */
+/**
+ * Mentions that ExtendedResourceToleration could add the toleration, since a snapshot does not show admission plugins. The hint is
+ * omitted for a pod from the cluster, which has already passed them.
+ */
 function pluginHint(pod: SchedulingPod, nodes: readonly BlockedNode[]): string {
   const { tolerations } = withAdmissionPlugin(pod, 'ExtendedResourceToleration');
   const isEnough = nodes.every(({ node }) => untoleratedTaints({ ...pod, tolerations }, node).length === 0);
@@ -121,8 +130,11 @@ function pluginHint(pod: SchedulingPod, nodes: readonly BlockedNode[]): string {
     : '';
 }
 
-/** Dropping one kind of the pod's own constraints. */
-export function constraintChanges(pod: SchedulingPod, nodes: readonly BlockedNode[]): readonly Change[] {
+/** Suggests dropping or relaxing one kind of the pod's own constraints. */
+export function constraintChanges(
+  pod: SchedulingPod,
+  nodes: readonly BlockedNode[],
+): readonly SuggestedChange[] {
   const { requiredNodeTerms = [], ...anywhere } = pod;
   const { podAffinity = { required: [], requiredAnti: [], preferred: [] }, spreadConstraints = [] } = pod;
   const preferredNodeTerms = [
@@ -158,7 +170,7 @@ export function constraintChanges(pod: SchedulingPod, nodes: readonly BlockedNod
 const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
 /** Suggests the lowest priority with which the pod preempts enough on some node, or overtakes enough of the queue. */
-export function priorityChanges(cycle: Cycle, start: Cluster): readonly Change[] {
+export function priorityChanges(cycle: Cycle, start: Cluster): readonly SuggestedChange[] {
   const { pod, release } = cycle;
   const priority = lowestUsefulPriority(cycle);
   if (priority > HIGHEST_USER_PRIORITY) return [];
@@ -175,19 +187,26 @@ export function priorityChanges(cycle: Cycle, start: Cluster): readonly Change[]
         byText(({ name }) => name),
       ),
     );
-  const example = existing === undefined ? '' : ` (PriorityClass ${existing.name} has ${existing.value})`;
+  // Suggest a different class, since the value of an existing PriorityClass cannot be changed.
+  const means =
+    existing === undefined
+      ? 'a new PriorityClass'
+      : `another PriorityClass, such as ${existing.name} (${existing.value})`;
   const raised = { ...pod, priority };
   return [
     {
       kind: 'priority',
-      change: `raise its priority from ${priorityOf(pod)} to at least ${priority}${example}`,
+      change: `raise its priority from ${priorityOf(pod)} to at least ${priority} by giving it ${means}`,
       pod: raised,
       cluster: runQueue(queueOf(raised, start).ahead, start, release).cluster,
     },
   ];
 }
 
-/** Infinite if none helps. Pods that the queue has placed or nominated count like running ones: outranking them frees their room. */
+/**
+ * The lowest priority that gets the pod a node, or Infinity if there is none. Pods that the queue has placed or nominated count
+ * like running ones, since outranking them frees their resources.
+ */
 function lowestUsefulPriority({ pod, cluster, release }: Cycle): number {
   const filters = new PodFilters(pod, cluster, () => false);
   const units = unitsBelow(HIGHEST_USER_PRIORITY, cluster, release).filter(
@@ -219,7 +238,7 @@ function lowestUsefulPriority({ pod, cluster, release }: Cycle): number {
 }
 
 /** A budget never stops preemption, so this only suggests widening the budgets that the plan violates. */
-export function budgetChanges(cycle: PreemptingCycle): readonly Change[] {
+export function budgetChanges(cycle: PreemptingCycle): readonly SuggestedChange[] {
   const { pod, cluster, found } = cycle;
   const violations = victimsOf(cycle).flatMap((victim) => found.violatingPods.get(victim) ?? []);
   if (violations.length === 0) return [];

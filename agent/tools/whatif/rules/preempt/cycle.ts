@@ -113,7 +113,7 @@ export function victimsOf(cycle: Cycle): readonly SchedulingPod[] {
   return cycle.outcome === 'planned' ? cycle.found.victims.flatMap(({ pods }) => pods) : [];
 }
 
-/** The unknowns that could change the result: a further restriction cannot, if the pod has no node anyway. */
+/** The unknowns that could change the result. A further restriction does not matter if the pod has no node anyway. */
 export function decisiveUnknowns(cycle: Cycle): readonly Unknown[] {
   return cycle.filters.caveats.unknowns.filter(
     ({ effect }) =>

@@ -1,4 +1,4 @@
-// Plans for a DaemonSet, which needs a pod on every eligible node: room on another node does not help.
+// Plans for a DaemonSet, which needs a pod on every eligible node, so free resources on another node do not help.
 
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { isReplicaOf } from '#agent/decide/pods/templates.ts';
@@ -6,7 +6,7 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import { nodeFailures } from '../fit/node-fit.ts';
-import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+import { isSuccess, type PreemptionOutcome, type PreemptionPlan } from './preemption-plan.ts';
 import { JUST_CREATED, type Planner, victimsWith } from './replicas.ts';
 import { type WorkloadChange, withoutPods, withPods } from './workload-change.ts';
 
@@ -21,8 +21,8 @@ const OUTCOME_WORDS: readonly (readonly [PreemptionOutcome, string])[] = [
 type PodsPlanner = (newPods: readonly SchedulingPod[]) => Parsed<PreemptionPlan>;
 
 /**
- * Tries a pod on each eligible node that has none, or whose pod is replaced. The plan is that of the node with the worst
- * outcome, and its queue has the pods of the other nodes that lack room. Undefined if no pod is created.
+ * Tries a pod on each eligible node that has none, or whose pod is replaced. Returns the plan for the node with the worst outcome,
+ * whose queue has the pods of the other nodes where the pod may not fit. Undefined if no pod is created.
  */
 export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
   const { snapshot } = change;
@@ -32,7 +32,7 @@ export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<P
   const { targets, replaced, isRollout } = work;
   const planWith: PodsPlanner = (newPods) => planOn(withPods(withoutPods(snapshot, replaced), newPods));
 
-  // One cycle finds all the nodes with room. Without an eligible node, it also says what excludes each.
+  // One cycle finds all the nodes where the pod fits. If no node is eligible, it also gives the reason for each.
   const anywhere = planWith([template]);
   if (
     !anywhere.ok ||
@@ -40,22 +40,27 @@ export function planDaemonSet(change: WorkloadChange, planOn: Planner): Parsed<P
     (template.schedulingGates ?? template.podGroupName) !== undefined
   )
     return anywhere;
-  const roomy = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
-  const doubtful = targets.filter((node) => !roomy.has(node));
+  const fittingNodes = new Set(mayCompete(template) ? [] : anywhere.value.scores?.map(({ node }) => node));
+  const uncertainNodes = targets.filter((node) => !fittingNodes.has(node));
   const ownPods = new Map(change.newPods.map((pod, index) => [snapshot.nodes[index]?.name, pod]));
   const podFor = (node: string): SchedulingPod =>
     pinnedTo(node, { ...(ownPods.get(node) ?? template), name: template.name });
   const plan = planWorstNode(
     podFor,
-    doubtful.length > 0 ? doubtful : targets.slice(0, 1),
+    uncertainNodes.length > 0 ? uncertainNodes : targets.slice(0, 1),
     needText(work, change),
     planWith,
   );
+  if (!plan.ok) return plan;
+  const { outcome, workloadVictims, placed = [] } = plan.value;
+  const nodes = [...targets.filter((node) => fittingNodes.has(node)), ...placed.map(({ node }) => node)];
   // A rollout stops at the first node where the pod stays pending, and takes the nodes in no particular order.
-  const mayStop = isRollout && plan.ok && plan.value.outcome !== 'planned';
-  return mayStop && plan.value.workloadVictims?.length !== 0
-    ? parsed({ ...plan.value, workloadVictims: undefined })
-    : plan;
+  const mayStop = isRollout && outcome !== 'planned' && workloadVictims?.length !== 0;
+  return parsed({
+    ...plan.value,
+    workloadVictims: mayStop ? undefined : workloadVictims,
+    placed: nodes.map((node) => ({ pod: template, node })),
+  });
 }
 
 /** The nodes that get a new pod, and the old pods that are deleted first. */
@@ -65,7 +70,7 @@ interface Work {
   readonly isRollout: boolean;
 }
 
-/** Undefined if every eligible node keeps its pod. */
+/** The nodes that need a new pod, and the pods to replace; undefined if every eligible node keeps its pod. */
 export function daemonWorkOf({ template, snapshot, state, rollout }: WorkloadChange): Work | undefined {
   const eligible = snapshot.nodes
     .filter((node) => nodeFailures(template, node).length === 0)
@@ -117,31 +122,33 @@ function planWorstNode(
   const planFor = (node: string): Parsed<PreemptionPlan> =>
     planWith([...nodes.filter((other) => other !== node).map(sibling), podFor(node)]);
   const last = nodes.at(-1) ?? '';
-  const survey = planFor(last);
-  if (!survey.ok) return survey;
-  const outcomes = new Map(survey.value.queue?.map((pod) => [podName(pod), pod.outcome]));
-  outcomes.set(podName(sibling(last)), survey.value.outcome);
+  const lastNodePlan = planFor(last);
+  if (!lastNodePlan.ok) return lastNodePlan;
+  const outcomes = new Map(lastNodePlan.value.queue?.map((pod) => [podName(pod), pod.outcome]));
+  outcomes.set(podName(sibling(last)), lastNodePlan.value.outcome);
+  const outcomeOn = (node: string): PreemptionOutcome => outcomes.get(podName(sibling(node))) ?? 'not-known';
   const setbacks = OUTCOME_WORDS.map(([outcome, words]) => ({
     words,
-    where: nodes.filter((node) => (outcomes.get(podName(sibling(node))) ?? 'not-known') === outcome),
+    where: nodes.filter((node) => outcomeOn(node) === outcome),
   })).filter(({ where }) => where.length > 0);
   const worst = setbacks[0]?.where.at(-1) ?? last;
-  const plan = worst === last ? survey : planFor(worst);
+  const plan = worst === last ? lastNodePlan : planFor(worst);
   if (!plan.ok) return plan;
   const summary = setbacks.map(({ words, where }) => `${words} ${truncatedList(where)}`).join(' and ');
   const { outcome, reason } = plan.value;
-  // The reasons for the other outcomes compare nodes, and this pod has no choice of node.
+  // Omit the reason for the other outcomes: it compares nodes, and this pod has no choice of node.
   const cause = outcome === 'not-known' || outcome === 'not-eligible' ? `; ${reason}` : '';
   return parsed({
     ...plan.value,
     workloadVictims: victimsWith(plan.value, nodes.map(sibling)),
+    placed: nodes.filter((node) => isSuccess(outcomeOn(node))).map((node) => ({ pod: podFor(node), node })),
     reason: `${need}, and ${summary || 'finds room there'}${cause}`,
     candidates: plan.value.candidates.filter(({ node }) => node === worst),
     rejectedNodes: plan.value.rejectedNodes?.filter(({ node }) => node === worst),
   });
 }
 
-/** The controller replaces the required node affinity with the node's name. */
+/** Pins a pod to a node as the DaemonSet controller does, by replacing its required node affinity with the node's name. */
 export function pinnedTo(node: string, template: SchedulingPod): SchedulingPod {
   const matchFields = [{ key: 'metadata.name', operator: 'In', values: [node] }];
   return { ...template, requiredNodeTerms: [{ matchExpressions: [], matchFields }] };

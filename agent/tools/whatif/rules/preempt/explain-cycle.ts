@@ -2,7 +2,7 @@ import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode } from '#agent/model/cluster.ts';
 import { counted } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
-import { type Obstacle, obstaclesText, podList } from '../fit/filter.ts';
+import { obstaclesText, podList, type SchedulingObstacle } from '../fit/filter.ts';
 import { advantageOver, bestNodes } from '../score/score-nodes.ts';
 import { infeasible } from './candidate.ts';
 import { type Cycle, type FittingCycle, type PreemptingCycle, victimsOf } from './cycle.ts';
@@ -21,7 +21,7 @@ export function explainCycle(cycle: Cycle): PlanCore {
       return {
         ...emptyPlan('not-eligible', cycle.why),
         rejectedNodes: rejectedNodes(cycle),
-        ...awaitedRoom(cycle),
+        ...waitForEarlierVictims(cycle),
       };
     case 'no-candidate': {
       const nodes = nodesOf(cycle);
@@ -110,7 +110,7 @@ function preemptingPlan(cycle: PreemptingCycle): PlanCore {
     : victimsOf(cycle);
   return {
     outcome: 'planned',
-    reason: `${node.name} is nominated: ${choice.because}${tieText(choice.tiedNodes)}`,
+    reason: `${node.name} is nominated because ${choice.because}${tieText(choice.tiedNodes)}`,
     nominatedNode: node.name,
     tiedNodes: choice.tiedNodes,
     victims,
@@ -119,8 +119,8 @@ function preemptingPlan(cycle: PreemptingCycle): PlanCore {
   };
 }
 
-/** The wait for the victims of an earlier cycle. */
-function awaitedRoom({ pod, cluster }: Cycle): Pick<PlanCore, 'roomFreeAfterSeconds'> {
+/** How long the pod has to wait for the victims of an earlier cycle to terminate. */
+function waitForEarlierVictims({ pod, cluster }: Cycle): Pick<PlanCore, 'roomFreeAfterSeconds'> {
   const pods = cluster.nodes.get(pod.nominatedNodeName ?? '')?.pods ?? [];
   const victims = pods.filter((one) => one.terminating && one.isPreemptedByScheduler);
   return victims.length === 0 ? {} : { roomFreeAfterSeconds: roomFreeAfterSeconds(victims) };
@@ -148,8 +148,11 @@ function infeasibleCandidate(node: ClusterNode, cycle: Cycle, search: VictimSear
   return because(`${obstaclesText(obstacles)}, and ${verdict}${pendingPodsText(node, cycle)}`);
 }
 
-/** What is in the way with all lower-priority pods removed. */
-function remainingText(remaining: readonly Obstacle[], before: readonly Obstacle[]): string {
+/** Describes the obstacles that remain with all lower-priority pods removed. */
+function remainingText(
+  remaining: readonly SchedulingObstacle[],
+  before: readonly SchedulingObstacle[],
+): string {
   if (remaining.every(({ kind }) => kind === 'port')) {
     return `${remaining.length === 1 ? 'the port' : 'ports'} would still be in use after preempting all lower-priority pods`;
   }

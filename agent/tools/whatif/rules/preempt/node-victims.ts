@@ -1,6 +1,6 @@
 import type { ClusterNode } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
-import type { Obstacle } from '../fit/filter.ts';
+import type { SchedulingObstacle } from '../fit/filter.ts';
 import type { PodFilters } from '../fit/pod-filters.ts';
 import type { BudgetSplit, Budgets, ViolatingPods } from './budgets.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
@@ -77,7 +77,7 @@ export class VictimSearch {
   conflictsOf(
     node: ClusterNode,
     victims: readonly PreemptionUnit[],
-  ): ReadonlyMap<PreemptionUnit, readonly Obstacle[]> {
+  ): ReadonlyMap<PreemptionUnit, readonly SchedulingObstacle[]> {
     return new Map(
       victims.map((unit) => [
         unit,

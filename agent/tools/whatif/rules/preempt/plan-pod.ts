@@ -10,6 +10,7 @@ import { podList, type Unknown } from '../fit/filter.ts';
 import { resizeWarnings } from '../fit/load.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
+import { asRemark } from '../notice.ts';
 import { adviceFor, gateAdvice } from './advice.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
 import { explainCycle, rejectedNodes } from './explain-cycle.ts';
@@ -46,13 +47,13 @@ export function planPodPreemption(
   return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
 }
 
-/** What is invalid or missing in the pending pods, the nodes and the budgets. */
+/** Warnings about invalid or missing fields in the pending pods, the nodes and the budgets. */
 export function inputWarnings(
   pending: readonly SchedulingPod[],
   snapshot: ClusterSnapshot,
 ): PreemptionPlan['warnings'] {
   return [
-    ...pending.flatMap(tolerationWarnings),
+    ...pending.flatMap(tolerationWarnings).map(asRemark),
     ...pending.flatMap(affinityWarnings),
     ...nodeWarnings(snapshot.nodes),
     ...budgetWarnings(snapshot.budgets),
@@ -84,6 +85,7 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
       : [];
   return {
     ...(decisive.length > 0 ? unknownPlan(cycle, decisive) : knownPlan(cycle, queue, params)),
+    placed: decisive.length === 0 && isPlaced(cycle) ? [{ pod, node: cycle.node.name }] : [],
     queue: queue.entries,
     featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
     assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
@@ -105,7 +107,7 @@ function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Param
   return { ...plan, reason: `${plan.reason}; ${truncatedList(takers)} ${verbs} the free capacity` };
 }
 
-/** Names no node and no victim, since either could be wrong. */
+/** A `not-known` plan. It names no node and no victim, since either could be wrong. */
 function unknownPlan(cycle: Cycle, decisive: readonly Uncertainty[]): PlanCore {
   const otherwise = {
     'not-needed': 'it would fit on at least one node',
@@ -117,7 +119,10 @@ function unknownPlan(cycle: Cycle, decisive: readonly Uncertainty[]): PlanCore {
   return { ...emptyPlan('not-known', reason), rejectedNodes: rejectedNodes(cycle) };
 }
 
-/** What makes a pod's result unknown on any node. `named` is a custom scheduler that follows the default rules; others may not. */
+/**
+ * The reasons why a pod's result is unknown on every node. `named` is a custom scheduler that follows the default rules; others may
+ * not.
+ */
 export function unmodelledIn(pod: SchedulingPod, named: string): readonly Uncertainty[] {
   const { schedulerName = named, unknownFields } = pod;
   const ofScheduler = `its scheduler is ${schedulerName} (if that follows the default rules, add --scheduler-name ${schedulerName})`;

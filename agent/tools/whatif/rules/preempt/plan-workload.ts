@@ -10,7 +10,7 @@ import { planDaemonSet } from './daemon-set.ts';
 import { atRiskIn, emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
 import { type Planner, planReplicas } from './replicas.ts';
 import {
-  isInSteps,
+  dependsOnRolloutProgress,
   noPodReason,
   ROLLOUT,
   startOf,
@@ -49,7 +49,7 @@ function planWithoutNewPods(change: WorkloadChange, planOn: Planner): Parsed<Pre
 function planPods(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
   if (change.count === 0 || change.unknown !== undefined) return undefined;
   const plan = planReplicas(change, startOf(change), planOn);
-  if (!plan.ok || !isInSteps(change) || plan.value.outcome === 'not-needed') return plan;
+  if (!plan.ok || !dependsOnRolloutProgress(change) || plan.value.outcome === 'not-needed') return plan;
   const inPlace = planInPlace(change, planOn);
   if (inPlace !== undefined) return parsed(inPlace);
   const after = planReplicas(change, withoutPods(change.snapshot, change.oldPods), planOn);
@@ -70,7 +70,10 @@ function planPods(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPla
   });
 }
 
-/** A Deployment first creates its surge beside all old pods. A StatefulSet fills a gap, or else replaces its last pod. */
+/**
+ * Plans the first step of a rollout. A Deployment creates its surge beside all old pods. A StatefulSet creates a missing ordinal,
+ * or else replaces its last pod.
+ */
 function planFirstStep(change: WorkloadChange, planOn: Planner): PreemptionPlan | undefined {
   const { rollout, newPods, oldPods, snapshot } = change;
   const oldOf = (pod: SchedulingPod): readonly SchedulingPod[] =>
@@ -114,8 +117,10 @@ function planInPlace(change: WorkloadChange, planOn: Planner): PreemptionPlan | 
   const byName = new Map(oldPods.map((pod) => [pod.name, pod]));
   const placeOf = (pod: SchedulingPod): string | undefined => {
     const old = byName.get(pod.name);
-    const held = old === undefined ? [] : loads.of(old).amounts;
-    return loads.of(pod).amounts.every((amount, at) => amount <= (held[at] ?? 0)) ? old?.nodeName : undefined;
+    const oldAmounts = old === undefined ? [] : loads.of(old).amounts;
+    return loads.of(pod).amounts.every((amount, at) => amount <= (oldAmounts[at] ?? 0))
+      ? old?.nodeName
+      : undefined;
   };
   const newPods = change.newPods.map((pod) => ({ ...pod, nominatedNodeName: placeOf(pod) }));
   const places = newPods.map(({ nominatedNodeName }) => nominatedNodeName);

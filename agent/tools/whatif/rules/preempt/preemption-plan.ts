@@ -1,11 +1,23 @@
-import type { Warning } from '#cgroup/warning.ts';
-import type { Obstacle } from '../fit/filter.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { SchedulingObstacle } from '../fit/filter.ts';
+import { type Notice } from '../notice.ts';
 import type { NodeScore } from '../score/score-nodes.ts';
 
 /** The scheduler release to simulate: 1.37 honours the priority and disruption mode of groups, 1.36 does not. */
 export type SchedulerRelease = '1.37' | '1.36';
 
 export type PreemptionOutcome = 'not-needed' | 'planned' | 'no-candidate' | 'not-eligible' | 'not-known';
+
+/** Whether the preemptor gets a node, with or without victims. */
+export function isSuccess(outcome: PreemptionOutcome): boolean {
+  return outcome === 'not-needed' || outcome === 'planned';
+}
+
+/** A new pod and the node that it gets. The replicas of a workload are represented by its template. */
+export interface PlacedPod {
+  readonly pod: SchedulingPod;
+  readonly node: string;
+}
 
 /** A victim or a reprieved pod in the output of `preempt`. */
 export interface PlannedVictim {
@@ -19,9 +31,9 @@ export interface PlannedVictim {
 }
 
 /**
- * What made a pod a victim. `conflict`: it is itself in the way, by a port, a volume, affinity or spread. `room`: its
- * resources are needed, and no pod was kept ahead of it. `whole-group`: another member is in the way. The others name the
- * criterion by which a reprieved pod came first.
+ * The reason why a pod became a victim. `conflict`: the pod itself is in the way, by a port, a volume, affinity or spread. `room`:
+ * its resources are needed, and no pod was reprieved ahead of it. `whole-group`: another member of its group is in the way. The
+ * other values name the criterion by which a reprieved pod came first.
  */
 export type VictimCriterion =
   | 'conflict'
@@ -34,7 +46,7 @@ export type VictimCriterion =
   | 'start'
   | 'tie';
 
-/** A victim or a reprieved pod of the chosen plan, with all that ranked it. */
+/** A victim or a reprieved pod of the chosen plan, with all the facts that decided its rank. */
 export interface ExplainedPod extends PlannedVictim {
   /** The budgets that preempting it would break, as `namespace/name`. */
   readonly budgets: readonly string[];
@@ -56,7 +68,7 @@ export type ListedPod = PlannedVictim & Partial<ExplainedPod>;
 export interface RejectedNode {
   readonly node: string;
   readonly reason: string;
-  readonly obstacles: readonly Obstacle[];
+  readonly obstacles: readonly SchedulingObstacle[];
 }
 
 /** A pod ahead in the queue, and the result of its own cycle. */
@@ -103,11 +115,11 @@ export interface PreemptionCandidate {
   readonly victimCount: number;
   /** RFC 3339: the earliest start among the victims of highest priority; null if none of them has started. */
   readonly latestStartTime: string | null;
-  /** What is in the pod's way before any preemption. */
-  readonly obstacles?: readonly Obstacle[];
+  /** The obstacles for the pod before any preemption. */
+  readonly obstacles?: readonly SchedulingObstacle[];
 }
 
-/** What is known of the victims although the outcome is not. Pods are `namespace/name`, sorted. */
+/** The possible victims of a plan whose outcome is not known. Pods are `namespace/name`, sorted. */
 export interface VictimsAtRisk {
   /** Some pod is preempted in every case. */
   readonly preempts: boolean;
@@ -134,7 +146,7 @@ export interface PreemptionPlan {
   readonly replica?: { readonly number: number; readonly of: number };
   /** For a workload: the pods that its new pods preempt in all, as `namespace/name`. Absent if that is not known. */
   readonly workloadVictims?: readonly string[];
-  /** Only where the outcome is `not-known` because it depends on an order. */
+  /** Set only if the outcome is `not-known` because it depends on the order of the pods or of a rollout. */
   readonly atRisk?: VictimsAtRisk;
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
@@ -148,7 +160,7 @@ export interface PreemptionPlan {
   readonly candidates: readonly PreemptionCandidate[];
   /** The nodes on which the pod fits, best first. */
   readonly scores?: readonly NodeScore[];
-  /** The other nodes, where preemption was not tried. */
+  /** The nodes on which the pod does not fit, if preemption was not tried there. */
   readonly rejectedNodes?: readonly RejectedNode[];
   /** The longest grace period that the preemptor has to wait for. */
   readonly roomFreeAfterSeconds?: number;
@@ -156,10 +168,13 @@ export interface PreemptionPlan {
   /** The change that helps most comes first. */
   readonly advice?: readonly PreemptionAdvice[];
   readonly featureGates?: readonly FeatureGate[];
+  /** All the pods that were asked about and get a node. This is not printed, but the placement problems are computed from it. */
+  readonly placed?: readonly PlacedPod[];
+  /** Facts that the simulation assumes because it cannot tell. Like a remark, an assumption never says that a pod will not run. */
   readonly assumptions?: readonly string[];
   /** Features that the pods use and the plan does not model. */
   readonly notModelled: readonly string[];
-  readonly warnings: readonly Warning[];
+  readonly warnings: readonly Notice[];
 }
 
 export type PlanCore = Omit<PreemptionPlan, 'notModelled' | 'warnings'>;

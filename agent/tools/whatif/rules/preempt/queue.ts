@@ -51,7 +51,7 @@ export interface QueueRun {
 
 /** A cycle visits every pod of the cluster. This allows 300 cycles at 30,000 pods, and a whole queue of 3,000 pods. */
 export const MAX_POD_VISITS = 9_000_000;
-/** How many ordinary cycles one with preemption costs. */
+/** The cost of a cycle with preemption, in ordinary cycles. */
 const PREEMPTION_COST = 3;
 
 /** Gives each pod one cycle, in order. */
@@ -63,7 +63,7 @@ export function runQueue(
   const entries: QueuedPod[] = [];
   const uncertain: SchedulingPod[] = [];
   const ambiguous: SchedulingPod[] = [];
-  /** Replicas of a pod that found no node find none either, until the cluster changes. */
+  /** The results of pods that changed nothing, by `replicaKey`. Their replicas get the same result until the cluster changes. */
   const stuck = new Map<string, QueuedPod>();
   let cluster = start;
   let cyclesLeft = MAX_POD_VISITS / start.snapshot.pods.length;
@@ -92,7 +92,10 @@ export function runQueue(
   return { cluster, entries, uncertain, ambiguous, untried: pods.length - entries.length };
 }
 
-/** The nodes that a pod may get. Most releases that `--compat 1.36` stands for have the older scores, so those decide. */
+/**
+ * Lists the nodes that the pod could equally get. Under `--compat 1.36` the pre-1.36 scores choose the node, since most releases
+ * that the option covers use them.
+ */
 export function withAlternatives(cycle: Cycle): {
   readonly cycle: Cycle;
   readonly alternatives: readonly string[];
@@ -143,7 +146,7 @@ function entryOf(cycle: Cycle, isUncertain: boolean): QueuedPod {
   };
 }
 
-/** Everything about a pod but its identity. */
+/** A key that is the same for all replicas: the whole pod except for its identity. */
 function replicaKey(pod: SchedulingPod): string {
   const anonymous = {
     ...pod,

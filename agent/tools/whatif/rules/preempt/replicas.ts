@@ -2,12 +2,12 @@
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
-import { warning } from '#cgroup/warning.ts';
 import { type Parsed, parsed } from '#config/result.ts';
-import type { PreemptionOutcome, PreemptionPlan } from './preemption-plan.ts';
+import { remark } from '../notice.ts';
+import { isSuccess, type PreemptionOutcome, type PreemptionPlan } from './preemption-plan.ts';
 import { type WorkloadChange, withPods } from './workload-change.ts';
 
-export const ONE_REPLICA = warning(
+export const ONE_REPLICA = remark(
   'one-replica',
   'the result is for one new pod of this workload; further replicas were not simulated',
 );
@@ -21,10 +21,11 @@ export type Planner = (snapshot: ClusterSnapshot) => Parsed<PreemptionPlan>;
 
 /** The plan for the first replica that gets no node, else for the last that preempts, else for the last that is tried. */
 export function planReplicas(
-  { template: { name }, newPods, count }: Pick<WorkloadChange, 'template' | 'newPods' | 'count'>,
+  { template, newPods, count }: Pick<WorkloadChange, 'template' | 'newPods' | 'count'>,
   snapshot: ClusterSnapshot,
   planOn: Planner,
 ): Parsed<PreemptionPlan> {
+  const { name } = template;
   const queued = newPods.map((pod, index) => ({
     ...pod,
     name: `${name}#${index + 1}`,
@@ -44,12 +45,24 @@ export function planReplicas(
   const outcomes = [...queued.slice(0, -1).map((pod) => ahead.get(podName(pod))), last.value.outcome];
   const index = outcomes.some(isUnplaced) ? outcomes.findIndex(isUnplaced) : outcomes.lastIndexOf('planned');
   const plan = index === -1 || index === newPods.length - 1 ? last : planOf(index);
-  if (!plan.ok || newPods.length === count || isUnplaced(plan.value.outcome)) return plan;
-  const untried = warning(
+  if (!plan.ok) return plan;
+  const placed = nodesOf(last.value, queued).map((node) => ({ pod: template, node }));
+  if (newPods.length === count || isUnplaced(plan.value.outcome)) return parsed({ ...plan.value, placed });
+  const untried = remark(
     'replicas-not-simulated',
     `only the first ${newPods.length} of ${count} new replicas were simulated; the others may not fit`,
   );
-  return parsed({ ...plan.value, warnings: [untried, ...plan.value.warnings] });
+  return parsed({ ...plan.value, placed, warnings: [untried, ...plan.value.warnings] });
+}
+
+/** The nodes that a plan's pod and the `siblings` ahead of it get. */
+function nodesOf(
+  { queue = [], placed = [] }: PreemptionPlan,
+  siblings: readonly SchedulingPod[],
+): readonly string[] {
+  const names = new Set(siblings.map(podName));
+  const ahead = queue.filter((pod) => names.has(podName(pod)) && isSuccess(pod.outcome));
+  return [...ahead, ...placed].flatMap(({ node }) => node ?? []);
 }
 
 /**
@@ -78,5 +91,5 @@ export function victimsWith(
 }
 
 function isUnplaced(outcome: PreemptionOutcome | undefined): boolean {
-  return outcome !== undefined && outcome !== 'not-needed' && outcome !== 'planned';
+  return outcome !== undefined && !isSuccess(outcome);
 }

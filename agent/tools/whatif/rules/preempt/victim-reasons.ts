@@ -1,13 +1,13 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import type { Obstacle, ObstacleKind } from '../fit/filter.ts';
+import type { ObstacleKind, SchedulingObstacle } from '../fit/filter.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { ExplainedPod, VictimCriterion } from './preemption-plan.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
 
 const DEFAULT_GRACE_SECONDS = 30;
 
-/** The API server turns a negative grace period into one second. */
+/** A pod's grace period. The API server turns a negative one into one second. */
 function gracePeriodSecondsOf({
   terminationGracePeriodSeconds: seconds = DEFAULT_GRACE_SECONDS,
 }: SchedulingPod): number {
@@ -19,13 +19,13 @@ export function roomFreeAfterSeconds(pods: readonly SchedulingPod[]): number {
   return pods.reduce((longest, pod) => Math.max(longest, gracePeriodSecondsOf(pod)), 0);
 }
 
-/** What the victims make room for. */
+/** The pod or group that the victims make room for. */
 export interface Preemptor {
   readonly priority: number;
   /** The nodes that the preemptor gets. */
   readonly nodes: ReadonlySet<string>;
   /** For each victim, what would block the preemptor if that victim stayed. */
-  readonly conflicts?: ReadonlyMap<PreemptionUnit, readonly Obstacle[]>;
+  readonly conflicts?: ReadonlyMap<PreemptionUnit, readonly SchedulingObstacle[]>;
 }
 
 type Reason = readonly [VictimCriterion, string];
@@ -127,7 +127,7 @@ function isViolating({ pods }: PreemptionUnit, { violatingPods }: NodeVictims): 
 
 const RANK_NAMES = { 1: 'a single pod', 2: 'a group', 3: 'a composite group' } as const;
 
-/** Follows the order of BY_IMPORTANCE. */
+/** The criterion by which a reprieved unit outranks a victim, checked in the order of BY_IMPORTANCE. */
 function advantageOf(rival: PreemptionUnit, victim: PreemptionUnit): Reason {
   if (BY_IMPORTANCE(rival, victim) > 0) return ['budget', 'a disruption budget protects it'];
   if (rival.priority !== victim.priority) return ['priority', `its priority ${rival.priority} is higher`];

@@ -13,7 +13,7 @@ export const ROLLOUT = 'the rollout';
  */
 export type Rollout = 'none' | 'old-first' | 'new-first' | 'in-turn' | 'gradual';
 
-/** Whether a manifest's pod template is the cluster's. */
+/** Whether a manifest's pod template is the same as the one in the cluster. */
 export type TemplateState = 'same' | 'changed' | 'unknown';
 
 /** The pods that a workload is about to create and to replace. */
@@ -22,15 +22,18 @@ export interface WorkloadChange {
   readonly template: SchedulingPod;
   /** How many pods are created. */
   readonly count: number;
-  /** The first of the new pods, in order. A DaemonSet has one that represents all or, if it has claims, one for each node. */
+  /**
+   * The new pods that are simulated, in order; there may be fewer than `count`. A DaemonSet has one that represents all or, if it
+   * has claims, one for each node.
+   */
   readonly newPods: readonly SchedulingPod[];
   readonly oldPods: readonly SchedulingPod[];
   /** If the workload is scaled down, some of these pods are deleted without a replacement. */
   readonly surplusPods: readonly SchedulingPod[];
   readonly rollout: Rollout;
   readonly state: TemplateState;
-  /** What keeps the workload from creating or replacing pods, as a clause. */
-  readonly heldBy?: string;
+  /** Why the workload creates or replaces no pods, as a clause. */
+  readonly whyNoNewPods?: string;
   /** Why the workload's new pods cannot be determined. */
   readonly unknown?: Pick<Unknown, 'subject' | 'detail'>;
   /** A Deployment's maxSurge and maxUnavailable, in pods. */
@@ -65,16 +68,16 @@ export function startOf({ snapshot, oldPods, rollout }: WorkloadChange): Cluster
   return rollout === 'old-first' ? withoutPods(snapshot, oldPods) : snapshot;
 }
 
-/** Whether the room for a new pod depends on how far the rollout has come. */
-export function isInSteps({ oldPods, rollout }: WorkloadChange): boolean {
+/** Whether the resources available to a new pod depend on the progress of the rollout. */
+export function dependsOnRolloutProgress({ oldPods, rollout }: WorkloadChange): boolean {
   return oldPods.length > 0 && (rollout === 'gradual' || rollout === 'in-turn');
 }
 
 export function noPodReason({
   template,
-  heldBy = 'it lacks none and replaces none',
+  whyNoNewPods = 'it lacks none and replaces none',
 }: WorkloadChange): string {
-  return `the ${template.controllerKind ?? ''} creates no pod, since ${heldBy}`;
+  return `the ${template.controllerKind ?? ''} creates no pod, since ${whyNoNewPods}`;
 }
 
 export function withPods(snapshot: ClusterSnapshot, pods: readonly SchedulingPod[]): ClusterSnapshot {

@@ -43,7 +43,7 @@ export function balanceScores(scoring: Scoring): Scores {
   );
 }
 
-/** Up to 1.35: the balance with the pod, whatever it was before. */
+/** Up to 1.35: the balance of cpu and memory after the pod is added, regardless of the balance before. */
 export function legacyBalanceScores(scoring: Scoring): Scores {
   return scoreBalance(scoring, (used) => balance(used, 'after'));
 }
@@ -56,7 +56,7 @@ function scoreBalance(
   return nodes.map((node) => score(utilisation(pod, node, usage)));
 }
 
-/** In floating point, as in the scheduler: its rounding is part of the score. */
+/** Computes the balance in floating point, as the scheduler does, since its rounding affects the score. */
 function balance(used: readonly Utilisation[], when: 'before' | 'after'): number {
   const [cpu, memory] = used.map((one) => Math.min(1, Number(one[when]) / Number(one.allocatable)));
   const deviation = cpu === undefined || memory === undefined ? 0 : Math.abs(cpu - memory) / 2;

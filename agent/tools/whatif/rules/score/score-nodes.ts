@@ -71,7 +71,7 @@ export function bestNodes(scores: readonly NodeScore[], by: 'total' | 'legacyTot
     .sort();
 }
 
-/** What contributes most to one node's lead over another. */
+/** Describes the plugin that contributes most to one node's lead over another. */
 export function advantageOver(winner: NodeScore, other: NodeScore): string {
   const lead = ({ name }: { readonly name: string }): number =>
     (winner.plugins[name] ?? 0) - (other.plugins[name] ?? 0);

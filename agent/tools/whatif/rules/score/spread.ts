@@ -28,7 +28,10 @@ export function spreadScores(scoring: Scoring): Scores {
   });
 }
 
-/** A pod weighs more where there are many domains, and a large maxSkew waters the differences down. */
+/**
+ * The cost of each node under one constraint. A matching pod costs more if there are many domains, and a large maxSkew shrinks the
+ * relative differences.
+ */
 function costOf(
   constraint: SpreadConstraint,
   { pod, nodes }: Pick<Scoring, 'pod' | 'nodes'>,

@@ -5,7 +5,7 @@ import type { Pod, Toleration } from '#agent/model/pod.ts';
 const NOT_READY = 'node.kubernetes.io/not-ready';
 const UNREACHABLE = 'node.kubernetes.io/unreachable';
 const DEFAULT_SECONDS = 300n;
-/** What the pods of a DaemonSet tolerate with NoSchedule, wherever they run. */
+/** The NoSchedule taints that all DaemonSet pods tolerate, without the prefix `node.kubernetes.io/`. */
 const DAEMON_NO_SCHEDULE = ['disk-pressure', 'memory-pressure', 'pid-pressure', 'unschedulable'];
 
 /**
@@ -26,7 +26,7 @@ export const ADMISSION_PLUGINS = [
 
 export type AdmissionPlugin = (typeof ADMISSION_PLUGINS)[number];
 
-/** A pod after one plugin. PodTolerationRestriction is taken without a namespace's default tolerations or whitelist. */
+/** Applies one plugin to a pod. PodTolerationRestriction is simulated without a namespace's default tolerations or whitelist. */
 export function withAdmissionPlugin(pod: Pod, plugin: AdmissionPlugin): Pod {
   switch (plugin) {
     case 'DefaultTolerationSeconds':

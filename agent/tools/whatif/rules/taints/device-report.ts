@@ -49,14 +49,14 @@ export interface PendingClaimEntry {
   readonly untolerated: readonly (DeviceName & { readonly taint: DeviceTaintEntry })[];
 }
 
-/** What the taints of its devices do to a pod. */
+/** The effect that the taints of a pod's devices have on the pod. */
 export interface DevicePodEntry {
   readonly namespace: string;
   readonly name: string;
   readonly noExecute: 'stay' | 'evict';
   /** RFC 3339; null with stay, or if the taint has no timeAdded. */
   readonly evictAt: string | null;
-  /** After the taint was added; null with stay. */
+  /** The delay after the taint was added; null with stay. */
   readonly evictAfterSeconds: bigint | null;
   readonly decidedBy:
     | (DeviceName & {
@@ -67,7 +67,7 @@ export interface DevicePodEntry {
     | null;
 }
 
-/** What the taints of devices mean, as part of a TaintReport. */
+/** The part of a TaintReport that covers device taints. */
 export interface DeviceReport {
   readonly devices: readonly DeviceEntry[];
   readonly claims: readonly ClaimEntry[];
@@ -205,7 +205,7 @@ function timeText(ms: number | undefined): string | null {
 }
 
 /** From 1.38, a toleration without an effect also keeps a pod from being evicted for a device's taint. */
-export function asNewerControllerReads(snapshot: DeviceSnapshot): DeviceSnapshot {
+export function withNewerControllerRules(snapshot: DeviceSnapshot): DeviceSnapshot {
   const widened = (device: AllocatedDevice): AllocatedDevice => ({
     ...device,
     tolerations: device.tolerations.flatMap((one) =>

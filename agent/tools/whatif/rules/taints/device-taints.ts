@@ -47,8 +47,8 @@ export function selects({ selector }: DeviceTaintRule, name: DeviceName): boolea
 }
 
 /**
- * Whether a toleration of a claim's request matches a device's taint: as for nodes, without comparisons of numbers. Its
- * seconds do not matter here, and are ignored with another effect than NoExecute (KEP-5055).
+ * Whether a toleration in a claim's request matches a device's taint. The rules are those for nodes, without Gt and Lt. Its seconds
+ * do not matter here, and are ignored with any effect other than NoExecute (KEP-5055).
  */
 export function toleratesDevice(toleration: Toleration, taint: DeviceTaint): boolean {
   const { key, operator, value, effect } = toleration;

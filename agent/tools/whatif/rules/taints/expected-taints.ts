@@ -1,8 +1,9 @@
 import { isSameTaint } from '#agent/decide/taints/taint.ts';
+import type { ClusterNode } from '#agent/model/cluster.ts';
 import type { ReportedCondition, Taint } from '#agent/model/node.ts';
 
 /** The Node fields from which the control plane derives taints. */
-export interface TaintedNode {
+export interface NodeTaintSources {
   /** spec.unschedulable. */
   readonly isUnschedulable: boolean;
   readonly conditions: readonly ReportedCondition[];
@@ -38,7 +39,7 @@ const MANAGED_KEYS = new Set([
  * The taints the node lifecycle controller keeps on such a node, in this order: NoSchedule and NoExecute if Ready is
  * False or Unknown, then NoSchedule for pressure, an unavailable network and a cordon.
  */
-export function expectedTaints(node: TaintedNode): readonly Taint[] {
+export function expectedTaints(node: NodeTaintSources): readonly Taint[] {
   const ready = readyKey(node);
   return [
     ...(ready === undefined ? [] : [taint(ready, 'NoSchedule'), taint(ready, 'NoExecute')]),
@@ -53,7 +54,7 @@ export function expectedTaints(node: TaintedNode): readonly Taint[] {
  * Compares `taints` with those the node's state calls for. Only managed taints can be unexpected: the controller's keys with
  * NoSchedule, and those of Ready with NoExecute too. On a Node without conditions, only the cordon taint can be unexpected.
  */
-export function taintDrift(taints: readonly Taint[], node: TaintedNode): TaintDrift {
+export function taintDrift(taints: readonly Taint[], node: NodeTaintSources): TaintDrift {
   const expected = expectedTaints(node);
   const isIn = (list: readonly Taint[], one: Taint): boolean => list.some((other) => isSameTaint(other, one));
   return {
@@ -62,10 +63,25 @@ export function taintDrift(taints: readonly Taint[], node: TaintedNode): TaintDr
   };
 }
 
-function isManaged({ key, effect }: Taint, node: TaintedNode): boolean {
+/** Adds the conditions that a node's taints stand for, unless the node reports them itself. A hand-written Node often has only the taints. */
+export function withImpliedConditions(node: ClusterNode): ClusterNode {
+  const implied = CONDITIONS_BY_TAINT.filter(
+    ([key, { type }]) => node.taints.some((one) => one.key === key) && statusOf(node, type) === undefined,
+  );
+  if (implied.length === 0) return node;
+  return { ...node, conditions: [...node.conditions, ...implied.map(([, condition]) => condition)] };
+}
+
+const CONDITIONS_BY_TAINT: readonly (readonly [key: string, condition: ReportedCondition])[] = [
+  [UNREACHABLE, { type: 'Ready', status: 'Unknown' }],
+  [NOT_READY, { type: 'Ready', status: 'False' }],
+  ...TAINT_WHEN_TRUE.map(([type, key]) => [key, { type, status: 'True' }] as const),
+];
+
+function isManaged({ key, effect }: Taint, node: NodeTaintSources): boolean {
   if (node.conditions.length === 0 && key !== UNSCHEDULABLE) return false;
   if (effect === 'NoSchedule') return MANAGED_KEYS.has(key);
-  // Without a Ready condition the node's health is unknown, and these taints evict pods.
+  // Without a Ready condition the node's health is unknown, so its NoExecute taints are never reported as unexpected.
   return effect === 'NoExecute' && isOfReady(key) && statusOf(node, 'Ready') !== undefined;
 }
 
@@ -73,7 +89,7 @@ function isOfReady(key: string): boolean {
   return key === NOT_READY || key === UNREACHABLE;
 }
 
-function readyKey(node: TaintedNode): string | undefined {
+function readyKey(node: NodeTaintSources): string | undefined {
   switch (statusOf(node, 'Ready')) {
     case 'False':
       return NOT_READY;
@@ -84,7 +100,7 @@ function readyKey(node: TaintedNode): string | undefined {
   }
 }
 
-function statusOf(node: TaintedNode, type: string): string | undefined {
+function statusOf(node: Pick<NodeTaintSources, 'conditions'>, type: string): string | undefined {
   return node.conditions.find((condition) => condition.type === type)?.status;
 }
 

@@ -63,7 +63,7 @@ function isTolerated(tolerations: readonly Toleration[], taint: Taint): boolean 
   return tolerations.some((toleration) => tolerates(toleration, taint));
 }
 
-/** Taints that the scheduler only avoids; tolerations of other effects do not help against them. */
+/** Counts the untolerated PreferNoSchedule taints. Tolerations for other effects do not apply to them. */
 function preferNoScheduleCount(pod: Pod, taints: readonly Taint[]): number {
   const considered = pod.tolerations.filter(({ effect }) => effect === '' || effect === 'PreferNoSchedule');
   return taints.filter((taint) => taint.effect === 'PreferNoSchedule' && !isTolerated(considered, taint))

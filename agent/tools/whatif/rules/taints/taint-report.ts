@@ -25,7 +25,7 @@ export interface TaintReport {
 export interface ReportedPod extends PodTaintEntry {
   /** If the pod is not on this node, `noExecute` says what would happen once it is scheduled here, and is `stay` if it cannot be. */
   readonly onNode: boolean;
-  /** One for each taint that counts. */
+  /** One match for each taint that the node has, or that its conditions will bring. */
   readonly matches: readonly TaintMatch[];
 }
 
@@ -86,7 +86,7 @@ function unreachableNote(taints: readonly Taint[]): readonly string[] {
   ];
 }
 
-/** A manifest lacks the tolerations that its pods get in a cluster. */
+/** Notes if the default tolerations, which a manifest lacks but its pods get in a cluster, would change the answer. */
 function defaultsNote(pods: readonly Pod[], taints: readonly Taint[]): readonly string[] {
   const outcome = (pod: Pod): string => {
     const { schedulable, noExecute, evictAfterSeconds } = reportedPod(pod, taints);
@@ -122,7 +122,7 @@ export function matchText({ taint, tolerated, toleration, differs }: TaintMatch)
   return tolerated ? `tolerated by ${text}` : `${text} differs in ${differs.join(' and ')}`;
 }
 
-/** What the node's taints mean for a pod, in sentences. */
+/** Describes the effect of the node's taints on a pod, in sentences. */
 export function taintLines(entry: PodTaintEntry): readonly string[] {
   const scheduling =
     entry.firstUntolerated === null

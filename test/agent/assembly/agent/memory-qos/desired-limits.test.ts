@@ -128,7 +128,7 @@ function servicesLowMi([first, ...later]: bigint[]) {
   const desired = desiredLimits({ ...inputs, policy }, tree)([], 0, { availableWithSwapBytes: first << 20n });
   let { values } = desired;
   return [first, ...later].map((mi, second) => {
-    values = desired.followUsage?.(second * 1000, { availableWithSwapBytes: mi << 20n }) ?? values;
+    values = desired.updateForUsage?.(second * 1000, { availableWithSwapBytes: mi << 20n }) ?? values;
     return Number(values.find(({ cgroup }) => cgroup === 'system.slice')?.desired) / 2 ** 20;
   });
 }
@@ -154,7 +154,7 @@ it("leaves some of the pods' page cache unprotected for kswapd while nothing els
   let { values } = desired;
   const rootLowMi = (budgetMi: bigint) => {
     const left = { cacheBudget: { bytes: budgetMi << 20n, slabInUseBytes: 0n } };
-    values = desired.followUsage?.(1000, left) ?? values;
+    values = desired.updateForUsage?.(1000, left) ?? values;
     return (
       Number(
         values.find(({ cgroup, file }) => cgroup === layout.kubepods && file === 'memory.low')?.desired,
@@ -165,7 +165,7 @@ it("leaves some of the pods' page cache unprotected for kswapd while nothing els
   expect([664n, 640n, 643n, 600n, 2000n].map(rootLowMi)).toEqual([1024, 1000, 1000, 960, 1024]);
 });
 
-it('warns of a pod that comes later and gets its whole limit as memory.min', () => {
+it('warns of a pod that is added later and gets its whole limit as memory.min', () => {
   const pods = [guaranteed('db')];
   const warnings: string[] = [];
   const desired = desiredLimits(planInputs([]), treeOf(pods), undefined, (message) => warnings.push(message));

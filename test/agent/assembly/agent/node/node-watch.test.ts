@@ -37,7 +37,7 @@ it("reports only changes of the Node's allocatable memory, and keeps the last va
   const allocatableMib = () => Number(watch.published?.memory?.allocatableBytes) / 2 ** 20;
   const [held, changes]: [number[], number[]] = [[], []];
   while (answers.length > 0) {
-    watch.askIfDue(inputs, () => changes.push(allocatableMib()), stop.signal);
+    watch.fetchIfDue(inputs, () => changes.push(allocatableMib()), stop.signal);
     await clock.advance(60_000);
     held.push(allocatableMib());
   }
@@ -46,4 +46,20 @@ it("reports only changes of the Node's allocatable memory, and keeps the last va
     [1024, 1536],
   ]);
   expect(io.warnings).toEqual([]);
+});
+
+it.each([
+  [403, 'the server', 1],
+  [401, 'the server', 0],
+  [401, 'https://nodes.example', 0],
+])('after status %i from %s, warns %i times that the Node cannot be read', async (status, name, count) => {
+  const client = { name, identity: 'the token', request: () => Promise.resolve({ status, body: undefined }) };
+  const inputs = {
+    node: { root: {}, namedSource: 'api' },
+    nodeName: 'a',
+    peers: { nodeName: 'a', api: () => Promise.resolve(client) },
+  } as unknown as AgentInputs;
+  const io = new RecordingIo();
+  await new NodeWatch({ io, clock: new FakeClock() }).ask(inputs, new AbortController().signal);
+  expect(io.warnings).toHaveLength(count);
 });

@@ -10,7 +10,7 @@ const MAPS = `00400000-00402000 r--p 00000000 fe:01 77      /usr/lib/nodeqos/nod
 `;
 const files = { readFile: () => ({ kind: 'read', text: MAPS }) as const };
 
-it('locks the code and constants of files, and no heap', () => {
+it('locks the read-only file mappings in memory, but not the heap', () => {
   const lockPages = vi.fn(() => ({ ok: true, value: undefined }) as const);
   expect(lockProgram({ lockPages }, files)).toBeUndefined();
   expect(lockPages.mock.calls).toEqual([
@@ -19,7 +19,7 @@ it('locks the code and constants of files, and no heap', () => {
   ]);
 });
 
-it('names the missing capability', () => {
+it('warns of the missing IPC_LOCK capability if locking fails', () => {
   expect(lockProgram({ lockPages: () => ({ ok: false, code: 'ENOMEM' }) }, files)).toMatch(
     /ENOMEM.*IPC_LOCK/,
   );

@@ -4,13 +4,13 @@ import { victimsIn } from '#agent/decide/eviction/state/record.ts';
 import { EMPTY_LEDGER } from '#agent/model/freezing.ts';
 import {
   contextAfter,
+  makeRoomRecordOf,
   mi,
   NOW_MS,
   orderFor,
   pendingOf,
   podNamed,
   recordsOf,
-  roomOf,
   victimOf,
 } from '#test/fakes/eviction/last-second.ts';
 
@@ -35,7 +35,7 @@ const frozen = (key, agoMs = 0, isOwn = false) => ({
   frozenSinceMs: NOW_MS - agoMs,
 });
 const paced = (mibPerSecond) => ({
-  rooms: [roomOf('db', 0, { bytesPerMs: Number(mi(mibPerSecond)) / 1000 })],
+  rooms: [makeRoomRecordOf('db', 0, { bytesPerMs: Number(mi(mibPerSecond)) / 1000 })],
 });
 
 /** Unless a scene says otherwise, `db` takes 100 MiB/s, and 130Mi are left. */
@@ -173,7 +173,7 @@ describe('freezing pods during an eviction', () => {
         ...web(400),
         state: {
           rooms: [
-            roomOf('other', 0, {
+            makeRoomRecordOf('other', 0, {
               refusals: [{ key: 'web', pod: 'default/web', why: '', listedAtMs: NOW_MS }],
             }),
           ],
@@ -433,8 +433,11 @@ it.each([
   ['has an unanswered eviction request: no', own(), {}, false],
   ['may no longer be killed: no', own(accepted()), { neverKills: true }, false],
   ['is not a victim: no', forDb(accepted()), {}, false],
-])('whether a kill will free the memory in time, for a pod that %s', (_, one, policy, expected) => {
-  expect(
-    isKilledInTime('db', contextAfter({ pods: PODS, policy, state: { evictions: recordsOf([one]) } })),
-  ).toBe(expected);
-});
+])(
+  'isKilledInTime tells whether a kill will free the memory in time, for a pod that %s',
+  (_, one, policy, expected) => {
+    expect(
+      isKilledInTime('db', contextAfter({ pods: PODS, policy, state: { evictions: recordsOf([one]) } })),
+    ).toBe(expected);
+  },
+);

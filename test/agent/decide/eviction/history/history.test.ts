@@ -54,7 +54,7 @@ describe("a pod's growth", () => {
   const CALM = times(60, [900, 100]);
 
   it.each<[string, Moment[], number]>([
-    ['is what it holds above its earlier usage', [[600, 400]], 300],
+    ['is its usage above its earlier level', [[600, 400]], 300],
     [
       'is measured from an earlier peak, even if that sample was dropped by downsampling',
       [[650, 350], ...CALM, [600, 400]],

@@ -3,7 +3,14 @@ import { decideEviction } from '#agent/decide/eviction/decide.ts';
 import { beforeGrowth, growthOf } from '#agent/decide/eviction/protect/growing-pods.ts';
 import { INITIAL_EVICTION_STATE } from '#agent/decide/eviction/state/state.ts';
 import { observationOf } from '#test/fakes/eviction/eviction.ts';
-import { contextAfter, mi, NOW_MS, podNamed, roomOf, SIGNAL } from '#test/fakes/eviction/last-second.ts';
+import {
+  contextAfter,
+  makeRoomRecordOf,
+  mi,
+  NOW_MS,
+  podNamed,
+  SIGNAL,
+} from '#test/fakes/eviction/last-second.ts';
 import { memoryPod } from '#test/fakes/eviction/ranking.ts';
 
 const growth = (scene) => growthOf(SIGNAL, contextAfter(scene));
@@ -51,22 +58,22 @@ it.each([
 
 describe('a growing pod for which room was made', () => {
   it('keeps its recorded growth and the duration of that growth', () => {
-    const context = contextAfter({ pods: { a: [700, 700] }, state: { rooms: [roomOf('a', 400)] } });
+    const context = contextAfter({ pods: { a: [700, 700] }, state: { rooms: [makeRoomRecordOf('a', 400)] } });
     const [podGrowth] = growthOf(SIGNAL, context).growingPods;
     expect(podGrowth).toMatchObject({ grownBytes: mi(300), overMs: 60_000 });
     expect(beforeGrowth(podGrowth.pod, podGrowth, context.state.history.samples)).toEqual(
-      roomOf('a', 400).since,
+      makeRoomRecordOf('a', 400).since,
     );
   });
 
   it('does not hide a pod that has grown more recently', () => {
     expect(
-      growingPods({ pods: { a: [700, 700], b: [0, 100] }, state: { rooms: [roomOf('a', 400)] } }),
+      growingPods({ pods: { a: [700, 700], b: [0, 100] }, state: { rooms: [makeRoomRecordOf('a', 400)] } }),
     ).toEqual(['b']);
   });
 
   it('has no growth while its usage is unmeasured', () => {
-    const context = contextAfter({ pods: { b: [5, 5] }, state: { rooms: [roomOf('a', 400)] } });
+    const context = contextAfter({ pods: { b: [5, 5] }, state: { rooms: [makeRoomRecordOf('a', 400)] } });
     expect(
       growthOf(SIGNAL, { ...context, observation: { ...context.observation, pods: [podNamed('a')] } })
         .growingPods,
@@ -100,7 +107,7 @@ describe('a pod that grew by 100Mi a minute ago', () => {
   }
 
   it('is taken to have grown by the full 100Mi, even if less was recorded when room was made for it', () => {
-    const now = context({ rooms: [roomOf('a', 590)] });
+    const now = context({ rooms: [makeRoomRecordOf('a', 590)] });
     const [podGrowth] = growthOf(SIGNAL, now).growingPods;
     expect(beforeGrowth(podGrowth.pod, podGrowth, now.state.history.samples).bytes).toBe(mi(500));
   });
@@ -111,7 +118,7 @@ describe('a pod that grew by 100Mi a minute ago', () => {
   });
 
   it('is taken to have grown by 120Mi if that much was recorded when room was made for it', () => {
-    expect(growthOf(SIGNAL, context({ rooms: [roomOf('a', 480)] })).growingPods).toMatchObject([
+    expect(growthOf(SIGNAL, context({ rooms: [makeRoomRecordOf('a', 480)] })).growingPods).toMatchObject([
       { grownBytes: mi(120) },
     ]);
   });

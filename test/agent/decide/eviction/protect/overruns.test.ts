@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { headroomOf, kubeletThresholdBytes } from '#agent/decide/eviction/protect/headroom.ts';
-import { signalsDueForEviction, withinMargin } from '#agent/decide/eviction/protect/overruns.ts';
+import { crossedProtectThresholds, signalsDueForEviction } from '#agent/decide/eviction/protect/overruns.ts';
 import { derivedThresholds } from '#config/eviction/derived.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
 import { contextAfter, mi, NOW_MS, OWN_THRESHOLD, SIGNAL } from '#test/fakes/eviction/last-second.ts';
@@ -22,13 +22,13 @@ it.each([
     false,
   ],
   ['not overrun at a user-configured threshold', 10, GROWING, { thresholds: [hard(SIGNAL, '300Mi')] }, false],
-])('a signal is %s', (_, left, pods, policy, expected) => {
+])('under protect, a memory signal is %s', (_, left, pods, policy, expected) => {
   expect(signalsDueForEviction(contextAfter({ left: [left, left], pods, policy }))).toEqual(
     expected ? [SIGNAL] : [],
   );
 });
 
-it('no signal is overrun at a tick that has not sampled the pods', () => {
+it('no signal is due for an eviction at a tick that has not sampled the pods', () => {
   const context = contextAfter({ left: [99, 99], pods: GROWING });
   expect(
     signalsDueForEviction({ ...context, observation: { ...context.observation, atMs: NOW_MS + 1 } }),
@@ -45,7 +45,8 @@ it('page cache that is in use counts as used', () => {
     activeCacheBytes: mi(900),
   });
   const near = (left) =>
-    withinMargin(samples, new Map([[SIGNAL, reading(left)]]), { thresholds: [OWN_THRESHOLD] }).length;
+    crossedProtectThresholds(samples, new Map([[SIGNAL, reading(left)]]), { thresholds: [OWN_THRESHOLD] })
+      .length;
   expect([near(499), near(500)]).toEqual([1, 0]);
   expect(headroomOf(OWN_THRESHOLD, reading(900), samples)).toMatchObject({
     toOomBytes: mi(700),

@@ -16,9 +16,12 @@ const NODE: NodeFacts = { hasKubelet: true, capacityBytes: mi(8192), kernelBytes
 
 it("the headroom of a node in a container is capped by the container's limit, which the kubelet's number ignores", () => {
   const reading = { available: mi(14_000), capacity: mi(16_384), honestBytes: mi(300), source: 'a test' };
-  const roomOf = (one: SignalReading) =>
+  const makeRoomRecordOf = (one: SignalReading) =>
     headroomBytes(new Map([[SIGNAL, one]]), { own: [], kubelet: KUBELETS });
-  expect([roomOf({ ...reading, limitBytes: mi(2048) }), roomOf(reading)]).toEqual([mi(200), mi(13_900)]);
+  expect([makeRoomRecordOf({ ...reading, limitBytes: mi(2048) }), makeRoomRecordOf(reading)]).toEqual([
+    mi(200),
+    mi(13_900),
+  ]);
 });
 
 describe('the derived memory thresholds', () => {

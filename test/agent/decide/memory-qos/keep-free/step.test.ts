@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { NOTHING_KEPT, nextStep } from '#agent/decide/memory-qos/keep-free/step.ts';
+import { INITIAL_KEEP_FREE_STATE, nextStep } from '#agent/decide/memory-qos/keep-free/step.ts';
 
 const MIB = 2 ** 20;
 const bytes = (mib) => BigInt(Math.round(mib * MIB));
@@ -16,7 +16,7 @@ class Node {
   hasSwap = false;
   exposed = [];
   unprotected = { kubepods: 1000 };
-  keeping = NOTHING_KEPT;
+  state = INITIAL_KEEP_FREE_STATE;
   cgroupReadings = 0;
   answer = () => ({ result: { kind: 'reclaimed' } });
 
@@ -25,7 +25,7 @@ class Node {
   }
 
   get goal() {
-    return { mib: mibOf(this.keeping.goal.bytes), limitedBy: this.keeping.goal.limitedBy };
+    return { mib: mibOf(this.state.goal.bytes), limitedBy: this.state.goal.limitedBy };
   }
 
   /** One look, and the requests that follow it. */
@@ -41,7 +41,7 @@ class Node {
       requests,
       asked,
       sizes: requests.map((one) => mibOf(one.bytes)),
-      nextLookInMs: step.nextLookInMs,
+      nextPollInMs: step.nextPollInMs,
     };
   }
 
@@ -87,8 +87,8 @@ class Node {
       exposedServices: new Set(this.exposed),
       mustYield: false,
     };
-    const step = nextStep(this.keeping, reading, rules);
-    this.keeping = step.keeping;
+    const step = nextStep(this.state, reading, rules);
+    this.state = step.state;
     return step;
   }
 }
@@ -110,7 +110,7 @@ describe('the requests that keep memory free', () => {
     },
   );
 
-  it('go to each cgroup in proportion to its unprotected cache, even if each look makes only one', () => {
+  it('go to each cgroup in proportion to its unprotected cache, even if each poll makes only one request', () => {
     const node = Node.with({ free: 100 });
     const cgroups = Array.from({ length: 40 }, () => {
       node.unprotected = { kubepods: 884, 'user.slice': 100, 'system.slice': 0 };
@@ -128,13 +128,13 @@ describe('the requests that keep memory free', () => {
     }
   });
 
-  it('wait for the next look if the last one has not changed free memory at all', () => {
+  it('wait for the next poll if the last request has not changed free memory at all', () => {
     const node = Node.with({});
     node.answer = () => {
       node.free -= 16;
       return { result: { kind: 'reclaimed' } };
     };
-    expect(node.look()).toMatchObject({ sizes: [16], nextLookInMs: 10 });
+    expect(node.look()).toMatchObject({ sizes: [16], nextPollInMs: 10 });
   });
 
   it('ask for page cache alone on a node with swap', () => {
@@ -150,7 +150,7 @@ describe('the requests that keep memory free', () => {
     expect(node.look().asked).toEqual({ kubepods: 96 });
   });
 
-  it('never exceed the unprotected cache of a cgroup, what is missing, or 16Mi', () => {
+  it('never exceed the unprotected cache of a cgroup, the missing free memory, or 16Mi', () => {
     const amounts = fc.record({ keepFree: fc.nat(2000), free: fc.integer({ min: -200, max: 2000 }) });
     fc.assert(
       fc.property(amounts, fc.record({ a: fc.nat(900), b: fc.nat(30) }), (amount, unprotected) => {
@@ -170,7 +170,7 @@ describe('the goal for free memory', () => {
     return { asked: node.look().asked, ...node.goal };
   };
 
-  it('is at most a quarter of what is free or unprotected', () => {
+  it('is at most a quarter of free memory plus unprotected cache', () => {
     expect(goalOf({ free: 8, unprotected: { kubepods: 112 } })).toEqual({
       mib: 30,
       limitedBy: 'little-cache',
@@ -178,7 +178,7 @@ describe('the goal for free memory', () => {
     });
   });
 
-  it("counts a writer's dirty pages for that quarter, although only clean ones are asked for", () => {
+  it("counts a writer's dirty pages as unprotected cache, although only clean pages are requested", () => {
     expect(goalOf({ dirty: 100, unprotected: { kubepods: 60 } })).toMatchObject({
       mib: 40,
       asked: { kubepods: 40 },
@@ -186,7 +186,7 @@ describe('the goal for free memory', () => {
     expect(goalOf({ dirty: 150, unprotected: { kubepods: 10 } }).asked).toEqual({ kubepods: 10 });
   });
 
-  it('is 0 while most unprotected cache lies where the agent cannot ask', () => {
+  it('is 0 while most unprotected cache is where the agent cannot reclaim it', () => {
     expect(goalOf({ elsewhere: 1001 })).toEqual({ mib: 0, limitedBy: 'unreachable-cache', asked: {} });
     expect(goalOf({ elsewhere: 800 })).toMatchObject({ mib: 100, limitedBy: undefined });
   });
@@ -199,21 +199,21 @@ describe('the goal for free memory', () => {
     });
   });
 
-  it('follows a flood that begins on a node without unprotected cache, at the next look', () => {
+  it('rises at the next poll when a flood begins on a node without unprotected cache', () => {
     const node = Node.with({ free: 60, unprotected: { kubepods: 0 } });
     node.look();
     expect(node.lookAfter(50, 55).asked).toEqual({ kubepods: 10 });
   });
 });
 
-describe("a cgroup's rest", () => {
+describe("a cgroup's backoff", () => {
   const unprotected = () => ({ kubepods: 3000, 'user.slice': 300 });
 
   it.each([
-    ['gave less than was asked', { result: { kind: 'partial' } }],
-    ['gave protected memory', { result: { kind: 'reclaimed' }, hasLowEvents: true }],
+    ['freed less than was requested', { result: { kind: 'partial' } }],
+    ['lost protected memory', { result: { kind: 'reclaimed' }, hasLowEvents: true }],
     ['could not be written', { result: { kind: 'failed', code: 'EACCES', error: 'denied' } }],
-  ])('lasts a second if it %s, and the others are asked meanwhile', (_, answer) => {
+  ])('lasts a second if it %s, and other cgroups are reclaimed from meanwhile', (_, answer) => {
     const node = Node.with({ free: 4, unprotected: unprotected() });
     node.answer = ({ cgroup }) => (cgroup === 'kubepods' ? answer : { result: { kind: 'reclaimed' } });
     const kubepodsAfter = (ms) =>
@@ -229,7 +229,7 @@ describe("a cgroup's rest", () => {
     expect(node.look().asked).toEqual({ kubepods: 128 });
   });
 
-  it('ends with a request for nothing if its write has failed, and no memory is missing any more', () => {
+  it('ends with a retry of 0 bytes if the write had failed and enough memory is free by now', () => {
     const node = Node.with({ free: 80 });
     node.answer = () => ({ result: { kind: 'failed', code: 'EACCES', error: 'denied' } });
     node.look();
@@ -240,24 +240,24 @@ describe("a cgroup's rest", () => {
   });
 });
 
-describe('the next look at free memory', () => {
+describe('the next poll of free memory', () => {
   it.each([
     [-10, 50],
     [64, 50],
     [256, 125],
     [1024, 500],
     [65_536, 1000],
-  ])('comes before 2 GiB/s could use up %iMi on a resting node: in %i ms', (free, ms) => {
-    expect(Node.with({ free, unprotected: { kubepods: 0 } }).look().nextLookInMs).toBe(ms);
+  ])('comes before 2 GiB/s could use up %iMi on an idle node: in %i ms', (free, ms) => {
+    expect(Node.with({ free, unprotected: { kubepods: 0 } }).look().nextPollInMs).toBe(ms);
   });
 
-  it('comes before four times the last fall could use up what is free, although the agent has made up for it', () => {
+  it('comes before four times the last rate could use up the free memory, even if reclaim has hidden the fall', () => {
     const node = Node.with({ free: 256, keepFree: 256, unprotected: { kubepods: 9000 } });
     node.look();
     expect([node.lookAfter(100, 128), node.lookAfter(50, 64), node.lookAfter(25, 64)]).toMatchObject([
-      { nextLookInMs: 50 },
-      { nextLookInMs: 50 },
-      { nextLookInMs: 25 },
+      { nextPollInMs: 50 },
+      { nextPollInMs: 50 },
+      { nextPollInMs: 25 },
     ]);
   });
 
@@ -265,7 +265,7 @@ describe('the next look at free memory', () => {
     const node = Node.with({ free: 256, keepFree: 256, unprotected: { kubepods: 9000 } });
     node.look();
     node.lookAfter(10, 256);
-    expect([100, 14_000, 900].map((ms) => node.lookAfter(ms).nextLookInMs)).toEqual([10, 10, 125]);
+    expect([100, 14_000, 900].map((ms) => node.lookAfter(ms).nextPollInMs)).toEqual([10, 10, 125]);
   });
 });
 
@@ -276,7 +276,7 @@ describe('the top-level cgroups', () => {
     expect(node.cgroupReadings).toBe(0);
   });
 
-  it('are read once a second on a resting node that can spare less than is set', () => {
+  it('are read once a second on an idle node that can keep less free than is configured', () => {
     const node = Node.with({ free: 60, unprotected: { kubepods: 180 } });
     for (let looks = 0; looks < 60; looks += 1) node.lookAfter(50);
     expect(node.cgroupReadings).toBe(3);

@@ -2,15 +2,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
+import { dataSetForTests } from '#test/fakes/files/real-data.ts';
 import { NodeFolder } from '#test/fakes/node/node-folder.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
-const fixtures = process.env['NODEQOS_FIXTURES'];
-if (fixtures === undefined) {
-  console.info('Traces of real kubelets are skipped: NODEQOS_FIXTURES does not name their folder.');
-}
+const { folder, isMissing } = dataSetForTests('kubelet-api');
 
-const folder = join(fixtures ?? '', 'kubelet-api');
 let node: NodeFolder;
 
 beforeEach(() => {
@@ -53,7 +50,7 @@ async function ranked(stats: string, pods: string, compat: string): Promise<stri
   return order.find(({ evictable }) => evictable)?.name;
 }
 
-describe.skipIf(fixtures === undefined)('answers of real kubelets as a trace', () => {
+describe.skipIf(isMissing)('a trace built from the responses of real kubelets', () => {
   it.each(
     ['1.31', '1.34'].flatMap((version) => ['kubelet', 'nodeqos'].map((compat) => [version, compat] as const)),
   )('replay on kubelet %s evicts the pod that rank puts first, with --compat %s', async (version, compat) => {

@@ -173,7 +173,7 @@ describe('replay', () => {
     expect((await replay(trace(), '--config', config)).io.warnings).toEqual([]);
   });
 
-  it('warns that the reclaim ladder is not replayed', async () => {
+  it('warns that reclaim before eviction is not replayed', async () => {
     const config = write(
       'ladder.yaml',
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\nreclaim: {bestEffort: enforce}\n',

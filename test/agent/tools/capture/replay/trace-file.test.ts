@@ -43,7 +43,7 @@ describe('a trace', () => {
   ])('%s', async (_, text, lines, isTorn) => {
     const parts = await partsOf(text);
     expect(parts.flatMap((part) => part.lines)).toEqual(lines);
-    expect(parts.at(-1)?.isTorn ?? false).toBe(isTorn);
+    expect(parts.at(-1)?.isUnterminated ?? false).toBe(isTorn);
   });
 
   it('is read in chunks that have their first line number and the bytes read so far', async () => {
@@ -54,7 +54,7 @@ describe('a trace', () => {
     for (const part of parts) {
       expect(part.firstNumber).toBe(number);
       expect(part.bytesRead).toBeGreaterThan(bytes);
-      expect(part.bytesInAll).toBe(600_000);
+      expect(part.totalBytes).toBe(600_000);
       number += part.lines.length;
       bytes = part.bytesRead;
     }
@@ -99,7 +99,7 @@ describe('a trace is refused', () => {
     expect(await refusal(file())).toMatchObject({ status, message: `${file()}: ${message}` });
   });
 
-  it('whose line does not end', async () => {
+  it('if a line never ends', async () => {
     expect(await refusal('/dev/zero')).toMatchObject({
       status: 65,
       message:

@@ -126,7 +126,7 @@ describe('a line of a trace', () => {
   });
 });
 
-describe('pods and usage', () => {
+describe('pods and usage in a trace', () => {
   it('carry over from the previous line if a line omits them, but signals do not', () => {
     const { observations } = read([
       {
@@ -213,7 +213,7 @@ describe('the reader refuses a line', () => {
     ['that is a number', '7', ':1: expected a map, found a number'],
     ['that is null', 'null', ': atMs: the time of the observation is missing'],
     ['without a time', {}, ': atMs: the time of the observation is missing'],
-    ['whose time is a text', { atMs: '1' }, ':2: atMs: expected a number of milliseconds, found a string'],
+    ['whose time is a string', { atMs: '1' }, ':2: atMs: expected a number of milliseconds, found a string'],
     [
       'whose time is infinite',
       '{"atMs":1e999}',
@@ -236,12 +236,12 @@ describe('the reader refuses a line', () => {
       ':39: signals.pid.available.available: expected a whole number of bytes or counts, found 1.5',
     ],
     [
-      'with a text for a number',
+      'with a string in place of a number',
       SIGNAL({ available: 1, capacity: '2Gi' }),
       ':53: signals.pid.available.capacity: expected a whole number of bytes or counts, found a string',
     ],
     [
-      'whose sample has a text for its time',
+      'whose sample has a string as its time',
       SIGNAL({ available: 1, capacity: 2, atMs: 'x' }),
       ':66: signals.pid.available.atMs: expected a number of milliseconds, found a string',
     ],
@@ -259,7 +259,7 @@ describe('the reader refuses a line', () => {
       ':20: usage.u: expected a map, found a number',
     ],
     [
-      'with usage that is a text',
+      'with usage that is a string',
       { atMs: 1, usage: { u: { inodes: '3' } } },
       ':25: usage.u.inodes: expected a whole number of bytes or counts, found a string',
     ],
@@ -274,7 +274,7 @@ describe('the reader refuses a line', () => {
       ':50: usage.u.containerStorage.c.logsBytes: expected a whole number of bytes or counts, found 0.5',
     ],
     [
-      'with an age of its pods that is a text',
+      'whose pod list age is a string',
       { atMs: 1, podsAgeMs: 'x' },
       ':11: podsAgeMs: expected a number of milliseconds, found a string',
     ],
@@ -298,9 +298,9 @@ describe('the reader refuses a line', () => {
     );
   });
 
-  it('with isNoJson true for invalid JSON, and false for valid JSON of the wrong shape', () => {
+  it('with isInvalidJson true for invalid JSON, and false for valid JSON of the wrong shape', () => {
     const reader = new TraceReader('t', { warn: () => undefined });
-    expect(reader.read('{', 7)).toMatchObject({ ok: false, place: 't:7', isNoJson: true });
-    expect(reader.read('{}', 8)).toMatchObject({ ok: false, place: 't:8', isNoJson: false });
+    expect(reader.read('{', 7)).toMatchObject({ ok: false, place: 't:7', isInvalidJson: true });
+    expect(reader.read('{}', 8)).toMatchObject({ ok: false, place: 't:8', isInvalidJson: false });
   });
 });

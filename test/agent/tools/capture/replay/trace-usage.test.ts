@@ -26,7 +26,7 @@ it('splits the usage off a recorded line', () => {
   expect(new Map(splitOffUsage(line)?.usage)).toEqual(usage);
 });
 
-it('agrees with parsing the whole line, or declines, whatever character is damaged', () => {
+it('splitting off the usage gives the same result as parsing the whole line, or is skipped, whichever character is damaged', () => {
   const damaged = Array.from({ length: line.length + 1 }, (_, at) =>
     ['', '0', '9', '-', '.', 'e', '"', '\\', '{', '}', '[', ',', ':', ' ', '\n'].flatMap((text) =>
       [0, 1].map((removed) => `${line.slice(0, at)}${text}${line.slice(at + removed)}`),

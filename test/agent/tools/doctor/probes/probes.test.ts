@@ -141,16 +141,20 @@ describe('processes', () => {
     expect(listProcesses(new LiteralTree({}), FIRST)).toEqual({ processes: [], isWhole: false });
   });
   it.each<[string, readonly string[], boolean]>([
-    ['the package', ['/usr/lib/nodeqos/node', '/usr/lib/nodeqos/nodeqos.mjs', 'run'], true],
-    ['the command', ['/usr/bin/nodeqos', 'run', '--enforce'], true],
-    ['an option before the command', ['/usr/bin/nodeqos', '--listen', 'none', 'run', '--enforce'], true],
-    ['an option of another release', ['/usr/bin/nodeqos', 'run', '--bogus'], true],
-    ['an option whose value is run', ['/usr/bin/nodeqos', '--pods', 'run', 'plan'], false],
-    ['the help', ['/usr/bin/nodeqos', '--help'], false],
-    ['another command', ['/usr/bin/nodeqos', 'status'], false],
-    ['an editor of its configuration', ['vi', '/etc/nodeqos/nodeqos.yaml', 'run'], false],
-    ['a program of a longer name', ['/usr/bin/my-nodeqos', 'run'], false],
-    ['no command', [], false],
+    [
+      'the packaged bundle with run counts',
+      ['/usr/lib/nodeqos/node', '/usr/lib/nodeqos/nodeqos.mjs', 'run'],
+      true,
+    ],
+    ['nodeqos run counts', ['/usr/bin/nodeqos', 'run', '--enforce'], true],
+    ['run after an option counts', ['/usr/bin/nodeqos', '--listen', 'none', 'run', '--enforce'], true],
+    ['run with an unknown option counts', ['/usr/bin/nodeqos', 'run', '--bogus'], true],
+    ['run as the value of an option does not count', ['/usr/bin/nodeqos', '--pods', 'run', 'plan'], false],
+    ['nodeqos --help does not count', ['/usr/bin/nodeqos', '--help'], false],
+    ['nodeqos status does not count', ['/usr/bin/nodeqos', 'status'], false],
+    ['an editor with nodeqos.yaml open does not count', ['vi', '/etc/nodeqos/nodeqos.yaml', 'run'], false],
+    ['my-nodeqos run does not count', ['/usr/bin/my-nodeqos', 'run'], false],
+    ['an empty command line does not count', [], false],
   ])('count as an agent only if they are nodeqos run: %s', async (_name, argv, isOne) => {
     expect(await runningNodeqos([{ pid: 7, comm: 'x', argv }])).toEqual(isOne ? [7] : []);
   });

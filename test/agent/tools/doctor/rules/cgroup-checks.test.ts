@@ -80,7 +80,12 @@ describe('the cgroup v2 checks', () => {
       { cgroup: { options: undefined } },
       'ok: /sys/fs/cgroup is a cgroup2 mount',
     ],
-    ['the controller', 'memory-controller', {}, 'ok: available; the root has cpu memory pids'],
+    [
+      'an available memory controller',
+      'memory-controller',
+      {},
+      'ok: available; the root has cpu memory pids',
+    ],
     [
       'the controller of a hybrid host',
       'memory-controller',
@@ -94,7 +99,7 @@ describe('the cgroup v2 checks', () => {
       'missing: on the v1 hierarchy | without it no cgroup has a memory file | boot with systemd.unified_cgroup_hierarchy=1',
     ],
     [
-      'no controller among others',
+      'other controllers but no memory controller',
       'memory-controller',
       { cgroup: { levels: [{ ...ROOT, controllers: ['cpu', 'io'] }] } },
       'missing: not among those of the root: cpu io | without it no cgroup has a memory file | boot without cgroup_disable=memory, or with cgroup_enable=memory',
@@ -124,13 +129,13 @@ describe('the cgroup v2 checks', () => {
       'missing: there is no cgroup.controllers that can be read | without it no cgroup has a memory file | provide a cgroup2 mount that this user may read',
     ],
     [
-      'enabled',
+      'memory enabled at every level',
       'memory-handed-down',
       {},
       'ok: kubepods.slice, kubepods-burstable.slice, kubepods-besteffort.slice',
     ],
     [
-      'enabled to kubepods and to a tier',
+      'memory enabled for kubepods and one QoS tier',
       'memory-handed-down',
       {
         cgroup: {
@@ -151,7 +156,7 @@ describe('the cgroup v2 checks', () => {
       'missing: kubepods has no memory controller | the pod cgroups below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of the root cgroup, which the kubelet and systemd do by themselves',
     ],
     [
-      'not enabled by the root, as the root says',
+      'memory missing from the root’s cgroup.subtree_control',
       'memory-handed-down',
       { cgroup: { levels: [{ ...ROOT, subtreeControl: ['cpu'] }, PODS] } },
       'missing: kubepods has no memory controller | the pod cgroups below it have no memory file: nothing can be written there | write +memory to cgroup.subtree_control of the root cgroup, which the kubelet and systemd do by themselves',
@@ -272,7 +277,7 @@ describe('the cgroup v2 checks', () => {
       'missing: not there | without it a pod is killed by signalling each of its processes, which a fork can escape | use kernel 5.14 or newer',
     ],
     [
-      'cgroup.kill by the version',
+      'cgroup.kill inferred from the kernel version',
       'cgroup-kill',
       { kernel: { release: '5.14.0' }, cgroup: { files: {} } },
       'ok: this kernel has it (from 5.14)',
@@ -296,7 +301,7 @@ describe('the cgroup v2 checks', () => {
       'missing: not there | without it a pod that leaks fast keeps growing while its eviction is requested | use kernel 5.2 or newer',
     ],
     [
-      'cgroup.freeze by the version',
+      'cgroup.freeze inferred from the kernel version',
       'cgroup-freeze',
       { kernel: { release: '5.2.0' }, cgroup: { files: {} } },
       'ok: this kernel has it (from 5.2)',
@@ -326,7 +331,7 @@ describe('the cgroup v2 checks', () => {
       'missing: not there | without it the peak usage of a pod is not known | use kernel 5.19 or newer',
     ],
     [
-      'memory.peak by the version',
+      'memory.peak inferred from the kernel version',
       'memory-peak',
       { kernel: { release: '5.19.0' }, cgroup: { files: {} } },
       'ok: this kernel has it (from 5.19)',

@@ -7,7 +7,7 @@ const ACT = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.availa
 
 describe('the report of which eviction features will work', () => {
   it.each<[string, string, FactsChange, string]>([
-    ['signals', 'eviction-signals', {}, 'yes: observed: memory.available, pid.available'],
+    ['all signals observed', 'eviction-signals', {}, 'yes: observed: memory.available, pid.available'],
     [
       'no signals on a v1 host',
       'eviction-signals',
@@ -21,7 +21,7 @@ describe('the report of which eviction features will work', () => {
       'no: none can be observed',
     ],
     [
-      'some signals',
+      'only some signals observed',
       'eviction-signals',
       {
         own: {
@@ -34,7 +34,7 @@ describe('the report of which eviction features will work', () => {
       'partly: observed: memory.available; with a threshold and not observed: imagefs.available, nodefs.available',
     ],
     [
-      'signals without memory',
+      'memory.available not observed',
       'eviction-signals',
       { own: { signals: { wanted: ['memory.available'], observed: ['pid.available'] } } },
       'no: memory.available has a threshold and cannot be observed; observed: pid.available',

@@ -26,10 +26,10 @@ it.each<[string, KeepFreeState, string]>([
     { keptBytes: 0n, limitedBy: 'unprotected-pods' },
     "nothing, because the pods' protection has not been written yet",
   ],
-])('doctor gives free memory beside its goal, as %s for %o', (state, keepFree, found) => {
+])('doctor reports free memory and the keep-free goal with the state %s for %o', (state, keepFree, found) => {
   expect(checksOf(keepFree)).toMatchObject([{ state, found }]);
 });
 
-it('doctor has no check of free memory where the agent keeps none free', () => {
+it('doctor has no keep-free check if the agent keeps no memory free', () => {
   expect(checksOf({})).toEqual([]);
 });

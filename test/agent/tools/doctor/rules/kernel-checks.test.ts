@@ -10,7 +10,7 @@ describe('the kernel checks', () => {
       'ok: 6.12.95+deb12-cloud-amd64; memory.high, min and low were tested on this version',
     ],
     [
-      'another one of the same major version',
+      'an untested kernel of a tested major version',
       'kernel-release',
       { kernel: { release: '6.2.1' } },
       'ok: 6.2.1; memory.high, min and low were tested on 6.1 and 6.12',
@@ -22,13 +22,13 @@ describe('the kernel checks', () => {
       'ok: 7.1.0; memory.high, min and low were tested on 6.1 and 6.12',
     ],
     [
-      'the oldest without the livelock',
+      'the oldest kernel without the memory.high livelock',
       'kernel-release',
       { kernel: { release: '5.9.0' } },
       'ok: 5.9.0; memory.high, min and low were tested on 6.1 and 6.12',
     ],
     [
-      'one with the livelock',
+      'a kernel with the memory.high livelock',
       'kernel-release',
       { kernel: { release: '5.8.18' } },
       'warning: 5.8.18 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer; until then, set no throttling factor for the kubelet or in nodeqos.yaml',
@@ -40,7 +40,7 @@ describe('the kernel checks', () => {
       'warning: 5.2.0 is older than 5.9 | a process over memory.high can be throttled forever without being killed | use kernel 5.9 or newer; until then, set no throttling factor for the kubelet or in nodeqos.yaml',
     ],
     [
-      'one that is too old',
+      'a kernel that is too old',
       'kernel-release',
       { kernel: { release: '5.1.21' } },
       'missing: 5.1.21 is too old | cgroup v2 has no freezer and its memory controller is too old for nodeqos | use kernel 5.9 or newer; 6.1 or newer is better',
@@ -63,7 +63,7 @@ describe('the kernel checks', () => {
       { kernel: { release: undefined } },
       'not-known: its release cannot be read | the behaviour of memory.high, memory.min and memory.low depends on the kernel version | make /proc/sys/kernel/osrelease readable',
     ],
-    ['memory', 'memory-capacity', {}, 'ok: 16Gi'],
+    ['memory of known size', 'memory-capacity', {}, 'ok: 16Gi'],
     [
       'memory of unknown size',
       'memory-capacity',

@@ -5,7 +5,7 @@ const V1 = { cgroup: { hierarchy: 'v1' } } as const;
 
 describe('the report of which Memory QoS features will work', () => {
   it.each<[string, string, FactsChange, string]>([
-    ['a plan', 'memory-qos-plan', {}, 'yes: cgroup tree, capacity and configuration are available'],
+    ['a healthy node', 'memory-qos-plan', {}, 'yes: cgroup tree, capacity and configuration are available'],
     [
       'no plan on a v1 host',
       'memory-qos-plan',
@@ -80,7 +80,7 @@ describe('the report of which Memory QoS features will work', () => {
       'partly: to files, which systemd resets at each daemon-reload: systemd does not answer',
     ],
     [
-      'writes without having asked systemd',
+      'systemd was not queried',
       'memory-qos-writes',
       { systemd: { bus: undefined } },
       'yes: to files; the agent restores what a daemon-reload of systemd resets',
@@ -95,7 +95,7 @@ describe('the report of which Memory QoS features will work', () => {
       'no: systemd does not answer, and memoryQos.writer is systemd',
     ],
     [
-      'writes to files of units',
+      'writer cgroupfs, where the cgroups are systemd units',
       'memory-qos-writes',
       { own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
       'partly: to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload',
@@ -112,9 +112,9 @@ describe('the report of which Memory QoS features will work', () => {
       { cgroup: { kubepods: 'kubepods' } },
       'yes: to files',
     ],
-    ['writes in a folder', 'memory-qos-writes', { root: { kind: 'folder' } }, 'yes: to files'],
+    ['a directory as the root', 'memory-qos-writes', { root: { kind: 'folder' } }, 'yes: to files'],
     [
-      'writes in a folder to files',
+      'writer cgroupfs with a directory as the root',
       'memory-qos-writes',
       { root: { kind: 'folder' }, own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
       'yes: to files',
@@ -291,7 +291,7 @@ describe('the report of which Memory QoS features will work', () => {
       'yes: the agent checks every value regularly, and restores any that another program has changed',
     ],
     [
-      'drift repair beside others',
+      'drift repair beside other writers',
       'drift-repair',
       {
         writers: {

@@ -11,7 +11,7 @@ describe('the checks of nodeqos itself', () => {
       'ok: /etc/nodeqos/nodeqos.yaml does not exist: the defaults apply',
     ],
     [
-      'a refused one',
+      'an invalid configuration',
       'configuration',
       { own: { configuration: { kind: 'refused', message: 'nodeqos.yaml:2:1: mode: no', more: 1 } } },
       'missing: nodeqos.yaml:2:1: mode: no (and 1 more) | nodeqos commands reject it, and its service does not start | fix the file; nodeqos check lists all errors',
@@ -31,7 +31,7 @@ describe('the checks of nodeqos itself', () => {
       'ok: /s does not exist and can be created',
     ],
     [
-      'a file in its place',
+      'a file in place of the state directory',
       'state-folder',
       { own: { stateDirectory: { path: '/s', state: 'no-folder' } } },
       'missing: /s is not a directory | without its journal no limit is written, because it could not be restored | move the file away, or set stateDir in nodeqos.yaml',
@@ -62,7 +62,7 @@ describe('the checks of nodeqos itself', () => {
       'ok: nodeqos run (PID 9) has held it since 2026-01-01T00:00:00Z',
     ],
     [
-      'a hidden lock',
+      'an unreadable lock',
       'lock',
       { own: { lock: { kind: 'unknown' } } },
       'not-known: it cannot be read | whether an agent runs is not known | run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir',
@@ -87,7 +87,7 @@ describe('the checks of nodeqos itself', () => {
       'ok: user 998, with CAP_DAC_OVERRIDE, CAP_KILL',
     ],
     [
-      'a user with one of them',
+      'a user with only one of the two capabilities',
       'user',
       { own: { user: { uid: 998, capabilities: ['CAP_DAC_OVERRIDE'] } } },
       'ok: user 998, without CAP_KILL: enough to write limits and to evict through the API server',
@@ -132,7 +132,7 @@ describe('the checks of nodeqos itself', () => {
       'warning: another process listens at 127.0.0.1:9477 already | the agent runs, but serves no metrics or health checks | set listen in nodeqos.yaml to another port, or to unix:PATH',
     ],
     [
-      'a port while apply writes',
+      'a port in use while apply holds the lock',
       'listen',
       {
         own: {
@@ -143,7 +143,7 @@ describe('the checks of nodeqos itself', () => {
       'warning: another process listens at 127.0.0.1:9477 already | the agent runs, but serves no metrics or health checks | set listen in nodeqos.yaml to another port, or to unix:PATH',
     ],
     [
-      'a port of the agent',
+      'a port in use by the agent',
       'listen',
       {
         own: {

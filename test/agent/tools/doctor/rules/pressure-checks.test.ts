@@ -5,13 +5,13 @@ describe('the memory pressure checks', () => {
   it.each<[string, string, FactsChange, string]>([
     ['PSI', 'psi', {}, 'ok: /proc/pressure/memory is read'],
     [
-      'no file',
+      'no /proc/pressure/memory',
       'psi',
       { pressure: { memory: 'missing', built: undefined } },
       'missing: there is no proc/pressure/memory | without PSI, pressure is not shown beside decisions, and does not wake the agent | boot with psi=1',
     ],
     [
-      'a file that says that it is off',
+      'a pressure file that fails with EOPNOTSUPP',
       'psi',
       { pressure: { memory: { code: 'EOPNOTSUPP' }, built: undefined } },
       'missing: off | without PSI, pressure is not shown beside decisions, and does not wake the agent | boot with psi=1',
@@ -35,7 +35,7 @@ describe('the memory pressure checks', () => {
       'missing: switched off at boot (psi=N) | without PSI, pressure is not shown beside decisions, and does not wake the agent | boot with psi=1',
     ],
     [
-      'an option that does not switch it off',
+      'a boot option that does not switch PSI off',
       'psi',
       { pressure: { memory: 'missing', bootOption: '10' } },
       'missing: there is no proc/pressure/memory | without PSI, pressure is not shown beside decisions, and does not wake the agent | boot with psi=1',
@@ -47,7 +47,7 @@ describe('the memory pressure checks', () => {
       'missing: off, due to CONFIG_PSI_DEFAULT_DISABLED | without PSI, pressure is not shown beside decisions, and does not wake the agent | boot with psi=1',
     ],
     [
-      'not built',
+      'a kernel built without PSI',
       'psi',
       { pressure: { memory: 'missing', built: 'no' } },
       'missing: this kernel is built without CONFIG_PSI | without PSI, pressure is not shown beside decisions, and does not wake the agent | use a kernel that is built with CONFIG_PSI',

@@ -101,7 +101,7 @@ describe('a doctor report', () => {
     expect(firstBlocker(checks)?.id).toBe('memory-capacity');
   });
 
-  it('has no blocker if a prerequisite is only not known', () => {
+  it('has no blocker if a prerequisite could not be checked', () => {
     const { checks } = doctorReport(
       doctorFacts({ cgroup: { problem: 'x', rootRead: { code: 'EACCES' } }, kernel: { release: undefined } }),
     );

@@ -44,7 +44,7 @@ describe('the container runtime checks', () => {
       'ok: not needed: pods come from api',
     ]),
     [
-      'none, with pods from the Pods API',
+      'no socket, with pods from the Pods API',
       'runtime-socket',
       { runtime: { sockets: [{ ...STATED, state: 'missing' }] }, own: { podsSource: 'pods-api:/p.sock' } },
       'ok: not needed: pods come from pods-api:/p.sock',
@@ -82,13 +82,13 @@ describe('the container runtime checks', () => {
       'ok: a runtime at /own; also /run/x.sock',
     ],
     [
-      'one that is named and not there',
+      'a configured socket that is missing',
       'runtime-socket',
       { runtime: { sockets: [{ ...STATED, state: 'missing' }] } },
       'missing: /run/x.sock, which KubeletConfiguration names, is not there | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml to where it listens',
     ],
     [
-      'one that is named and is no socket',
+      'a configured path that is not a socket',
       'runtime-socket',
       { runtime: { sockets: [{ ...STATED, from: 'nodeqos.yaml', state: 'no-socket' }] } },
       'missing: /run/x.sock, which nodeqos.yaml names, is no socket | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml to where it listens',
@@ -99,7 +99,7 @@ describe('the container runtime checks', () => {
       { runtime: { sockets: undefined } },
       'not-known: can only be checked on the node | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | run nodeqos doctor on the node',
     ],
-    ['access', 'runtime-access', {}, 'ok: yes; no request was made'],
+    ['an accessible socket', 'runtime-access', {}, 'ok: yes; no request was made'],
     [
       'access that is denied',
       'runtime-access',
@@ -113,13 +113,13 @@ describe('the container runtime checks', () => {
       'missing: there is none | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml',
     ],
     [
-      'access to what is named and not there',
+      'access to a configured socket that is missing',
       'runtime-access',
       { runtime: { sockets: [{ ...STATED, state: 'missing' }] } },
       'missing: there is none | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml',
     ],
     [
-      'access to what is no socket',
+      'access to a path that is not a socket',
       'runtime-access',
       { runtime: { sockets: [{ ...STATED, state: 'no-socket' }] } },
       'missing: there is none | without its socket, pods cannot come from the runtime (pods.source: cri:SOCKET), nor be evicted through it (eviction.evictor: cri) | start the runtime, or set runtime.endpoint in nodeqos.yaml',

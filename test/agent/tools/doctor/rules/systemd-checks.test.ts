@@ -12,25 +12,29 @@ describe('the checks of the cgroup driver and systemd', () => {
     [
       'a driver that only the tree shows',
       'cgroup-driver',
-      { systemd: { driver: { found: 'systemd', configured: 'cgroupfs', isStated: false, used: 'systemd' } } },
+      {
+        systemd: { driver: { found: 'systemd', configured: 'cgroupfs', isExplicit: false, used: 'systemd' } },
+      },
       'ok: systemd, according to the cgroup tree',
     ],
     [
       'two drivers',
       'cgroup-driver',
-      { systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isStated: true, used: 'cgroupfs' } } },
+      {
+        systemd: { driver: { found: 'cgroupfs', configured: 'systemd', isExplicit: true, used: 'cgroupfs' } },
+      },
       'warning: the tree is laid out by cgroupfs, KubeletConfiguration says systemd | nodeqos uses cgroupfs; pods of the other one are not seen | choose the driver in the container runtime, and remove cgroupDriver; only a runtime that does not report its driver, such as containerd 1.7, needs the same value there',
     ],
     [
       'no pods, and a configuration',
       'cgroup-driver',
-      { systemd: { driver: { configured: 'systemd', isStated: true, used: 'systemd' } } },
+      { systemd: { driver: { configured: 'systemd', isExplicit: true, used: 'systemd' } } },
       'not-known: systemd by KubeletConfiguration; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, and run nodeqos doctor again',
     ],
     [
-      'no pods, and nothing stated',
+      'no pods, and no configured driver',
       'cgroup-driver',
-      { systemd: { driver: { configured: 'cgroupfs', isStated: false, used: 'cgroupfs' } } },
+      { systemd: { driver: { configured: 'cgroupfs', isExplicit: false, used: 'cgroupfs' } } },
       'not-known: cgroupfs by default; the tree has no pods to confirm it | under another driver the pod cgroups have other names, and none would be found | start the kubelet, and run nodeqos doctor again',
     ],
     ['systemd answers', 'systemd-bus', {}, 'ok: systemd 252.39 answers'],
@@ -56,7 +60,7 @@ describe('the checks of the cgroup driver and systemd', () => {
       'ok: not needed: limits are written to the files in /host/sys/fs/cgroup',
     ],
     [
-      'systemd does not answer, and is not to write',
+      'systemd does not answer, and is not the writer',
       'systemd-bus',
       { systemd: { bus: { error: 'no' } }, own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
       'ok: not needed: memoryQos.writer is cgroupfs',

@@ -11,7 +11,7 @@ describe('the checks for other writers', () => {
     ['warning', { version: 'v1.37.0', reservesMemory: true }],
     ['warning', { version: 'v1.35.0', gate: true, reservesMemory: false }],
     ['warning', { version: undefined, gate: true, reservesMemory: false }],
-  ])('warns of a kubelet only where it writes periodically: %s for %o', (verdict, kubelet) => {
+  ])('warn of a kubelet only if it rewrites the values periodically: %s for %o', (verdict, kubelet) => {
     expect(toldOf('kubelet-memory-qos', { kubelet: { alive: ALIVE, ...kubelet } })).toMatch(
       new RegExp(`^${verdict}:`),
     );
@@ -133,7 +133,7 @@ describe('the checks for other writers', () => {
       'warning: koordlet (process 8) | it also writes the memory limits of pods, so the two would keep overwriting each other | use only one of them: stop the other agent, or keep nodeqos in dry-run',
     ],
     [
-      'both',
+      'an agent that kills and one that limits',
       'other-agents',
       {
         writers: {
@@ -159,7 +159,7 @@ describe('the checks for other writers', () => {
     ],
     ['no other nodeqos', 'other-nodeqos', {}, 'ok: none besides the one that holds the lock'],
     [
-      'other nodeqos',
+      'other nodeqos processes',
       'other-nodeqos',
       { writers: { otherNodeqos: [3, 4] } },
       'warning: runs without the lock of this state directory (PID 3, 4) | with its own state directory it writes and evicts independently | stop it, or give both the same stateDir',
@@ -184,7 +184,7 @@ describe('the checks for other writers', () => {
       "ok: none; 2 are nodeqos' own",
     ],
     [
-      'values of others',
+      'values written by other programs',
       'values-of-others',
       { writers: { values: { found: ['a/memory.high 4096'], own: 2 } } },
       'warning: a/memory.high 4096 | another program set them; nodeqos apply and nodeqos run overwrite them, and nodeqos reset restores them | find the writer: most likely systemd (daemon-reload and set-property write what the unit says)',
@@ -194,7 +194,9 @@ describe('the checks for other writers', () => {
       'values-of-others',
       {
         cgroup: { kubepods: 'kubepods' },
-        systemd: { driver: { found: 'cgroupfs', configured: 'cgroupfs', isStated: true, used: 'cgroupfs' } },
+        systemd: {
+          driver: { found: 'cgroupfs', configured: 'cgroupfs', isExplicit: true, used: 'cgroupfs' },
+        },
         writers: { values: { found: ['a', 'b', 'c'], own: 0 } },
       },
       'warning: a, b, c | another program set them; nodeqos apply and nodeqos run overwrite them, and nodeqos reset restores them | find the writer: most likely the container runtime or another agent',

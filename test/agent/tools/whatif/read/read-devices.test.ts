@@ -110,7 +110,7 @@ describe('DeviceTaintRules of a snapshot', () => {
 });
 
 describe('claims of a snapshot', () => {
-  it('hold devices with tolerations, and are reserved for pods', () => {
+  it('list their allocated devices with tolerations, and the pods that they are reserved for', () => {
     const results = [
       {
         request: 'r',
@@ -157,7 +157,7 @@ describe('claims of a snapshot', () => {
   });
 });
 
-describe('a snapshot for devices', () => {
+describe('a snapshot that is read for its devices', () => {
   it('may contain other kinds, and kinds of the same name from other API groups', () => {
     const { snapshot, warnings } = read(
       { apiVersion: 'v1', kind: 'Node', metadata: {} },

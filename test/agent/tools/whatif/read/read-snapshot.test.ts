@@ -153,6 +153,7 @@ describe('priorities of a snapshot', () => {
         code: 'priority-by-default',
         message:
           'pod default/a: it states no priority, so that of the global default counts (1000, PriorityClass high), as admission gives it',
+        kind: 'remark',
         cgroup: null,
         pod: 'default/a',
       },
@@ -306,6 +307,7 @@ describe('amounts near the int64 limit', () => {
       {
         code: 'amount-saturated',
         message: `amounts beyond 64 bits are capped: ${name} of pod default/a`,
+        kind: 'remark',
         cgroup: null,
         pod: null,
       },

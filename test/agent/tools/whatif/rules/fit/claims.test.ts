@@ -73,9 +73,9 @@ describe('volume claims', () => {
     ],
     ['a missing volume', [bound], 'not-known'],
     ['a missing class', [claim('c')], 'not-known'],
-    ['node affinity', [bound, volume('v')], 'not-needed b'],
+    ['a bound volume with node affinity', [bound, volume('v')], 'not-needed b'],
     [
-      'zone labels',
+      'a bound volume with zone labels',
       [
         bound,
         {
@@ -95,7 +95,7 @@ describe('volume claims', () => {
       [claim('c'), storageClass({ volumeBindingMode: 'Immediate' })],
       'not-known',
     ],
-    ['provisioning', [claim('c'), storageClass()], 'not-needed a b'],
+    ['a volume that can be provisioned', [claim('c'), storageClass()], 'not-needed a b'],
     ['an available volume', [claim('c'), manual, volume('v')], 'not-needed b'],
     [
       'a volume that is too small',
@@ -103,14 +103,22 @@ describe('volume claims', () => {
       'no-candidate',
     ],
     [
-      'a volume that a pod ahead takes',
+      'a volume that a pod ahead in the queue takes',
       [claim('c'), manual, volume('v'), claim('e'), user('first', 'e', { priority: 'high' })],
       'no-candidate',
     ],
-    ['missing capacity', tracked, 'not-known'],
-    ['capacity', [...tracked, capacity('a', '2Gi'), capacity('b', '1Gi')], 'not-needed a'],
-    ['the attach limit', full, 'planned other'],
-    ['a shared volume at the limit', [...limited, user('other', 'c', { node: 'b' })], 'not-needed b'],
+    ['tracked storage capacity that the snapshot lacks', tracked, 'not-known'],
+    [
+      'enough storage capacity on only one node',
+      [...tracked, capacity('a', '2Gi'), capacity('b', '1Gi')],
+      'not-needed a',
+    ],
+    ['a node at its attach limit', full, 'planned other'],
+    [
+      'an already attached volume on a node at its attach limit',
+      [...limited, user('other', 'c', { node: 'b' })],
+      'not-needed b',
+    ],
     [
       'an attachment that outlives its pod',
       [
@@ -120,7 +128,7 @@ describe('volume claims', () => {
       'no-candidate',
     ],
     [
-      'ReadWriteOncePod',
+      'a ReadWriteOncePod claim that another pod uses',
       [
         claim('c', { volumeName: 'v', accessModes: ['ReadWriteOncePod'] }),
         volume('v'),
@@ -169,21 +177,25 @@ describe('device claims', () => {
   it.each<readonly [string, readonly PlainRecord[], string]>([
     ['a missing claim', [], 'not-known'],
     ['enough devices', [claim({ count: 2 })], 'not-needed b'],
-    ['too few', [claim({ count: 3 })], 'no-candidate'],
-    ['a request that has to give way', [claim({}, large)], 'not-needed b'],
+    ['too few devices', [claim({ count: 3 })], 'no-candidate'],
+    ['a request that must leave the large device to another request', [claim({}, large)], 'not-needed b'],
     ['two requests for one device', [claim(large, large)], 'no-candidate'],
     ['a device of another claim', [claim(large), allocated('other', 'b')], 'no-candidate'],
     [
-      'a device that a pod ahead takes',
+      'a device that a pod ahead in the queue takes',
       [claim({ count: 2 }), first, object('ResourceClaimTemplate', 't', { spec: { spec: spec({}) } })],
       'no-candidate',
     ],
-    ['a taint', [claim({}), rule], 'no-candidate'],
+    ['an untolerated device taint', [claim({}), rule], 'no-candidate'],
     ['a tolerated taint', [claim({ tolerations: [{ operator: 'Exists' }] }), rule], 'not-needed b'],
-    ['an allocation', [allocated('c', 'b')], 'not-needed b'],
+    ['a claim that is already allocated', [allocated('c', 'b')], 'not-needed b'],
     ['an allocation that the scheduler would release', [allocated('c', 'gone')], 'not-known'],
-    ['other CEL', [claim(cel('device.driver == "x" || device.driver == "d"'))], 'not-known'],
-    ['all devices', [claim({ allocationMode: 'All' })], 'not-known'],
+    [
+      'an unsupported CEL expression',
+      [claim(cel('device.driver == "x" || device.driver == "d"'))],
+      'not-known',
+    ],
+    ['a request for all devices', [claim({ allocationMode: 'All' })], 'not-known'],
   ])('%s gives $2', (_, objects, expected) => {
     expect(answer([...cluster, ...objects])).toBe(expected);
   });

@@ -152,7 +152,7 @@ describe('the number of pods on a node', () => {
     );
   });
 
-  it('is unlimited, with a warning, if the node states no limit', () => {
+  it('is unlimited, with a warning, if the node reports no limit', () => {
     const node: PlainRecord = {
       kind: 'Node',
       metadata: { name: 'n' },
@@ -247,21 +247,21 @@ describe('node selectors, node affinity and taints', () => {
     affinity({ matchFields: [{ key: 'metadata.name', operator, values }] });
 
   it.each<readonly [string, PlainRecord, boolean]>([
-    ['its labels meet the node selector', { nodeSelector: { zone: 'a' } }, true],
-    ['In with its value', expression('zone', 'In', 'b', 'a'), true],
-    ['In with others', expression('zone', 'In', 'b'), false],
+    ['a node selector with the node’s label', { nodeSelector: { zone: 'a' } }, true],
+    ['In with the node’s value', expression('zone', 'In', 'b', 'a'), true],
+    ['In with other values', expression('zone', 'In', 'b'), false],
     ['In without the label', expression('rack', 'In', 'a'), false],
-    ['NotIn with others', expression('zone', 'NotIn', 'b'), true],
-    ['NotIn with its value', expression('zone', 'NotIn', 'a'), false],
+    ['NotIn with other values', expression('zone', 'NotIn', 'b'), true],
+    ['NotIn with the node’s value', expression('zone', 'NotIn', 'a'), false],
     ['NotIn without the label', expression('rack', 'NotIn', 'a'), true],
     ['Exists', expression('zone', 'Exists'), true],
     ['Exists without the label', expression('rack', 'Exists'), false],
     ['DoesNotExist', expression('zone', 'DoesNotExist'), false],
     ['DoesNotExist without the label', expression('rack', 'DoesNotExist'), true],
-    ['Gt with less', expression('size', 'Gt', '9'), true],
-    ['Gt with as much', expression('size', 'Gt', '10'), false],
-    ['Lt with more', expression('size', 'Lt', '+11'), true],
-    ['Lt with as much', expression('size', 'Lt', '10'), false],
+    ['Gt with a value below the label’s', expression('size', 'Gt', '9'), true],
+    ['Gt with the label’s value', expression('size', 'Gt', '10'), false],
+    ['Lt with a value above the label’s', expression('size', 'Lt', '+11'), true],
+    ['Lt with the label’s value', expression('size', 'Lt', '10'), false],
     ['Gt with a negative number', expression('size', 'Gt', '-9'), true],
     ['Gt of a label that is no number', expression('zone', 'Gt', '9'), false],
     ['Lt with a value that is not an integer', expression('size', 'Lt', '9.5'), false],
@@ -271,16 +271,20 @@ describe('node selectors, node affinity and taints', () => {
     ['NotIn without values, which is invalid', expression('zone', 'NotIn'), false],
     ['Exists with a value, which is invalid', expression('zone', 'Exists', 'a'), false],
     ['DoesNotExist with a value, which is invalid', expression('rack', 'DoesNotExist', 'a'), false],
-    ['a field', field('In', 'n'), true],
-    ['a field of another node', field('In', 'm'), false],
-    ['not another node', field('NotIn', 'm'), true],
-    ['a field with two values', field('In', 'n', 'm'), false],
-    ['a field with another operator', field('Exists'), false],
-    ['another field', affinity({ matchFields: [{ key: 'spec.x', operator: 'In', values: ['n'] }] }), false],
+    ['matchFields In with the node’s name', field('In', 'n'), true],
+    ['matchFields In with another node’s name', field('In', 'm'), false],
+    ['matchFields NotIn with another node’s name', field('NotIn', 'm'), true],
+    ['matchFields with two values', field('In', 'n', 'm'), false],
+    ['matchFields with Exists', field('Exists'), false],
+    [
+      'matchFields on a field other than the name',
+      affinity({ matchFields: [{ key: 'spec.x', operator: 'In', values: ['n'] }] }),
+      false,
+    ],
     ['an empty term', affinity({}), false],
     ['no terms', affinity(), false],
     [
-      'one of two terms',
+      'an affinity with one matching term of two',
       affinity(
         { matchExpressions: [{ key: 'zone', operator: 'In', values: ['b'] }] },
         { matchExpressions: [{ key: 'zone', operator: 'Exists' }] },

@@ -108,6 +108,7 @@ describe('selectors of disruption budgets that the API refuses', () => {
       {
         code: 'budget-selector-refused',
         message: `PodDisruptionBudget default/b: its selector ${fault}; the API rejects that, and it matches no pod here`,
+        kind: 'remark',
         cgroup: null,
         pod: null,
       },

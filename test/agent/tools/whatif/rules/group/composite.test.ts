@@ -39,7 +39,7 @@ describe('composite groups', () => {
     ).toEqual(['planned', ['a1=n1', 'b1=n2'], ['v1', 'v2']]);
   });
 
-  it('need no more child groups than their minimum, and a child that fails gives back its room', () => {
+  it('need no more child groups than their minimum, and a child that fails frees its resources', () => {
     expect(
       outline(
         composite(gangOfGroups(1)),
@@ -66,7 +66,7 @@ describe('composite groups', () => {
     expect(plan.outcome).toBe('not-eligible');
   });
 
-  it('count child groups that run', () => {
+  it('count running child groups towards their minimum', () => {
     expect(
       outline(
         composite(gangOfGroups(2)),
@@ -134,7 +134,7 @@ describe('composite groups', () => {
     ]);
   });
 
-  it('may hold composite groups', () => {
+  it('may contain other composite groups', () => {
     expect(
       outline(
         composite(gangOfGroups(1)),

@@ -74,7 +74,7 @@ describe('the topology constraint of a group', () => {
   const within = (key: string) => ({ schedulingConstraints: { topology: [{ key }] } });
   const zonal = (count: number) => job(count, 1000, { spec: within('zone') });
 
-  it('keeps all members in one domain, even if that takes a victim', () => {
+  it('keeps all members in one domain, even if that requires a victim', () => {
     const plan = planOf(...zonal(2), inZone('n0', 'c'), ...ZONES, run('low', 'n2'));
     expect([placesOf(plan), namesOf(plan.victims)]).toEqual([['m1=n1', 'm2=n2'], ['low']]);
     expect(plan.featureGates?.map(({ name }) => name)).toContain('TopologyAwareWorkloadScheduling');
@@ -100,7 +100,7 @@ describe('the topology constraint of a group', () => {
     expect(() => snapshotOf(jobOf({ schedulingConstraints: { topology: [{}] } }))).toThrow('needs a key');
   });
 
-  it('nests: a zone for the composite group, a host for each child', () => {
+  it('can be nested, with a zone for the composite group and a host for each child', () => {
     const child = (name: string) => [
       podGroupNamed(name, { ...gang(2), ...within('host'), parentCompositePodGroupName: 'job' }),
       wait(`${name}1`, name),
@@ -141,7 +141,7 @@ describe('the order of placement', () => {
     ).toEqual(['m1=n3']);
   });
 
-  it('a pod ahead in the queue takes the room, and a group ahead makes the outcome unknown', () => {
+  it('a pod ahead in the queue takes the free resources, and a group ahead makes the outcome unknown', () => {
     const cluster = [...job(1, 1000), roomy('n1', 1)];
     expect(planOf(...cluster, counted('first', { priority: 2000 }))).toMatchObject({
       outcome: 'no-candidate',

@@ -17,7 +17,7 @@ import {
 } from '#test/fakes/cluster/group-cluster.ts';
 
 describe('members of a group and their minimum', () => {
-  it('no pod is preempted where all of them fit', () => {
+  it('no pod is preempted if all members fit', () => {
     const plan = groupPlanFor(snapshotOf(...job(2, 'high'), roomy('n2', 1), roomy('n1', 1)));
     expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
       'not-needed',
@@ -61,7 +61,7 @@ describe('members of a group and their minimum', () => {
     ).toEqual(['not-needed', ['m1=n1'], []]);
   });
 
-  it('no pod is preempted where preemption would place no more of them', () => {
+  it('no pod is preempted if preemption would place no further member', () => {
     const plan = groupPlanFor(
       snapshotOf(
         jobOf(gang(1)),

@@ -290,9 +290,8 @@ describe("a group's eligibility to preempt", () => {
   const full = [roomy('n1', 1), counted('p1', { node: 'n1' })];
 
   it('a group with the policy Never does not preempt', () => {
-    const plan = groupPlanFor(
-      snapshotOf(...job(1, 'high', { spec: { preemptionPolicy: 'Never' } }), ...full),
-    );
+    const spec = { preemptionPolicy: 'Never' };
+    const plan = groupPlanFor(snapshotOf(...job(1, 'high', { spec, pod: { spec } }), ...full));
     expect([plan.outcome, plan.reason, plan.victims]).toEqual([
       'not-eligible',
       'its preemption policy is Never',
@@ -303,17 +302,6 @@ describe("a group's eligibility to preempt", () => {
   const neverPod = job(1, 'high', {
     spec: { preemptionPolicy: 'PreemptLowerPriority' },
     pod: { spec: { preemptionPolicy: 'Never' } },
-  });
-
-  it('the policy of the group counts, not that of its pods, and a warning says so', () => {
-    const plan = groupPlanFor(snapshotOf(...neverPod, ...full));
-    expect(namesOf(plan.victims)).toEqual(['p1']);
-    expect(plan.warnings.map(({ code, message }) => [code, message])).toEqual([
-      [
-        'member-policy-ignored',
-        "PodGroup default/job: its pod m1 has the preemption policy Never, so the 1.37 scheduler preempts nothing until the policies agree; the plan uses the group's policy",
-      ],
-    ]);
   });
 
   it('in 1.36, one pending member with the policy Never prevents preemption', () => {

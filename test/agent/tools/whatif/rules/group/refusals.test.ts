@@ -83,7 +83,7 @@ describe('planning for a group refuses', () => {
     expect(refusal(objects)).toBe(message);
   });
 
-  it('only deeper hierarchies: one of the maximum depth is accepted', () => {
+  it('only hierarchies beyond the maximum depth, and accepts one of exactly that depth', () => {
     const objects = [
       node,
       compositeNamed('job', { priority: 5 }),
@@ -134,38 +134,6 @@ describe("the warnings of a group's plan", () => {
 
   it('are empty for a valid group', () => {
     expect(codes(...job(2, 'high'))).toEqual([]);
-  });
-
-  it('report a parent that the snapshot lacks', () => {
-    expect(codes(...job(1, 'high', { spec: below('above') }))).toEqual([
-      [
-        'parent-not-in-snapshot',
-        'PodGroup default/job: its parent above is not in the snapshot, so it is treated as the root group',
-      ],
-    ]);
-  });
-
-  it('report a group without a scheduling policy', () => {
-    expect(codes(podGroupNamed('job', { priority: 5 }), counted('m', { group: 'job', priority: 5 }))).toEqual(
-      [
-        [
-          'policy-unknown',
-          'PodGroup default/job: it has no scheduling policy, so its members are scheduled individually, as with basic',
-        ],
-      ],
-    );
-  });
-
-  it.each([
-    [1, 'its pod m1 has'],
-    [2, '2 of its pods have'],
-  ])("report %i pods whose priority differs from the group's", (count, who) => {
-    expect(codes(...job(count, 'high', { pod: { priority: 1 } }))).toEqual([
-      [
-        'member-priority-differs',
-        `PodGroup default/job: ${who} a different priority from the group (1000), so the 1.37 scheduler rejects the group; the plan uses the group priority`,
-      ],
-    ]);
   });
 
   it('omit pods with the policy Never if the group has it too', () => {

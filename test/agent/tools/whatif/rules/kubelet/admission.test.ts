@@ -196,7 +196,7 @@ describe("the kubelet's admission", () => {
       ),
     ],
     [
-      'any number of pods fits where their number is not stated',
+      'any number of pods fits if the node reports no pod limit',
       node({}, { allocatable: { memory: '1000' } }),
       pod(),
       ADMITTED,
@@ -277,7 +277,7 @@ describe("the kubelet's admission", () => {
         preempts: [{ namespace: 'default', name: 'a', uid: 'uid-a', qosClass: 'Burstable', priority: 7 }],
       });
     });
-    it('preempts a pod without UID or priority, which is listed with null and 0', () => {
+    it('preempts a pod without a UID or priority, and lists it with the UID null and the priority 0', () => {
       const nameless = podOf({ name: 'b' });
       const full = node({}, { allocatable: { memory: '1000', pods: 1 } });
       expect(kubeletAdmission(pod(CRITICAL), full, [nameless]).preempts).toEqual([

@@ -91,15 +91,15 @@ describe('eligible victims', () => {
     'found';
   const NODE_CRITICAL = 2_000_001_000;
   it.each<[string, Partial<Pod>, Partial<Pod>, boolean]>([
-    ['one that is not critical, for one that is', { isStatic: true }, { priority: 1_999_999_999 }, true],
-    ['one without a priority, for a static one', { isStatic: true }, {}, true],
-    ['a critical one of lower priority', { priority: NODE_CRITICAL }, { priority: 2_000_000_000 }, true],
-    ['a critical one of equal priority', { priority: NODE_CRITICAL }, { priority: NODE_CRITICAL }, false],
-    ['a critical one of higher priority', { priority: 2_000_000_000 }, { priority: NODE_CRITICAL }, false],
-    ['a static one of lower priority', { priority: NODE_CRITICAL }, { isStatic: true, priority: 5 }, true],
-    ['a static one without a priority', { priority: NODE_CRITICAL }, { isStatic: true }, false],
+    ['for a critical pod, a non-critical pod', { isStatic: true }, { priority: 1_999_999_999 }, true],
+    ['for a static pod, a pod without a priority', { isStatic: true }, {}, true],
+    ['a critical pod of lower priority', { priority: NODE_CRITICAL }, { priority: 2_000_000_000 }, true],
+    ['a critical pod of equal priority', { priority: NODE_CRITICAL }, { priority: NODE_CRITICAL }, false],
+    ['a critical pod of higher priority', { priority: 2_000_000_000 }, { priority: NODE_CRITICAL }, false],
+    ['a static pod of lower priority', { priority: NODE_CRITICAL }, { isStatic: true, priority: 5 }, true],
+    ['a static pod without a priority', { priority: NODE_CRITICAL }, { isStatic: true }, false],
     [
-      'a mirror for a static one without a priority',
+      'for a static pod without a priority, a mirror pod',
       { isStatic: true },
       { isMirror: true, priority: 5 },
       false,

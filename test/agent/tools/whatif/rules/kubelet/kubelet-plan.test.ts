@@ -23,7 +23,7 @@ function pod(name: string, requests: PlainRecord, more: Partial<Pod> = {}): Pod 
 }
 const CRITICAL: Partial<Pod> = { priority: 2_000_000_000 };
 
-describe('what a node lacks for a pod', () => {
+describe('the resources that a node lacks for a pod', () => {
   const NODE = resources({ cpu: '1', memory: '1000', pods: '2' });
   it.each<
     [string, PlainRecord, readonly Pod[], Resources, readonly (readonly [string, bigint, bigint, bigint])[]]
@@ -130,7 +130,7 @@ describe("the kubelet's own preemption", () => {
       victims: [a],
     });
   });
-  it('preempts no pod where it would not be enough', () => {
+  it('preempts no pod if preemption would not free enough', () => {
     const held = { ...a, priority: 2_000_000_000 };
     expect(kubeletPreemption(pod('new', { memory: '600' }, CRITICAL), [held], NODE)).toEqual({
       outcome: 'no-candidate',
@@ -140,7 +140,7 @@ describe("the kubelet's own preemption", () => {
   });
   it.each<[string, readonly Pod[], string]>([
     [
-      'pods that have ended hold nothing',
+      'pods that have ended occupy no resources',
       [
         { ...a, phase: 'Failed' },
         { ...a, phase: 'Succeeded' },

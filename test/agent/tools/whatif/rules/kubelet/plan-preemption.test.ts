@@ -38,9 +38,11 @@ const NOTHING = {
   tiedNodes: [],
   victims: [],
   candidates: [],
+  placed: [],
   notModelled: [],
   warnings: [],
 };
+const PLACED = [{ pod: expect.objectContaining({ name: 'new' }), node: 'n1' }];
 const infeasible = (reason: string) => ({
   node: 'n1',
   feasible: false,
@@ -58,7 +60,7 @@ describe("the plan for a kubelet's preemption", () => {
   it('is not-needed if the pod fits', () => {
     expect(plan([incoming({ memory: '200Mi' }), ...PODS])).toEqual({
       ok: true,
-      value: { ...NOTHING, outcome: 'not-needed', reason: 'it already fits on n1' },
+      value: { ...NOTHING, outcome: 'not-needed', reason: 'it already fits on n1', placed: PLACED },
     });
   });
   it('is not-eligible for a pod that is not critical', () => {
@@ -82,6 +84,7 @@ describe("the plan for a kubelet's preemption", () => {
       value: {
         ...NOTHING,
         outcome: 'planned',
+        placed: PLACED,
         reason:
           'the kubelet of n1 terminates them, each within its own grace period, ignoring disruption budgets',
         victims: [high, low],

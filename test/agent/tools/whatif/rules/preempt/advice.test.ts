@@ -24,8 +24,8 @@ describe('the change that would help most', () => {
       [pending(), node, running('a', 50, '300m'), tainted('gpu')],
       [
         'add a toleration for gpu:NoSchedule: it then fits on t without preemption',
-        'lower its cpu request from 300m to 200m: it then fits on n without preemption',
-        'raise its priority from 10 to at least 51: it then preempts default/a on n',
+        'lower its cpu request from 300m to 200m, and recreate the pod: it then fits on n without preemption',
+        'raise its priority from 10 to at least 51 by giving it a new PriorityClass, and recreate the pod: it then preempts default/a on n',
       ],
     ],
     [
@@ -39,25 +39,27 @@ describe('the change that would help most', () => {
         { kind: 'PriorityClass', metadata: { name: 'gold' }, value: 35 },
       ],
       [
-        'raise its priority from 10 to at least 31 (PriorityClass gold has 35): it then preempts default/a, default/b on n',
-        'lower its cpu request from 300m to 10m: it then fits on n without preemption',
+        'raise its priority from 10 to at least 31 by giving it another PriorityClass, such as gold (35), and recreate the pod: it then preempts default/a, default/b on n',
+        'lower its cpu request from 300m to 10m, and recreate the pod: it then fits on n without preemption',
       ],
     ],
     [
       'may rely on preemption, but is never a system priority',
       [pending(), node, running('a', 2e9, '300m'), running('b', 0, '200m')],
-      ['lower its cpu request from 300m to 200m: it then preempts default/b on n'],
+      ['lower its cpu request from 300m to 200m, and recreate the pod: it then preempts default/b on n'],
     ],
     [
       'can be a priority that overtakes the queue',
       [pending(), node, podNamed('first', { priority: 70, requests: 'XL' })],
-      ['raise its priority from 10 to at least 71: it then fits on n without preemption'],
+      [
+        'raise its priority from 10 to at least 71 by giving it a new PriorityClass, and recreate the pod: it then fits on n without preemption',
+      ],
     ],
     [
       'can be a preemption policy that allows preemption',
       [pending({ spec: { preemptionPolicy: 'Never' } }), node, running('a', 0, '500m')],
       [
-        'give it a PriorityClass whose preemptionPolicy is PreemptLowerPriority: it then preempts default/a on n',
+        'give it another PriorityClass, whose preemptionPolicy is PreemptLowerPriority, and recreate the pod: it then preempts default/a on n',
       ],
     ],
     [
@@ -86,7 +88,7 @@ describe('the change that would help most', () => {
     [
       'can be to drop a node selector',
       [pending({ spec: { nodeSelector: { disk: 'ssd' } } }), node],
-      ['drop its node selector: it then fits on n without preemption'],
+      ['drop its node selector, and recreate the pod: it then fits on n without preemption'],
     ],
     ['is none if two changes would be needed', [pending(), tainted('gpu', { cpu: '200m' })], []],
     ['is none for a pod that preempts within the budgets', [pending(), node, running('a', 0, '500m')], []],

@@ -52,7 +52,7 @@ describe('budgets', () => {
       [[], ['v1'], []],
     ],
     [
-      'those with other labels do not count',
+      'a budget that selects other labels is not violated',
       [numbered(1), budgetFor('pdb', { app: 'bar' }, 0)],
       [[], ['v1'], []],
     ],

@@ -137,10 +137,10 @@ describe('the node that is chosen', () => {
     ],
     ['has one victim of negative priority rather than two', { n1: [NEG, NEG], n2: [NEG] }, ['n2', LEAST_SUM]],
   ])('%s', (_, nodes, [node, because, priority = 'high']) => {
-    expect(chosen(nodes, priority)).toEqual([node, `${node} is nominated: ${because}`]);
+    expect(chosen(nodes, priority)).toEqual([node, `${node} is nominated because ${because}`]);
   });
 
-  it('is decided by broken budgets before priorities', () => {
+  it('is decided by budget violations before priorities', () => {
     const guarded = podNamed('guarded', {
       priority: 'neg',
       requests: 'S',
@@ -149,14 +149,14 @@ describe('the node that is chosen', () => {
     });
     const nodes = { n2: [MID] };
     const more = [nodeNamed('n1'), guarded, budgetFor('foo', { app: 'foo' }, 0)];
-    expect(chosen(nodes, 'high', more)).toEqual(['n2', `n2 is nominated: ${FEWEST_BUDGETS}`]);
+    expect(chosen(nodes, 'high', more)).toEqual(['n2', `n2 is nominated because ${FEWEST_BUDGETS}`]);
   });
 
   it('a node whose victim has not started counts as started last', () => {
     const fresh = podNamed('fresh', { priority: 'mid', requests: 'S', node: 'n2' });
     expect(chosen({ n1: [['mid', 9]] }, 'high', [nodeNamed('n2'), fresh])).toEqual([
       'n2',
-      `n2 is nominated: ${SHORTEST_RUN}`,
+      `n2 is nominated because ${SHORTEST_RUN}`,
     ]);
   });
 
@@ -164,7 +164,7 @@ describe('the node that is chosen', () => {
     const lowest = (name: string) =>
       podNamed(name, { priority: -(2 ** 31), requests: 'S', node: name.slice(0, 2) });
     const more = [nodeNamed('n1'), nodeNamed('n2'), ...['n1-a', 'n1-b', 'n2-a'].map(lowest)];
-    expect(chosen({}, 'high', more)).toEqual(['n2', `n2 is nominated: ${FEWEST_VICTIMS}`]);
+    expect(chosen({}, 'high', more)).toEqual(['n2', `n2 is nominated because ${FEWEST_VICTIMS}`]);
   });
 
   it('is undefined without candidates', () => {
@@ -180,7 +180,7 @@ describe('the node that is chosen', () => {
     );
     expect([plan.nominatedNode, plan.tiedNodes]).toEqual(['n2', ['n2', 'n3']]);
     expect(plan.reason).toBe(
-      'n2 is nominated: its victims have the lowest sum of priorities, each measured from the lowest possible priority; n2, n3 are tied, so the scheduler may pick any of them',
+      'n2 is nominated because its victims have the lowest sum of priorities, each measured from the lowest possible priority; n2, n3 are tied, so the scheduler may pick any of them',
     );
   });
 });
@@ -205,7 +205,7 @@ describe('how many nodes are evaluated', () => {
     expect(plan.candidates.filter(({ feasible }) => feasible)).toHaveLength(count);
   });
 
-  it('the one node without a broken budget is found, however late it comes', () => {
+  it('the only node without a budget violation is found, even if it comes late in the list', () => {
     const guarded = Array.from({ length: 9 }, (_, at) => [
       nodeNamed(`n${at}`),
       podNamed(`g${at}`, { priority: 'neg', requests: 'S', node: `n${at}`, labels: { app: 'foo' } }),

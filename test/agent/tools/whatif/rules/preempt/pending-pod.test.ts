@@ -49,7 +49,7 @@ describe('the preemptor', () => {
       [podNamed('p')],
       'the snapshot contains no Node, so nothing can be planned; add the output of: kubectl get nodes -o yaml',
     ],
-  ])('is refused where it %s', (_, objects, sentence) => {
+  ])('is refused if it %s', (_, objects, sentence) => {
     expect(refusal(...objects)).toBe(sentence);
   });
 
@@ -120,7 +120,7 @@ describe("a plan's notes and warnings", () => {
   });
 });
 
-describe('a pod of a node that the snapshot does not hold', () => {
+describe('a pod on a node that the snapshot does not contain', () => {
   const group = podGroupNamed('job', { disruptionMode: { all: {} }, priority: 100 });
   const member = (name: string, node: string): PlainRecord =>
     podNamed(name, {

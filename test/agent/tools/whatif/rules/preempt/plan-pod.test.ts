@@ -14,7 +14,7 @@ import {
 const FOO = { app: 'foo' };
 
 describe('the victims of one node', () => {
-  it('on each of two nodes the one pod of lower priority is preempted, and the nodes are equal', () => {
+  it('if each of two nodes has one lower-priority pod, that pod is the victim, and the nodes tie', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),
@@ -28,11 +28,11 @@ describe('the victims of one node', () => {
     expect(plan.tiedNodes).toEqual(['node1', 'node2']);
     expect(plan.nominatedNode).toBe('node1');
     expect(plan.reason).toBe(
-      'node1 is nominated: the candidates tie on every criterion; node1, node2 are tied, so the scheduler may pick any of them',
+      'node1 is nominated because the candidates tie on every criterion; node1, node2 are tied, so the scheduler may pick any of them',
     );
   });
 
-  it('no pod is of lower priority, so there is no candidate', () => {
+  it('there is no candidate if no pod has a lower priority', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'low', requests: 'L' }),
@@ -65,7 +65,7 @@ describe('the victims of one node', () => {
     });
   });
 
-  it('the smaller and less important pod stays where the other one is enough', () => {
+  it('the smaller and less important pod stays if preempting the other one is enough', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'high', requests: 'L' }),
@@ -75,7 +75,7 @@ describe('the victims of one node', () => {
       ),
     );
     expect(plan.outcome).toBe('planned');
-    expect(plan.reason).toBe('node1 is nominated: it is the only candidate');
+    expect(plan.reason).toBe('node1 is nominated because it is the only candidate');
     expect(plan.victims).toMatchObject([
       { namespace: 'default', name: 'p1.2', node: 'node1', priority: 100, violatesPdb: false },
     ]);
@@ -163,7 +163,7 @@ describe('the victims of one node', () => {
     expect(victimsByNode(plan)).toEqual({ node1: ['b', 'c'] });
   });
 
-  it('pods of the same priority are no victims', () => {
+  it('pods of the same priority are never victims', () => {
     const plan = planFor(
       snapshotOf(
         podNamed('p', { priority: 'mid', requests: 'L' }),

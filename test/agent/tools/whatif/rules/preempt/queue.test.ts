@@ -43,11 +43,11 @@ describe('the scheduling queue', () => {
       { priority: 'high', spec: { schedulingGroup: { podGroupName: 'g' } } },
       'not-known',
     ],
-  ])('with room for one, beside a pod that %s, gives $2', (_, parts, outcome) => {
+  ])('with capacity for one pod, beside a pod that %s, gives $2', (_, parts, outcome) => {
     expect(planWith(waiting('other', parts)).outcome).toBe(outcome);
   });
 
-  it('names the pod ahead that takes the room, and lists backoff as an assumption', () => {
+  it('names the pod ahead that takes the free capacity, and lists backoff as an assumption', () => {
     const plan = planWith(waiting('c', created(3)), waiting('b', created(2)), waiting('a', NOMINATED));
     expect(plan.queue?.map(({ name, node }) => [name, node])).toEqual([
       ['a', 'n'],
@@ -61,7 +61,7 @@ describe('the scheduling queue', () => {
     );
   });
 
-  it('says where a pod ahead might get another node', () => {
+  it('notes that a pod ahead might get another node', () => {
     expect(planWith(nodeNamed('m'), waiting('a', created(1))).assumptions?.join()).toContain(
       'may pick another for default/a',
     );

@@ -110,6 +110,6 @@ it('with many tied nodes, the reason names the first five', () => {
   const plan = planFor(snapshotOf(P, ...full));
   expect(plan.tiedNodes).toEqual(nodes);
   expect(plan.reason).toBe(
-    'n0 is nominated: the candidates tie on every criterion; n0, n1, n2, n3, n4 and 2 more are tied, so the scheduler may pick any of them',
+    'n0 is nominated because the candidates tie on every criterion; n0, n1, n2, n3, n4 and 2 more are tied, so the scheduler may pick any of them',
   );
 });

@@ -1,0 +1,40 @@
+// Finds the outcome of an eviction that an earlier run of the agent began, and that this run has not resumed. No evictor waits
+// for such a pod, so the pod list and the pod's cgroup have to show what became of it.
+
+import type { EvictionOutcome, InheritedEviction } from '#agent/model/eviction.ts';
+import type { Pod } from '#agent/model/pod.ts';
+
+/** What a tick with a current pod list knows about the pod of such an eviction. */
+export interface VictimNow {
+  /** undefined if the pod has finished, or has left the pod list. */
+  readonly pod: Pod | undefined;
+  /** Whether the cgroup that the earlier run acted on still has a process. */
+  readonly isRunning: boolean;
+  /** Whether the eviction is still pending, which it is until its deadline. */
+  readonly isPending: boolean;
+  readonly isThroughApi: boolean;
+}
+
+/** The outcome if the API server has not deleted the pod. The request is not sent again, since the shortage may be over. */
+export const NEVER_RECEIVED: EvictionOutcome = {
+  kind: 'refused',
+  why: 'the API server did not get the request of an earlier run, so this run decides again',
+  isWithdrawn: true,
+};
+
+/** undefined while the pod still has time to terminate. */
+export function unresumedOutcome(
+  { goneAtMs, isFromEarlierBoot }: InheritedEviction,
+  { pod, isRunning, isPending, isThroughApi }: VictimNow,
+): EvictionOutcome | undefined {
+  if (pod === undefined || goneAtMs !== undefined) return { kind: 'gone' };
+  if (isFromEarlierBoot === true)
+    return pod.terminating
+      ? { kind: 'gone' }
+      : { kind: 'refused', why: 'the node rebooted during the eviction, and still has the pod' };
+  if (isPending) return undefined;
+  if (isThroughApi && !pod.terminating) return NEVER_RECEIVED;
+  return isRunning
+    ? { kind: 'still-there', why: 'the agent was restarted during the eviction, and its deadline has passed' }
+    : { kind: 'gone' };
+}

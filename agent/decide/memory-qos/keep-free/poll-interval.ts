@@ -1,0 +1,50 @@
+// Decides how often to poll free memory. The next poll must come before a flood of page cache can use up the free memory, because
+// kswapd would then start to reclaim.
+
+const GIB_PER_SECOND = 2 ** 30 / 1000;
+/** A flood can begin at any time, so even on an idle node, assume that free memory may fall by 2 GiB/s. */
+const WHEN_IDLE = { bytesPerMs: 2 * GIB_PER_SECOND, minIntervalMs: 50 } as const;
+/** Polling hides short bursts, and a flood may speed up or return, so assume four times the highest rate of the last 15 s. */
+const IN_FLOOD = { factor: 4, memoryMs: 15_000, minIntervalMs: 10 } as const;
+/** Poll at least this often however much memory is free, because the settings may change and `status` shows the last poll. */
+const MAX_INTERVAL_MS = 1000;
+
+export const MIN_POLL_INTERVAL_MS = IN_FLOOD.minIntervalMs;
+
+export interface FreeMemoryPoll {
+  readonly atMs: number;
+  readonly freeBytes: bigint;
+  /** The total that the agent had reclaimed by the time of this poll. */
+  readonly reclaimedBytes: bigint;
+}
+
+/** The last poll, and the recent rates at which free memory has fallen. */
+export interface PollHistory {
+  readonly last: FreeMemoryPoll;
+  /** The recent rates that no later rate has matched, so the first entry is the fastest. */
+  readonly falls: readonly { readonly atMs: number; readonly bytesPerMs: number }[];
+}
+
+/** Adds a poll. Memory that the agent has reclaimed since the last poll was consumed too, so it counts towards the rate. */
+export function withPoll(before: PollHistory | undefined, poll: FreeMemoryPoll): PollHistory {
+  if (before === undefined) return { last: poll, falls: [] };
+  const { last, falls } = before;
+  if (poll.atMs <= last.atMs) return before;
+  const takenBytes = last.freeBytes - poll.freeBytes + poll.reclaimedBytes - last.reclaimedBytes;
+  const fall = { atMs: poll.atMs, bytesPerMs: Number(takenBytes) / (poll.atMs - last.atMs) };
+  const faster = falls.filter(
+    ({ atMs, bytesPerMs }) => poll.atMs - atMs < IN_FLOOD.memoryMs && bytesPerMs > fall.bytesPerMs,
+  );
+  return { last: poll, falls: [...faster, fall] };
+}
+
+/** The time until the next poll: how long `freeBytes` will last at the worst rate that we assume. */
+export function pollIntervalMs({ falls }: PollHistory, freeBytes: bigint): number {
+  const fallBytesPerMs = falls[0]?.bytesPerMs ?? 0;
+  const whenIdleMs = Math.max(WHEN_IDLE.minIntervalMs, Number(freeBytes) / WHEN_IDLE.bytesPerMs);
+  const inFloodMs =
+    fallBytesPerMs > 0
+      ? Math.max(IN_FLOOD.minIntervalMs, Number(freeBytes) / (IN_FLOOD.factor * fallBytesPerMs))
+      : Infinity;
+  return Math.floor(Math.min(whenIdleMs, inFloodMs, MAX_INTERVAL_MS));
+}

@@ -1,8 +1,0 @@
-import type { ReportedRoomTaint } from '../model/room.ts';
-
-/** Says that the Node is tainted, until when, and why. */
-export function roomTaintText({ pod, cause, until }: ReportedRoomTaint): string {
-  const time = until.replace(/\.\d+Z$/, 'Z');
-  const forWhom = cause === pod ? '' : ` for ${cause}`;
-  return `the Node is tainted with nodeqos.dev/memory-pressure:NoSchedule until ${time}, so that no new pod takes the room that evicting ${pod} makes${forWhom}`;
-}

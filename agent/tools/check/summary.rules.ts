@@ -1,0 +1,44 @@
+// Summarises what an agent would do with a configuration, and warns if it would enforce nothing.
+
+import { configurationSummary } from '#agent/decide/node/configuration-summary.ts';
+import { chooseEvictor, evictorSetting } from '#agent/decide/node/eviction-mode.ts';
+import { type ConfigProblem, problemIf } from '#config/diagnostic.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
+import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
+import { isMemoryQosOff, memoryQosPolicy } from '#config/policy.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
+
+/** `check` does not connect to any evictor. It assumes that they all work, so that it never understates what the agent will do. */
+export function expectedSummary(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  hasKubelet: boolean,
+): ConfigurationSummary {
+  const { source } = nodeqos.pods;
+  const podSource = source === 'auto' && hasKubelet ? 'api' : source;
+  return configurationSummary(nodeqos, memoryQosPolicy(kubelet, nodeqos), {
+    kubelet: hasKubelet ? 'the node has a kubelet' : undefined,
+    evictor: chooseEvictor(evictorSetting(nodeqos.eviction, hasKubelet), podSource),
+  });
+}
+
+/** Warns if the mode is enforce, but the agent would neither write a value, nor evict a pod, nor mark its Node. */
+export function nothingToEnforce(
+  kubelet: KubeletSettings,
+  nodeqos: NodeQosSettings,
+  hasKubelet: boolean,
+): readonly ConfigProblem[] {
+  const { mode, memoryQos, api, stuckContainers } = nodeqos;
+  const writesValues = memoryQos.enabled && !isMemoryQosOff(memoryQosPolicy(kubelet, nodeqos));
+  const evicts = expectedSummary(kubelet, nodeqos, hasKubelet).evictions.action === 'evict';
+  const marksNode = api.conditions || api.taints === true;
+  // An explicit mode also relieves containers that another program throttles.
+  const relieves = stuckContainers.mode === 'enforce' && stuckContainers.scope === 'all';
+  const remedy = memoryQos.enabled ? `set ${recommendedSettings()}` : 'remove memoryQos.enabled: false';
+  return problemIf(
+    mode === 'enforce' && !writesValues && !evicts && !marksNode && !relieves,
+    'mode',
+    `there is nothing to enforce, because these settings protect, throttle and evict nothing; ${remedy}`,
+  );
+}
