@@ -58,8 +58,9 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   const present = presentNeeds(node, pods, new Set(stored.map(workloadKey))).map(({ pod, container, need }) =>
     historyOfOneReading(pod, container, need, nowMs),
   );
-  // A capture is dated by its history. If it has none, use the current time.
-  const todayMs = nowMs === 0 ? wallMs : nowMs;
+  // A capture is dated by its manifest, or else by its history. If neither has a date, use the current time.
+  const takenAt = node.root?.capture?.takenAt;
+  const todayMs = takenAt === undefined ? nowMs || wallMs : Date.parse(takenAt);
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
     statusKills(pods, stored, nowMs, todayMs);
   const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);

@@ -1,5 +1,6 @@
 // What advise reads of a node, such that no advice does harm when it is pasted.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { dayOf } from '#agent/decide/sizing/history.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
@@ -181,6 +182,25 @@ describe("an OOM kill in a pod's status", () => {
       expect(await advised(node)).toMatch(expected);
       await node.run('capture', node.scratch.path('node.tar.gz'));
       expect(await entryOf('advise', '--root', node.scratch.path('node.tar.gz')), name).toMatch(expected);
+    },
+  );
+
+  it.each([
+    ['a day', 31, /^oom-killed/],
+    ['two months', 90, /^none$/],
+  ])(
+    'is dated from when a month-old capture was taken: a kill %s before the capture',
+    async (_, daysAgo, expected) => {
+      const node = await nodeOf('400Mi', { status: killed(daysAgo) });
+      const [archive, unpacked] = [node.scratch.path('node.tar.gz'), node.scratch.path('unpacked')];
+      await node.run('capture', archive);
+      mkdirSync(unpacked);
+      execFileSync('tar', ['-xzf', archive, '-C', unpacked]);
+      // Only the manifest of a real host has this field.
+      const takenAt = new Date(Date.now() - 30 * DAY_MS).toISOString();
+      const manifest = `${unpacked}/nodeqos-capture.json`;
+      writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, 'utf8')), takenAt }));
+      expect(await entryOf('advise', '--root', unpacked)).toMatch(expected);
     },
   );
 
