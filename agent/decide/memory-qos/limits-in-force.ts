@@ -16,7 +16,7 @@ import { limitsWithoutDraClaims, podLevelWithStatus } from '../pods/allocated.ts
 import { podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '../pods/resources.ts';
-import { markIfFilledOutsideContainers } from './shared-limit.ts';
+import { withLeftoversSharingLimit } from './shared-limit.ts';
 
 /** A status may report a limit as the kernel does, in whole pages of up to this size. */
 const LARGEST_PAGE_BYTES = 65_536n;
@@ -95,11 +95,7 @@ export interface CgroupLimitInputs {
  * outside its containers. Returns the same object if nothing changes.
  */
 export function withCgroupLimits(listed: QosPod, { inputs, tree }: CgroupLimitInputs): InForce<QosPod> {
-  const pod = markIfFilledOutsideContainers(
-    withHugePages(withWholeRequest(listed, tree), tree),
-    inputs,
-    tree,
-  );
+  const pod = withLeftoversSharingLimit(withHugePages(withWholeRequest(listed, tree), tree), inputs, tree);
   const warnings: Warning[] = [];
   const inForce = <T extends QosPod | QosContainer>(part: T, whose: string): T => {
     const { cgroup, limitBytes } = part;

@@ -30,7 +30,7 @@ export function limitSharer(pod: Pod): LimitSharer | undefined {
  * Marks a pod that has lost half of its headroom to memory outside its containers. An init container needs no volume to leave files
  * in /dev/shm, and a runtime's list of pods shows no volumes at all. Returns the same object if nothing changes.
  */
-export function markIfFilledOutsideContainers(
+export function withLeftoversSharingLimit(
   pod: QosPod,
   inputs: QosInputs,
   tree: Pick<FileTree, 'readFile'>,

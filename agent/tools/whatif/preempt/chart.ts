@@ -23,10 +23,10 @@ import {
   noPodReason,
   type WorkloadChange,
 } from '../rules/preempt/workload-change.ts';
+import { beforeRelease, quotaRefusal, withAdmissionBlockers } from './api-admission.ts';
 import { whyNotModelled } from './custom-workloads.ts';
 import { withModelLimits } from './model-limits.ts';
 import type { ListedWorkload } from './preemptor.ts';
-import { beforeRelease, quotaRefusal, withAdmissionBlockers } from './quota-admission.ts';
 
 export interface ChartParams {
   /** In the order of the file. */

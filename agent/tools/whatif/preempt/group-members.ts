@@ -20,8 +20,8 @@ import {
   startOf,
   withPods,
 } from '../rules/preempt/workload-change.ts';
+import { isCreated, withAdmissionBlockers } from './api-admission.ts';
 import { withModelLimits } from './model-limits.ts';
-import { isCreated, withAdmissionBlockers } from './quota-admission.ts';
 
 /** The most members of one workload. It is high, since a gang cannot be judged from only some of its members. */
 const MAX_MEMBERS = 10_000;

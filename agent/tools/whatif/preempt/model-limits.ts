@@ -10,7 +10,7 @@ import type { SnapshotRead } from '../read/read-snapshot.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import type { WorkloadChange } from '../rules/preempt/workload-change.ts';
 import { exceededQuota, exhaustedObjectQuotas } from '../rules/quota.ts';
-import { newPodsOf } from './quota-admission.ts';
+import { newPodsOf } from './api-admission.ts';
 
 /** Adds the plan's assumptions about controllers and admission. `changes` are the workloads that the plan has placed. */
 export function withModelLimits<Plan extends PreemptionPlan>(

@@ -23,6 +23,7 @@ import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preempti
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
 import { resizePlan } from '../rules/preempt/resize-plan.ts';
 import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
+import { beforeRelease, withAdmissionBlockers } from './api-admission.ts';
 import { decidedByBlockers } from './blocked-plan.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
 import { customMembersPlan, customWorkloadPlan } from './custom-workloads.ts';
@@ -31,7 +32,6 @@ import { limitRangeBlockers } from './limit-range-effect.ts';
 import { withModelLimits } from './model-limits.ts';
 import { placementNotices } from './placement-notices.ts';
 import { findPreemptor, type ListedWorkload, type PreemptorReference } from './preemptor.ts';
-import { beforeRelease, withAdmissionBlockers } from './quota-admission.ts';
 
 /** Preemption by the scheduler for a pod, a group or several workloads, or by the kubelet of one node. */
 export type PreemptionParams = PreemptorParams | ({ readonly kind: 'chart' } & ChartParams);
