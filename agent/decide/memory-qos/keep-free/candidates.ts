@@ -2,9 +2,15 @@
 
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { type ReadActivity, recentReadBytes, type WorkloadSample } from './read-activity.ts';
+import type { UnprotectedMemory } from './unprotected-memory.ts';
 
 /** Pages that a workload has just read for the first time are the least likely to be needed again. */
 const FIRST_READ_WEIGHT = 8;
+/**
+ * A candidate with this many such pages outranks every idle cache. With the weight alone, a large database would have to give a
+ * backup an eighth of its cache before the backup outranked it.
+ */
+const STREAM_BYTES = Number(96n * MIB);
 /** These two minimums keep the code of small programs from being reclaimed. The second one exceeds the largest request. */
 const MIN_SCORE = Number(64n * MIB);
 const MIN_RECLAIMABLE_BYTES = Number(32n * MIB);
@@ -34,14 +40,22 @@ export interface ReclaimCandidate {
 /** The reclaimable cache of each recently read candidate, by cgroup. */
 export type CandidateReadings = ReadonlyMap<string, { readonly atMs: number; readonly bytes: number }>;
 
-/** A candidate's score is its reclaimable cache, with pages that it recently read for the first time counted eight times. */
-export function score(candidate: ReclaimCandidate): number {
-  return candidate.reclaimableBytes + (FIRST_READ_WEIGHT - 1) * firstReadBytes(candidate);
+/**
+ * A candidate's score is its reclaimable cache, with pages that it recently read for the first time counted eight times. A stream
+ * also gets the node's unprotected memory added, which no idle cache can exceed.
+ */
+export function score(candidate: ReclaimCandidate, { totalBytes }: UnprotectedMemory): number {
+  return weightedBytes(candidate) + (firstReadBytes(candidate) >= STREAM_BYTES ? Number(totalBytes) : 0);
 }
 
 /** Whether recent first reads make up most of the score. */
-export function isStreaming(candidate: ReclaimCandidate): boolean {
-  return FIRST_READ_WEIGHT * firstReadBytes(candidate) > score(candidate) / 2;
+export function isStreaming(candidate: ReclaimCandidate, unprotected: UnprotectedMemory): boolean {
+  const idleBytes = candidate.reclaimableBytes - firstReadBytes(candidate);
+  return idleBytes < score(candidate, unprotected) / 2;
+}
+
+function weightedBytes(candidate: ReclaimCandidate): number {
+  return candidate.reclaimableBytes + (FIRST_READ_WEIGHT - 1) * firstReadBytes(candidate);
 }
 
 function firstReadBytes({ activity, reclaimableBytes }: ReclaimCandidate): number {
@@ -49,7 +63,7 @@ function firstReadBytes({ activity, reclaimableBytes }: ReclaimCandidate): numbe
 }
 
 function isLargeEnough(candidate: ReclaimCandidate): boolean {
-  return candidate.reclaimableBytes >= MIN_RECLAIMABLE_BYTES && score(candidate) >= MIN_SCORE;
+  return candidate.reclaimableBytes >= MIN_RECLAIMABLE_BYTES && weightedBytes(candidate) >= MIN_SCORE;
 }
 
 /**

@@ -3,7 +3,7 @@
 // no workload qualifies.
 
 import type { ReclaimReason } from '#agent/model/agent-state.ts';
-import { greatest } from '#config/numbers/bytes.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import {
   type CandidateMemory,
   type CandidateReadings,
@@ -30,12 +30,12 @@ import { nextTopLevelTarget, type UnprotectedMemory, withWorkloadAsked } from '.
  */
 const TURNOVER_MS = 600_000;
 /**
- * The workloads are sampled twice a second. They are sampled sooner once a 32nd of the unprotected memory has been taken from
- * cgroups other than fast readers, because a new flood has to be noticed before it has replaced much of the cache.
+ * The workloads are sampled twice a second. They are sampled sooner once the requests add up to a 32nd of the unprotected memory,
+ * or to 24Mi, because a new flood has to be noticed before it has replaced much of the cache.
  */
-const SAMPLING = { maxIntervalMs: 500, minIntervalMs: 20, divisor: 32n } as const;
-/** A fast reader has recently read a quarter of the unprotected memory. Its own reads explain the requests that go to it. */
-const FAST_READER_DIVISOR = 4n;
+const SAMPLING = { maxIntervalMs: 500, minIntervalMs: 20, divisor: 32n, maxBytes: 24n * MIB } as const;
+/** Requests to a known flood cause no early sample. That is a workload whose recent reads are eight times the amount above. */
+const KNOWN_FLOOD_FACTOR = 8n;
 
 /** These readings cost time, so they are taken only when the choice depends on them. */
 export interface WorkloadReadings {
@@ -63,8 +63,8 @@ export interface ReclaimTarget {
 /** The state that is carried from one choice to the next. */
 export interface TargetSelection {
   readonly activity: NodeReadActivity;
-  /** The requests since the last samples that did not go to a fast reader. */
-  readonly unexplainedBytes: bigint;
+  /** The requests since the last samples, except those to a known flood. */
+  readonly requestedSinceSampleBytes: bigint;
   readonly readings: CandidateReadings;
   readonly nextTurnoverAtMs: number;
 }
@@ -88,9 +88,10 @@ export function chooseReclaimTarget(
   );
   const isTurnover = atMs >= current.nextTurnoverAtMs;
   const chosen = firstAvailableTarget(current.activity, search, need, isTurnover);
+  const requestedBytes = chosen === undefined || isKnownFlood(chosen) ? 0n : chosen.target.bytes;
   const selection = {
     activity: current.activity,
-    unexplainedBytes: current.unexplainedBytes + unexplainedPartOf(chosen, unprotected),
+    requestedSinceSampleBytes: current.requestedSinceSampleBytes + requestedBytes,
     readings: search.readings,
     nextTurnoverAtMs: isTurnover ? atMs + turnoverIntervalMs(need) : current.nextTurnoverAtMs,
   };
@@ -113,8 +114,11 @@ function firstAvailableTarget(
 
   // 1. The candidate with the highest score that is not refaulting.
   const notRefaulting = askable.filter((workload) => !isRefaulting(workload, need.atMs));
-  const best = search.highest(notRefaulting, isTurnover ? (one) => one.reclaimableBytes : score);
-  if (best !== undefined) return fromCandidate(best, isStreaming(best) ? 'streaming' : 'making-room', need);
+  const best = search.highest(notRefaulting, (one) =>
+    isTurnover ? one.reclaimableBytes : score(one, need.unprotected),
+  );
+  if (best !== undefined)
+    return fromCandidate(best, isStreaming(best, need.unprotected) ? 'streaming' : 'making-room', need);
 
   // 2. The refaulting candidate that is reading the most.
   const refaulting = isTurnover ? [] : askable.filter((workload) => isRefaulting(workload, need.atMs));
@@ -144,31 +148,30 @@ function withCurrentSamples(
   if (before !== undefined && !isSampleDue(before, atMs, unprotected)) return before;
   return {
     activity: updateReadActivity(before?.activity, read.workloads(), atMs),
-    unexplainedBytes: 0n,
+    requestedSinceSampleBytes: 0n,
     readings: before?.readings ?? new Map(),
     nextTurnoverAtMs: before?.nextTurnoverAtMs ?? atMs,
   };
 }
 
 function isSampleDue(
-  { activity, unexplainedBytes }: TargetSelection,
+  { activity, requestedSinceSampleBytes }: TargetSelection,
   atMs: number,
   unprotected: UnprotectedMemory,
 ): boolean {
   const ageMs = atMs - activity.atMs;
   if (ageMs >= SAMPLING.maxIntervalMs) return true;
-  return ageMs >= SAMPLING.minIntervalMs && unexplainedBytes > unprotected.totalBytes / SAMPLING.divisor;
+  return ageMs >= SAMPLING.minIntervalMs && requestedSinceSampleBytes > earlySampleBytes(unprotected);
 }
 
-/** The size of the request, unless it goes to a fast reader. A slow reader can be the target while an unnoticed flood needs the memory. */
-function unexplainedPartOf(chosen: Chosen | undefined, { totalBytes }: UnprotectedMemory): bigint {
-  if (chosen === undefined) return 0n;
-  const { target, activity } = chosen;
-  const isFastReader =
-    activity !== undefined &&
-    target.isLeftover !== true &&
-    recentReadBytes(activity) >= totalBytes / FAST_READER_DIVISOR;
-  return isFastReader ? 0n : target.bytes;
+function earlySampleBytes({ totalBytes }: UnprotectedMemory): bigint {
+  return least(totalBytes / SAMPLING.divisor, SAMPLING.maxBytes);
+}
+
+/** A slow reader does not qualify, because it can be the target while an unnoticed flood needs the memory. */
+function isKnownFlood({ target, activity, unprotected }: Chosen): boolean {
+  if (activity === undefined || target.isLeftover === true) return false;
+  return recentReadBytes(activity) >= KNOWN_FLOOD_FACTOR * earlySampleBytes(unprotected);
 }
 
 function turnoverIntervalMs({ wantedBytes, unprotected }: ReclaimNeed): number {

@@ -39,6 +39,16 @@ describe('reclaim target, step 1: the candidate with the highest score that is n
     expect([node.at(DATABASE).cache, node.at(PROXY).cache]).toEqual([400, 50]);
   });
 
+  it('is a new backup before a database with 4Gi of cache has lost 150Mi to it', () => {
+    const node = usualNode({ [BACKUP]: { cache: 0 }, [DATABASE]: { cache: 4096 } });
+    expect(node.play(5, { reads: { [BACKUP]: 500 } })[DATABASE]).toBeLessThan(150);
+  });
+
+  it('is a large idle cache, and not a workload that reads 10 MiB/s', () => {
+    const node = usualNode({ [IDLE]: { cache: 8000 } });
+    expect(Object.keys(node.play(30, { reads: { [DATABASE]: 10 } }))).toEqual([IDLE]);
+  });
+
   it('is a new flood before a slow reader has lost much of its cache to it', () => {
     const node = usualNode({ [BACKUP]: { cache: 0 }, [IDLE]: { cache: 600 } });
     node.play(10, { reads: { [IDLE]: 20 } });
@@ -266,15 +276,27 @@ describe('the cost of choosing a reclaim target', () => {
     expect(node.sampleCount).toBe(20);
   });
 
-  it('is one reading for each request, and one a second for each protected database', () => {
-    const databases = [1, 2, 3, 4, 5].map((index) => [`kubepods/g${index}/db`, { cache: 4000, low: 5000 }]);
-    const node = usualNode(Object.fromEntries(databases));
-    node.play(5, { reads: { [BACKUP]: 1000 } });
-    node.candidatesRead = [];
-    node.play(4, { reads: { [BACKUP]: 1000 } });
-    expect(node.candidatesRead.filter((cgroup) => cgroup === 'kubepods/g1/db')).toHaveLength(4);
-    expect(node.candidatesRead.length).toBeLessThan(1.2 * node.requests.length);
-  });
+  it.each([
+    ['beside a backup', { reads: { [BACKUP]: 1000 } }],
+    ['while a pod allocates', { allocates: 1000 }],
+  ])(
+    'is one reading for each request, and at most one a second for each protected database, %s',
+    (_, load) => {
+      const databases = [1, 2, 3, 4, 5].map((index) => [
+        `kubepods/g${index}/db`,
+        { cache: 40_000, low: 50_000 },
+      ]);
+      const node = usualNode({ ...Object.fromEntries(databases), [IDLE]: { cache: 20_000 } });
+      node.play(5, load);
+      node.candidatesRead = [];
+      node.requests = [];
+      node.play(4, load);
+      expect(node.candidatesRead.filter((cgroup) => cgroup === 'kubepods/g1/db').length).toBeLessThanOrEqual(
+        4,
+      );
+      expect(node.candidatesRead.length).toBeLessThan(1.2 * node.requests.length);
+    },
+  );
 });
 
 describe('the keep-free report', () => {
