@@ -279,24 +279,19 @@ describe('the cost of choosing a reclaim target', () => {
   it.each([
     ['beside a backup', { reads: { [BACKUP]: 1000 } }],
     ['while a pod allocates', { allocates: 1000 }],
-  ])(
-    'is one reading for each request, and at most one a second for each protected database, %s',
-    (_, load) => {
-      const databases = [1, 2, 3, 4, 5].map((index) => [
-        `kubepods/g${index}/db`,
-        { cache: 40_000, low: 50_000 },
-      ]);
-      const node = usualNode({ ...Object.fromEntries(databases), [IDLE]: { cache: 20_000 } });
-      node.play(5, load);
-      node.candidatesRead = [];
-      node.requests = [];
-      node.play(4, load);
-      expect(node.candidatesRead.filter((cgroup) => cgroup === 'kubepods/g1/db').length).toBeLessThanOrEqual(
-        4,
-      );
-      expect(node.candidatesRead.length).toBeLessThan(1.2 * node.requests.length);
-    },
-  );
+  ])('is one reading for each request, and one a second for each protected database, %s', (_, load) => {
+    const databases = [1, 2, 3, 4, 5].map((index) => [
+      `kubepods/g${index}/db`,
+      { cache: 40_000, low: 50_000 },
+    ]);
+    const node = usualNode({ ...Object.fromEntries(databases), [IDLE]: { cache: 20_000 } });
+    node.play(5, load);
+    node.candidatesRead = [];
+    node.requests = [];
+    node.play(4, load);
+    expect(node.candidatesRead.filter((cgroup) => cgroup === 'kubepods/g1/db')).toHaveLength(4);
+    expect(node.candidatesRead.length).toBeLessThan(1.2 * node.requests.length);
+  });
 });
 
 describe('the keep-free report', () => {
