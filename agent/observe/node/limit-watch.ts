@@ -4,8 +4,10 @@ import { CgroupWatches } from '../wake/cgroup-watches.ts';
 
 /** Matches only the limit files, since the kernel's own counters in memory.events and similar files change all the time. */
 const LIMIT_FILE = /^memory\.(?:.*\.)?(?:min|low|high|max|group|writeback)$/;
-/** Lets a writer finish, such as systemd during a reload, and leaves half a second for the repair. */
-const SETTLE_MS = 500;
+/** Lets a writer finish a series of writes, such as the kubelet's update of its slices. */
+const SETTLE_MS = 50;
+/** Changes wait for a reminder that is pending, so a writer that undoes every repair causes only two ticks a second. */
+const REMINDER_MS = 500;
 
 /**
  * Notices writes to limit files by inotify on their cgroups. Every writer goes through the filesystem, so this covers a
@@ -15,7 +17,7 @@ export class InotifyLimitWatch implements LimitWatch {
   readonly #watches: CgroupWatches;
   readonly #onChange: () => void;
   #changed = new Set<string>();
-  #settling: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   /** `onChange` is called shortly after a change. */
@@ -57,15 +59,19 @@ export class InotifyLimitWatch implements LimitWatch {
   }
 
   remind(): void {
-    this.#settling ??= setTimeout(() => {
-      this.#settling = undefined;
+    this.#callBackIn(REMINDER_MS);
+  }
+
+  #callBackIn(ms: number): void {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
       if (!this.#isClosed) this.#onChange();
-    }, SETTLE_MS).unref();
+    }, ms).unref();
   }
 
   readonly #note = (cgroup: string): void => {
     this.#changed.add(cgroup);
-    this.remind();
+    this.#callBackIn(SETTLE_MS);
   };
 
   readonly #close = (): void => {
