@@ -71,7 +71,7 @@ export function openInotify(system: System, onOverflow: () => void): NativeResul
       return { ok: true, value: { close: unwatch.bind(undefined, added.value, listener) } };
     },
     flush: () => {
-      if (batching !== undefined) deliver();
+      deliver();
     },
     close: () => {
       clearTimeout(batching);

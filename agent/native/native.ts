@@ -14,7 +14,7 @@ export type DirectoryListener = (event: 'change' | 'rename', name: string) => vo
 /** An inotify instance. The first event is delivered at once, and later ones in batches, ten a second. */
 export interface Inotify {
   watch(directory: string, listener: DirectoryListener): NativeResult<{ close(): void }>;
-  /** Delivers the events that wait for the next batch. */
+  /** Delivers the queued events at once. */
   flush(): void;
   close(): void;
 }

@@ -87,6 +87,12 @@ export function compareLimits(a: Limit, b: Limit): -1 | 0 | 1 {
   return b === 'max' || a < b ? -1 : 1;
 }
 
+/** Compares two limits that are given as text. An unknown value is not below anything. */
+export function isBelow(current: string | null, other: string): boolean {
+  const [found, wanted] = [parseLimit(current ?? ''), parseLimit(other)];
+  return found !== undefined && wanted !== undefined && compareLimits(found, wanted) < 0;
+}
+
 /** A limit in canonical form; null if the text is not a limit. */
 export function limitText(text: string): string | null {
   const limit = parseLimit(text);

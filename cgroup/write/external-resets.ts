@@ -3,7 +3,7 @@
 // every minute. That is a side effect and not a conflict with another writer, so repairs never pause for it. Messages and audit
 // records just say "reset"; the code says "external reset", to tell it from the command.
 import type { PlanEntry } from '../plan/diff.ts';
-import { compareLimits, isProtectionFile, limitText, parseLimit } from '../tree/memory-files.ts';
+import { isBelow, isProtectionFile, limitText } from '../tree/memory-files.ts';
 import type { JournalRecord } from './journal-record.ts';
 
 /** The external resets of one file are reported at most this often. */
@@ -22,12 +22,14 @@ export function isUnprotected({ file, current }: Pick<PlanEntry, 'file' | 'curre
 }
 
 /** Whether a memory.min or memory.low is back at 0, or at the journalled original if that protects less than nodeqos' value. */
-export function isExternallyReset(entry: PlanEntry, record: JournalRecord | undefined): boolean {
+export function isExternallyReset(
+  entry: Pick<PlanEntry, 'file' | 'current'>,
+  record: JournalRecord | undefined,
+): boolean {
   if (isUnprotected(entry)) return true;
   if (record === undefined || !isProtectionFile(entry.file) || entry.current !== limitText(record.before))
     return false;
-  const [original, written] = [parseLimit(record.before), parseLimit(record.written)];
-  return original !== undefined && written !== undefined && compareLimits(original, written) < 0;
+  return isBelow(record.before, record.written);
 }
 
 /**

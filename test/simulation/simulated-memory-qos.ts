@@ -153,6 +153,7 @@ export class SimulatedMemoryQos {
         invalidate: () => undefined,
       },
       workloads: { workloads: () => [], memoryOf: () => undefined },
+      hasResetBelow: (parent) => this.reconciler.planned.hasResetBelow(parent),
       reclaim: ({ bytes }) =>
         lifeline.later('reclaiming', () => {
           count('reclaims');

@@ -77,6 +77,17 @@ export class LimitCache {
     });
   }
 
+  /** The values of the last comparison whose files may differ from them right now. Without a working watch, that is all of them. */
+  possiblyDiffering(desired: readonly DesiredValue[]): readonly DesiredValue[] {
+    if (!this.#takeChanges()) return desired;
+    return this.#files
+      .filter(
+        ({ cgroup, isAsDesired, read }) =>
+          this.#staleCgroups.has(cgroup) || (!isAsDesired && read.kind !== 'missing'),
+      )
+      .map(({ value }) => value);
+  }
+
   /** Returns a file reader for one comparison. It skips removed cgroups, since opening a missing file costs an exception. */
   #reader(): (file: LimitFile) => FileRead {
     let removed: string | undefined;

@@ -1,7 +1,7 @@
 import { entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import { compareLimits, isProtectionFile, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { isBelow, isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import type { WriteBackoff } from '#cgroup/write/backoff.ts';
 import type { DriftState } from '#cgroup/write/drift.ts';
 
@@ -105,10 +105,4 @@ function causeOf(key: string, obstacles: Obstacles): string {
     blockerOf(key, obstacles) ??
     (isUndone ? 'another writer undoes every repair at once' : 'its write is still waiting')
   );
-}
-
-/** An unknown value is not below anything. */
-function isBelow(current: string | null, desired: string): boolean {
-  const [found, wanted] = [parseLimit(current ?? ''), parseLimit(desired)];
-  return found !== undefined && wanted !== undefined && compareLimits(found, wanted) < 0;
 }

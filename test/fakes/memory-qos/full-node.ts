@@ -157,6 +157,7 @@ export class FullNode {
       memory: { freeBytes: bytes(this.free), cleanCacheBytes: 0n, hasSwap: false },
       answer,
       topLevel: () => this.#topLevel(),
+      hasResetBelow: () => false,
       workloads: () => {
         this.sampleCount += 1;
         for (const cgroup of this.cgroups.keys()) this.#writeFiles(cgroup);

@@ -79,20 +79,19 @@ export function reclaimableBytes(sample: WorkloadSample, memory: CandidateMemory
   return greatest(least(cleanCacheBytes, ...unprotected), 0n);
 }
 
+/** Undefined if the candidate cannot be asked at this moment. That does not rule it out for the next request. */
+type ReadReclaimableBytes = (sample: WorkloadSample) => bigint | undefined;
+
 /**
  * Finds the target of one reclaim request. Reading every candidate each time would be too slow, so the search reads only the
  * candidates that could win.
  */
 export class CandidateSearch {
   readonly #atMs: number;
-  readonly #readReclaimableBytes: (sample: WorkloadSample) => bigint;
+  readonly #readReclaimableBytes: ReadReclaimableBytes;
   readonly #readings: Map<string, { readonly atMs: number; readonly bytes: number }>;
 
-  constructor(
-    earlier: CandidateReadings,
-    atMs: number,
-    readReclaimableBytes: (sample: WorkloadSample) => bigint,
-  ) {
+  constructor(earlier: CandidateReadings, atMs: number, readReclaimableBytes: ReadReclaimableBytes) {
     this.#atMs = atMs;
     this.#readReclaimableBytes = readReclaimableBytes;
     this.#readings = new Map([...earlier].filter(([, reading]) => atMs - reading.atMs < READING_TTL_MS));
@@ -116,7 +115,8 @@ export class CandidateSearch {
     for (const estimate of estimates) {
       if (best !== undefined && rank(best) >= rank(estimate)) break;
       const candidate = this.#read(estimate.activity);
-      if (isLargeEnough(candidate) && (best === undefined || rank(candidate) > rank(best))) best = candidate;
+      if (candidate === undefined || !isLargeEnough(candidate)) continue;
+      if (best === undefined || rank(candidate) > rank(best)) best = candidate;
     }
     return best;
   }
@@ -128,8 +128,10 @@ export class CandidateSearch {
     return { activity, reclaimableBytes: lastSeenBytes + recentReadBytes(activity) };
   }
 
-  #read(activity: ReadActivity): ReclaimCandidate {
-    const bytes = Number(this.#readReclaimableBytes(activity.sample));
+  #read(activity: ReadActivity): ReclaimCandidate | undefined {
+    const read = this.#readReclaimableBytes(activity.sample);
+    if (read === undefined) return undefined;
+    const bytes = Number(read);
     this.#readings.set(activity.sample.cgroup, { atMs: this.#atMs, bytes });
     return { activity, reclaimableBytes: bytes };
   }

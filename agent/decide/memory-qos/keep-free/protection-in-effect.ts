@@ -4,31 +4,42 @@
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
+import type { LowValue } from '#cgroup/write/repairs.ts';
 
 export interface ProtectionInEffect {
   /** Whether the pods' protection has had its first write, apart from any minority of values that cannot be written for now. */
   readonly isPlanWritten: boolean;
-  /** The top-level cgroups whose services' protection is lifted, or not written yet. */
+  /** The top-level cgroups whose services' protection is lifted or missing. A reset that is about to be repaired does not count. */
   readonly exposedServices: ReadonlySet<string>;
 }
 
 export const NO_PROTECTION: ProtectionInEffect = { isPlanWritten: false, exposedServices: new Set() };
 
+interface WriteProspects {
+  /** Whether the value cannot be written for now. */
+  isStuck(entry: PlanEntry): boolean;
+  isAboutToBeRepaired(value: LowValue): boolean;
+}
+
 /**
- * Finds the protection that is in effect. `isStuck` says that a value cannot be written for now. Such values do not delay keeping
- * memory free for the other pods, as long as most values are written.
+ * Finds the protection that is in effect. Values that are stuck do not delay keeping memory free for the other pods, as long as most
+ * values are written.
  */
 export function protectionInEffect(
   desired: readonly DesiredValue[],
   differing: readonly PlanEntry[],
-  isStuck: (entry: PlanEntry) => boolean,
+  prospects: WriteProspects,
 ): ProtectionInEffect {
   const unwritten = differing.filter(
     (entry) => isProtectionFile(entry.file) && entry.current === '0' && entry.desired !== '0',
   );
   const lifted = desired.filter((value) => value.isService === true && value.desired === 0n);
-  const exposed = [...lifted, ...unwritten].flatMap(({ isService, cgroup }) =>
-    isService === true && cgroup?.includes('/') === false ? [cgroup] : [],
+  const notRepaired = unwritten.filter(
+    ({ isService, cgroup, file, current }) =>
+      isService === true && cgroup !== null && !prospects.isAboutToBeRepaired({ cgroup, file, current }),
+  );
+  const exposed = [...lifted, ...notRepaired].flatMap(({ cgroup }) =>
+    cgroup?.includes('/') === false ? [cgroup] : [],
   );
   const missing = unwritten.filter(({ isService }) => isService !== true);
   const planned = (): readonly DesiredValue[] =>
@@ -36,6 +47,7 @@ export function protectionInEffect(
       (value) => isProtectionFile(value.file) && value.desired !== 0n && value.isService !== true,
     );
   const isPlanWritten =
-    missing.length === 0 || (missing.every(isStuck) && 2 * missing.length < planned().length);
+    missing.length === 0 ||
+    (missing.every((entry) => prospects.isStuck(entry)) && 2 * missing.length < planned().length);
   return { isPlanWritten, exposedServices: new Set(exposed) };
 }

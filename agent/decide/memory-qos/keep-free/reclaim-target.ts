@@ -49,6 +49,11 @@ export interface ReclaimNeed {
   readonly unprotected: UnprotectedMemory;
   readonly wantedBytes: bigint;
   readonly mayAsk: (cgroup: string) => boolean;
+  /**
+   * Whether a value below this cgroup has been reset and is about to be repaired. The kernel would then take protected cache, so the
+   * cgroup is not asked. That does not concern a container or service, whose request the agent bounds itself.
+   */
+  readonly hasResetBelow: (parent: string) => boolean;
 }
 
 export interface ReclaimTarget {
@@ -84,7 +89,9 @@ export function chooseReclaimTarget(
   const { atMs, unprotected } = need;
   const current = withCurrentSamples(before, need, read);
   const search = new CandidateSearch(current.readings, atMs, (sample) =>
-    reclaimableBytes(sample, read.memoryOf(sample)),
+    isParent(sample) && need.hasResetBelow(sample.cgroup)
+      ? undefined
+      : reclaimableBytes(sample, read.memoryOf(sample)),
   );
   const isTurnover = atMs >= current.nextTurnoverAtMs;
   const chosen = firstAvailableTarget(current.activity, search, need, isTurnover);
@@ -96,6 +103,11 @@ export function chooseReclaimTarget(
     nextTurnoverAtMs: isTurnover ? atMs + turnoverIntervalMs(need) : current.nextTurnoverAtMs,
   };
   return { unprotected: chosen?.unprotected ?? unprotected, target: chosen?.target, selection };
+}
+
+/** Whether a request to this candidate reaches several workloads. A slice is a group of services. */
+function isParent({ cgroup, leftoverIn }: WorkloadSample): boolean {
+  return leftoverIn !== undefined || cgroup.endsWith('.slice');
 }
 
 interface Chosen extends Required<Pick<TargetChoice, 'unprotected' | 'target'>> {
@@ -126,7 +138,11 @@ function firstAvailableTarget(
   if (busiest !== undefined) return fromCandidate(busiest, 'displacing', need);
 
   // 3. The top-level cgroups, in turn.
-  const turn = nextTopLevelTarget(need.unprotected, need.wantedBytes, need.mayAsk);
+  const turn = nextTopLevelTarget(
+    need.unprotected,
+    need.wantedBytes,
+    (cgroup) => need.mayAsk(cgroup) && !need.hasResetBelow(cgroup),
+  );
   return turn && { unprotected: turn.unprotected, target: { cgroup: turn.cgroup, bytes: turn.bytes } };
 }
 

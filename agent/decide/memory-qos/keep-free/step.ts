@@ -9,6 +9,7 @@ import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { MIN_POLL_INTERVAL_MS, type PollHistory, pollIntervalMs, withPoll } from './poll-interval.ts';
 import {
   chooseReclaimTarget,
+  type ReclaimNeed,
   type ReclaimTarget,
   type TargetSelection,
   type WorkloadReadings,
@@ -51,6 +52,7 @@ export interface KeepFreeReading extends WorkloadReadings {
   readonly atMs: number;
   readonly memory: FreeMemory;
   topLevel(): readonly CgroupCache[];
+  readonly hasResetBelow: ReclaimNeed['hasResetBelow'];
   /** The kernel's answer to the previous step's request. A reading without an answer is a poll. */
   readonly answer?: ReclaimAnswer;
 }
@@ -188,6 +190,7 @@ function dueRequest(
     unprotected,
     wantedBytes: least(goal.bytes - freeBytes, MAX_REQUEST_BYTES),
     mayAsk: (cgroup: string) => isOutOfBackoff(cgroup) && !exposedServices.has(cgroup.split('/', 1).join()),
+    hasResetBelow: reading.hasResetBelow,
   };
   const { target, ...chosen } = chooseReclaimTarget(state.selection, need, reading);
   if (retry !== undefined && retry.cgroup !== target?.cgroup) return { state, request: retry };

@@ -70,6 +70,7 @@ class Node {
       layout: { kubepods: 'kubepods' },
     })),
     workloads: { workloads: () => [], memoryOf: () => undefined },
+    hasResetBelow: () => false,
     reclaim: async (request) => {
       this.requests.push(request);
       this.#writing += 1;

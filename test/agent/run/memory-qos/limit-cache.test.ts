@@ -109,6 +109,14 @@ it('a write and a new cgroup are found although the queue of inotify has overflo
   await expect.poll(writes).toBe(2);
 });
 
+it('a write is known before the event loop has run, so that a reclaim request does not miss a reset', () => {
+  const cache = new LimitCache(diskTree(mount), new InotifyLimitWatch(mount, stop.signal, vi.fn(), native));
+  cache.differences(DESIRED, 0);
+  expect(cache.possiblyDiffering(DESIRED)).toEqual([]);
+  set('kubepods/pod3', 0);
+  expect(cache.possiblyDiffering(DESIRED)).toMatchObject([{ cgroup: 'kubepods/pod3' }]);
+});
+
 describe.each([
   ['fs.watch', undefined, 16],
   ['the native module', native, 2],

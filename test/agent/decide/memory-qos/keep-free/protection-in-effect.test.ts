@@ -9,6 +9,7 @@ const low = (cgroup, current, desired, isService = undefined) => ({
   isService,
 });
 const never = () => false;
+const WAITING = { isStuck: never, isAboutToBeRepaired: never };
 
 describe('the protection in effect', () => {
   it.each([
@@ -20,7 +21,7 @@ describe('the protection in effect', () => {
       true,
     ],
   ])('says whether the plan counts as written if %s', (_, entry, isPlanWritten) => {
-    expect(protectionInEffect([], [entry], never).isPlanWritten).toBe(isPlanWritten);
+    expect(protectionInEffect([], [entry], WAITING).isPlanWritten).toBe(isPlanWritten);
   });
 
   it.each([
@@ -30,7 +31,9 @@ describe('the protection in effect', () => {
     const pods = ['a', 'b', 'c'].map((name) => `kubepods/${name}`);
     const desired = pods.map((cgroup) => low(cgroup, null, 4096n));
     const stuck = pods.slice(0, count).map((cgroup) => low(cgroup, '0', '4096'));
-    expect(protectionInEffect(desired, stuck, () => true).isPlanWritten).toBe(isPlanWritten);
+    expect(protectionInEffect(desired, stuck, { ...WAITING, isStuck: () => true }).isPlanWritten).toBe(
+      isPlanWritten,
+    );
   });
 
   it('leaves out the top-level cgroups of services whose memory.low is lifted or not written yet', () => {
@@ -40,9 +43,15 @@ describe('the protection in effect', () => {
       low('kubepods', null, 0n),
     ];
     const differing = [low('ovs.slice', '0', '4096', true), low('dns.slice/dns.service', '0', '4096', true)];
-    expect([...protectionInEffect(desired, differing, never).exposedServices]).toEqual([
+    expect([...protectionInEffect(desired, differing, WAITING).exposedServices]).toEqual([
       'system.slice',
       'ovs.slice',
     ]);
+  });
+
+  it('does not leave out services whose memory.low has only been reset', () => {
+    const differing = [low('ovs.slice', '0', '4096', true), low('dns.slice', '0', '4096', true)];
+    const prospects = { ...WAITING, isAboutToBeRepaired: ({ cgroup }) => cgroup === 'ovs.slice' };
+    expect([...protectionInEffect([], differing, prospects).exposedServices]).toEqual(['dns.slice']);
   });
 });

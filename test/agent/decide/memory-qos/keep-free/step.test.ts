@@ -80,7 +80,7 @@ class Node {
       answer,
       topLevel,
       workloads: () => [],
-      holding: () => undefined,
+      hasResetBelow: () => false,
     };
     const rules = {
       keepFreeBytes: bytes(this.keepFree),

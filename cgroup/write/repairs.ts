@@ -1,0 +1,53 @@
+// Says what the agent is going to do about a memory.min or memory.low that is below its planned value. It answers between two
+// reconciliations, so it also covers a change that drift detection has not seen yet.
+
+import type { PlanEntry } from '../plan/diff.ts';
+import { targetKey } from '../tree/limit-port.ts';
+import { isBelow, limitText } from '../tree/memory-files.ts';
+import type { WriteBackoff } from './backoff.ts';
+import type { DriftState } from './drift.ts';
+import { isExternallyReset } from './external-resets.ts';
+import type { JournalRecord } from './journal-record.ts';
+
+/** A file that has less protection than planned. */
+export interface LowValue extends Pick<PlanEntry, 'file' | 'current'> {
+  readonly cgroup: string;
+}
+
+/** The state of the agent's writes. Files are identified by `targetKey`. */
+export interface RepairState {
+  /** Whether the agent is reconciling, and has access to the files. */
+  readonly canWrite: boolean;
+  readonly records: ReadonlyMap<string, JournalRecord> | undefined;
+  readonly drift: DriftState;
+  readonly paused: ReadonlySet<string>;
+  readonly backoff: WriteBackoff;
+  readonly inFlight: ReadonlySet<string>;
+  inodeOf(cgroup: string): bigint | undefined;
+}
+
+/** Whether the agent leaves the value to another writer. A reset is repaired even during such a pause. */
+export function isLeftToOtherWriter(value: LowValue, { paused, records }: RepairState): boolean {
+  const key = targetKey(value);
+  return paused.has(key) && !isExternallyReset(value, records?.get(key));
+}
+
+/** Whether another writer has taken away protection that the agent wrote, and the agent is about to write it again. */
+export function isAboutToBeRepaired(value: LowValue, state: RepairState): boolean {
+  const { canWrite, backoff } = state;
+  const isWritable = canWrite && backoff.blocker === undefined && !backoff.targets.has(targetKey(value));
+  return isWritable && wasLowered(value, state) && !isLeftToOtherWriter(value, state);
+}
+
+function wasLowered(value: LowValue, state: RepairState): boolean {
+  const { records, drift, inFlight } = state;
+  const key = targetKey(value);
+  const record = records?.get(key);
+  if (record === undefined || !isBelow(value.current, record.written)) return false;
+  if (state.inodeOf(value.cgroup) !== record.inode) return false;
+  // A write is journalled before it happens. Until then the file has its previous value, which is only drift if it was reported.
+  const isUnwritten =
+    (inFlight.has(key) || drift.unconfirmed.has(key)) &&
+    value.current === limitText(record.previous ?? record.before);
+  return !isUnwritten || drift.histories.get(key)?.found !== undefined;
+}
