@@ -308,6 +308,13 @@ const CLAUSES: readonly Clause[] = [
     fault: keepsLessThan(0.95 * DATABASE_MIB),
   },
   {
+    text: 'While memory.low is reset again and again, a database keeps all of its page cache',
+    only: STORY_NAMES.filter((story) => story.startsWith('reset-')),
+    under: ['recommended'],
+    isAbout: isProtected,
+    fault: keepsLessThan(DATABASE_MIB),
+  },
+  {
     text: 'Beside pods beyond their requests, a protected database keeps 95% of its page cache',
     aims: ['unprotected'],
     isAbout: isProtected,

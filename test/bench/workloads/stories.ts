@@ -211,7 +211,7 @@ const start = shortage(
 
 const idleRequest = shortage(service, guaranteed('idle', 640), { name: 'cache', isExtra: true });
 
-/** What happens in each is in guest/plays.ts, guest/steady.ts, guest/floods.ts, guest/idle-cache.ts, guest/verdicts.ts, guest/backups.ts and guest/shortages.ts. */
+/** guest/plays.ts says what happens in each. */
 const STORIES = {
   jvm: { ...jvm, ...both },
   'jvm-restart': { ...jvm, ...both, restartOf: 'jvm' },
@@ -319,6 +319,13 @@ const STORIES = {
   'flood-late-start': flood(),
   'flood-full-request': { ...fullRequest, variants: ['keep-none', 'recommended'] },
   'flood-agent-restart': { ...fullRequest, variants: ['keep-none'] },
+  'reset-nothing': flood(),
+  'reset-idle': flood(),
+  'reset-allocation': flood(starter),
+  'reset-containers': flood(starter),
+  'reset-flood-parents': flood(),
+  'reset-flood-all': flood(),
+  'reset-flood-tight': flood(),
   'scratch-files': {
     ...squeezed('others', { name: 'job', requestMib: 128, isBeyondRequest: true }, podBallast(1152)),
     variants: ['recommended'],

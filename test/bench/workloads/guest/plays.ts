@@ -36,6 +36,7 @@ import {
   warmingUpBesideSmallPods,
   withBusyPods,
 } from './idle-cache.ts';
+import { allocationWithResets, floodWithResets, idleWithResets } from './resets.ts';
 import {
   growingService,
   pastSlab,
@@ -231,6 +232,13 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'flood-late-start': onLargeNode(startingInFlood, ['guaranteed']),
   'flood-full-request': onLargeNode(flood(1000)),
   'flood-agent-restart': onLargeNode(restartBeforeRereads),
+  'reset-nothing': idleWithResets('nothing'),
+  'reset-idle': idleWithResets('parents'),
+  'reset-allocation': allocationWithResets('all'),
+  'reset-containers': allocationWithResets('containers'),
+  'reset-flood-parents': floodWithResets('parents', 500),
+  'reset-flood-all': floodWithResets('all', 500),
+  'reset-flood-tight': floodWithResets('parents', 100, 400),
   'scratch-files': scratchFiles,
   'unprotected-stream': withUnprotectedPods(flood(1500)),
   'unprotected-bursts': withUnprotectedPods(running('bursts 1000 800 4')),

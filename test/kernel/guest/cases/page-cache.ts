@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { INITIAL_KEEP_FREE_STATE, nextStep } from '#agent/decide/memory-qos/keep-free/step.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { RECOMMENDED } from '#config/nodeqos/recommended.ts';
@@ -163,16 +164,84 @@ function tryReclaim(cgroup: string, amount: string): boolean {
   }
 }
 
+function cacheReader({ kubepods }: TestNode): CacheReader {
+  return new CacheReader({ files: diskTree('/'), cgroups: diskTree(MOUNT) }, () => ({
+    machine: { pageSizeBytes: 4096, memoryRecursiveProt: true },
+    layout: { kubepods },
+  }));
+}
+
+const IDLE_NODE = { databaseMib: 640, freeMib: 130, keepFreeMib: 256 };
+
+/** The control for following the plan: the agent's own rule keeps memory free, but believes the cgroup files. */
+function keepFreeByTheFiles(node: TestNode): void {
+  const reader = cacheReader(node);
+  const exposedServices = new Set<string>();
+  const rules = { keepFreeBytes: BigInt(IDLE_NODE.keepFreeMib * MIB), exposedServices, mustYield: false };
+  let state = INITIAL_KEEP_FREE_STATE;
+  for (let atMs = 0; atMs < 2000; atMs += 100) {
+    const memory = reader.memory(atMs);
+    assert.ok(memory !== undefined);
+    const topLevel = () => reader.cgroups(atMs, exposedServices);
+    const noWorkloads = { workloads: () => [], memoryOf: () => undefined, hasResetBelow: () => false };
+    const step = nextStep(state, { atMs, memory, topLevel, ...noWorkloads }, rules);
+    state = step.state;
+    if (step.request !== undefined) tryReclaim(step.request.cgroup, String(step.request.bytes));
+  }
+}
+
+async function keepsCacheThroughResets(node: TestNode, notes: Notes): Promise<void> {
+  const { databaseMib, freeMib, keepFreeMib } = IDLE_NODE;
+  const database = node.add({ name: 'database', class: 'Burstable', request: '700Mi' });
+  const ballast = node.add({ name: 'ballast', class: 'BestEffort' });
+  const parents = [node.kubepods, dirname(database.cgroup)];
+  const reset = (cgroups: readonly string[]): void => {
+    for (const cgroup of cgroups) writeCgroup(cgroup, 'memory.low', '0');
+  };
+  const repaired = (): Promise<void> =>
+    until(
+      () =>
+        [...parents, database.cgroup, database.container].every(
+          (cgroup) => numberIn(cgroup, 'memory.low') >= databaseMib * MIB,
+        ),
+      'a protected database',
+    );
+  await readFileIn(database.container, databaseMib);
+  configure(node, { ...RECOMMENDED, keepFree: `${keepFreeMib}Mi` });
+  const agent = await node.startAgent();
+  await agent.recorded('keep-free');
+  await repaired();
+  await hog(ballast.container, Math.floor(meminfoBytes('MemFree') / MIB) - freeMib);
+  const beforeMib = cacheMib(database);
+
+  // The resets follow each other faster than the agent repairs them, so that it reads reset values many times.
+  for (const cgroups of [parents, [...parents, database.cgroup, database.container]]) {
+    const timer = setInterval(reset, 100, cgroups);
+    await sleep(4000);
+    clearInterval(timer);
+    await repaired();
+  }
+  const lostMib = beforeMib - cacheMib(database);
+  await agent.kill();
+  reset(parents);
+  keepFreeByTheFiles(node);
+  const controlMib = beforeMib - lostMib - cacheMib(database);
+
+  notes(
+    `of ${beforeMib}Mi, the database lost ${lostMib}Mi, and ${controlMib}Mi when the files were believed`,
+  );
+  assert.ok(beforeMib > 0.95 * databaseMib, `the database had only ${beforeMib}Mi before the resets`);
+  assert.equal(lostMib, 0, `the database lost ${lostMib}Mi\n${agent.said}`);
+  assert.ok(controlMib >= 16, `the database lost only ${controlMib}Mi when the files were believed`);
+}
+
 async function tellsLowEventsApart(node: TestNode): Promise<void> {
   const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi' });
   await readFileAgain(database.container, 64);
   const streamer = startStreamer(node);
   configure(node, { ...RECOMMENDED, keepFree: 0 });
   await (await node.startAgent()).settled();
-  const reader = new CacheReader({ files: diskTree('/'), cgroups: diskTree(MOUNT) }, () => ({
-    machine: { pageSizeBytes: 4096, memoryRecursiveProt: true },
-    layout: { kubepods: node.kubepods },
-  }));
+  const reader = cacheReader(node);
   const ownEvents = (): number => counter(streamer.cgroup, 'memory.events', 'low');
   await until(() => ownEvents() > 0, 'the streamer at its limit');
   await sleep(1500);
@@ -247,6 +316,11 @@ const UNPROTECTED_CODE =
   'a pod without a request keeps its code beside a flood, because the flood gives up the page cache';
 
 export const PAGE_CACHE_CASES: readonly KernelCase[] = [
+  {
+    name: 'on an idle node that is nearly full, a database keeps its cache while memory.low is reset again and again',
+    kernels: ['qemu-6.12'],
+    run: (notes) => onNode((node) => keepsCacheThroughResets(node, notes)),
+  },
   {
     name: 'a pod without a request keeps its code while another pod allocates, because idle page cache is reclaimed first',
     kernels: ['qemu-6.12'],
