@@ -66,6 +66,7 @@ export type AgentComponent =
   | 'taints'
   | 'trace'
   | 'unlisted'
+  | 'verdict'
   | 'writer';
 
 /** Whether evictions are enforced, and if not, why. */

@@ -39,10 +39,15 @@ export interface LedgerSample extends LimitEvents {
 /** The reading that a container's next sample is compared with. */
 export interface LedgerReading {
   readonly latest: LedgerSample;
-  /** The samples of the last minute, up to `latest`. They are not stored. */
-  readonly minute?: readonly LedgerSample[];
   readonly podSample?: PodSample;
   readonly terms?: ProtectionTerms;
+  /**
+   * The lower of memory.max and memory.peak: the pod's if the container relies on a pod-level request. Absent if it was
+   * beyond its request, or if neither file has a number.
+   */
+  readonly ceilingBytes?: bigint;
+  /** How fast it was adding new page cache just before `latest`. Absent if it may have been sampled again since. */
+  readonly readBytesPerSecond?: number;
 }
 
 /** A container's request and protection at the time of one of its samples. */
@@ -141,7 +146,7 @@ export interface FailureRecord {
 }
 
 /** A container's last sample and its ledger, as the agent saves them. */
-export interface StoredContainer extends Omit<LedgerReading, 'minute'> {
+export interface StoredContainer extends LedgerReading {
   readonly cgroup: string;
   readonly rereads?: Omit<RereadLedger, 'bytes'>;
 }

@@ -1,5 +1,5 @@
 import type { Container, Pod } from './pod.ts';
-import type { PodSample, ProtectionTerms, RereadLedger } from './rereads.ts';
+import type { LedgerReading, PodSample, ProtectionTerms, RereadLedger } from './rereads.ts';
 
 /** One reading of a container's cgroup. */
 export interface ContainerSample {
@@ -42,7 +42,7 @@ export interface ContainerSample {
 }
 
 /** A container with its cgroup. A restarted container counts as a new one. */
-export interface WatchedContainer {
+export interface WatchedContainer extends Pick<LedgerReading, 'ceilingBytes' | 'readBytesPerSecond'> {
   readonly pod: Pod;
   readonly container: Container;
   readonly cgroup: string;

@@ -49,16 +49,16 @@ const CREATE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC 
 const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW;
 
 /**
- * Atomically replaces a file in `directory`, with mode 0600: write a new file, fsync, rename, fsync the directory. Does
- * not block the event loop. Rejects with the system error, leaving the old file intact.
+ * Replaces a file by writing a new one, with mode 0600, and renaming it. Does not block the event loop. Rejects with the system
+ * error, leaving the old file intact.
  */
-export async function replaceDurably(directory: string, path: string, text: string): Promise<void> {
+export async function replaceAtomically(path: string, text: string, { syncs = false } = {}): Promise<void> {
   const fresh = `${path}.new`;
   try {
     const file = await open(fresh, CREATE_FLAGS, 0o600);
     try {
       await file.writeFile(text);
-      await file.sync();
+      if (syncs) await file.sync();
     } finally {
       await file.close();
     }
@@ -68,6 +68,11 @@ export async function replaceDurably(directory: string, path: string, text: stri
     await rm(fresh, { force: true }).catch(() => undefined);
     throw error;
   }
+}
+
+/** Replaces a file in `directory` so that the change survives a power cut: both the file and the directory are synced. */
+export async function replaceDurably(directory: string, path: string, text: string): Promise<void> {
+  await replaceAtomically(path, text, { syncs: true });
   const names = await open(directory, 'r');
   try {
     await names.sync();

@@ -2,7 +2,13 @@
 // and from the counters that rise together with `pgsteal`.
 
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { CacheTurnover, LedgerReading, LedgerSample, LimitEvents } from '#agent/model/rereads.ts';
+import type {
+  CacheTurnover,
+  LedgerReading,
+  LedgerSample,
+  LimitEvents,
+  LossCircumstances,
+} from '#agent/model/rereads.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import { memoryRequestBytes, podMemoryRequestBytes } from '../pods/resources.ts';
 import { likelyCause, type RecentReclaimConditions, wasLowWeakened } from './conditions.ts';
@@ -55,37 +61,62 @@ function reclaimByCause(
   if (hasMet('highEvents')) return [{ cause: 'throttled', bytes }];
   // Ignore reclaim at a limit inside the container: it is none of the four causes, and no protection could have prevented it.
   if (hasRisen(before.latest.nestedLimitEvents ?? 0n, after.latest.nestedLimitEvents)) return [];
-  const within = lossWithinRequest(before, after, bytes, context);
-  return [{ cause: 'beyond-request', bytes: bytes - within.bytes }, within];
+  const withinBytes = hasStayedWithinRequest(before, after)
+    ? bytes
+    : estimatedLossBytes(before, after, bytes, context);
+  return [
+    { cause: 'beyond-request', bytes: bytes - withinBytes },
+    { cause: 'within-request', bytes: withinBytes, loss: lossCircumstances(before, after, context) },
+  ];
 }
 
 /**
- * The part of the reclaim that was within the container's request. Both LRUs count a `low` event before they reclaim from a cgroup
- * that is within its effective memory.low. So if that value equals the request, a container without such events was over its
- * request when it was reclaimed, whatever it has freed since.
+ * Whether it is certain that the container was never beyond its request. `low` events do not matter then: the kernel counts none if
+ * the container itself is asked to reclaim, or if its effective protection falls slightly short.
  */
-function lossWithinRequest(
+function hasStayedWithinRequest(before: LedgerReading, after: LedgerReading): boolean {
+  const requestBytes = lowerRequestBytes(before, after);
+  return [before, after].every(
+    ({ ceilingBytes }) => ceilingBytes !== undefined && ceilingBytes <= requestBytes,
+  );
+}
+
+/**
+ * The part of the reclaim that was within the request, for a container that may have been beyond it. Both LRUs count a `low` event
+ * before they reclaim from a cgroup that is within its effective memory.low. So if that value equals the request, a container
+ * without such events was over its request when it was reclaimed, whatever it has freed since.
+ */
+function estimatedLossBytes(
   before: LedgerReading,
   after: LedgerReading,
   reclaimedBytes: bigint,
   { isLowWritten = false, conditions }: ReclaimCauseContext,
-): CacheTurnover['reclaimed'][number] {
-  const cause = 'within-request';
-  const sampledAtMs = before.latest.atMs;
+): bigint {
   const [eventsBefore, eventsAfter] = [lowEvents(before), lowEvents(after)];
   const hasLowEvents = hasRisen(eventsBefore, eventsAfter);
   const isLowInFullEffect =
-    isLowWritten && !(conditions !== undefined && wasLowWeakened(conditions, sampledAtMs));
+    isLowWritten && !(conditions !== undefined && wasLowWeakened(conditions, before.latest.atMs));
   const areEventsKnown = eventsBefore !== undefined && eventsAfter !== undefined;
-  if (isLowInFullEffect && areEventsKnown && !hasLowEvents) return { cause, bytes: 0n };
+  if (isLowInFullEffect && areEventsKnown && !hasLowEvents) return 0n;
+  if (!hasLowEvents && hasReadAtUnknownRate(before, after.latest)) return 0n;
   const readBytes = greatest(
     hasDeletedFiles(before.latest, after.latest) ? reclaimedBytes : 0n,
-    hasLowEvents ? 0n : estimatedReadBytes(before, after.latest.atMs),
+    hasLowEvents ? 0n : estimatedReadBytes(before, after.latest),
   );
-  const bytes = least(reclaimedBytes, gapBelowRequestBytes(before, after, reclaimedBytes - readBytes));
-  if (bytes === 0n || conditions === undefined || after.terms?.isProtected !== true) return { cause, bytes };
-  const lostAt = new Date(conditions.latest.wallMs).toISOString();
-  return { cause, bytes, loss: { lostAt, cause: likelyCause(conditions, sampledAtMs, hasLowEvents) } };
+  return least(reclaimedBytes, gapBelowRequestBytes(before, after, reclaimedBytes - readBytes));
+}
+
+/** The time and likely cause of a loss in this interval; undefined unless an agent protects the container. */
+function lossCircumstances(
+  before: LedgerReading,
+  after: LedgerReading,
+  { conditions }: ReclaimCauseContext,
+): LossCircumstances | undefined {
+  if (conditions === undefined || after.terms?.isProtected !== true) return undefined;
+  return {
+    lostAt: new Date(conditions.latest.wallMs).toISOString(),
+    cause: likelyCause(conditions, before.latest.atMs, hasRisen(lowEvents(before), lowEvents(after))),
+  };
 }
 
 /** The `low` count of memory.events: the pod's if the container relies on a pod-level request, else the container's. */
@@ -102,18 +133,33 @@ function hasDeletedFiles(before: LedgerSample, after: LedgerSample): boolean {
 }
 
 /**
+ * Whether the container has been reading since a sample that is too old for an estimate. It may then have been beyond its request
+ * during all of the reclaim.
+ */
+function hasReadAtUnknownRate(before: LedgerReading, now: LedgerSample): boolean {
+  return before.readBytesPerSecond === undefined && newCacheBytes(before.latest, now) > MARGIN.maxBytes;
+}
+
+/**
  * Estimates how much the container has read since its last sample. The kernel does not count what a cgroup adds to the page cache,
  * so this assumes the rate of the previous interval. That is only done for a container that was beyond its request. One that was
  * within it may just have finished warming up, and the estimate would hide its first loss.
  */
-function estimatedReadBytes(reading: LedgerReading, untilMs: number): bigint {
-  const { minute = [], latest, terms } = reading;
-  if (usageBytes(reading) <= (terms?.requestBytes ?? 0n)) return 0n;
-  const earlier = minute.at(-2);
-  if (earlier === undefined || earlier.lacksCounters || earlier.atMs >= latest.atMs) return 0n;
-  const newBytes = addedCacheBytes(earlier, latest) - (latest.refaultedBytes - earlier.refaultedBytes);
-  const intervals = (untilMs - latest.atMs) / (latest.atMs - earlier.atMs);
-  return greatest(BigInt(Math.round(Number(newBytes) * intervals)), 0n);
+function estimatedReadBytes(before: LedgerReading, now: LedgerSample): bigint {
+  const { latest, terms, readBytesPerSecond = 0 } = before;
+  if (usageBytes(before) <= (terms?.requestBytes ?? 0n)) return 0n;
+  return BigInt(Math.round((readBytesPerSecond * (now.atMs - latest.atMs)) / 1000));
+}
+
+/** How fast a container has added new page cache since an earlier sample, in bytes per second. A first sample counts as idle. */
+export function readRateSince(earlier: LedgerSample | undefined, latest: LedgerSample): number {
+  if (earlier === undefined || earlier.lacksCounters || earlier.atMs >= latest.atMs) return 0;
+  return Math.max((Number(newCacheBytes(earlier, latest)) * 1000) / (latest.atMs - earlier.atMs), 0);
+}
+
+/** The page cache that the container has added, without its rereads. */
+function newCacheBytes(before: LedgerSample, after: LedgerSample): bigint {
+  return addedCacheBytes(before, after) - (after.refaultedBytes - before.refaultedBytes);
 }
 
 /** The page cache that the container has read or written, less what it has deleted. */
@@ -126,7 +172,7 @@ function addedCacheBytes(before: LedgerSample, after: LedgerSample): bigint {
  * has read meanwhile. Memory that the container freed itself is not a loss.
  */
 function gapBelowRequestBytes(before: LedgerReading, after: LedgerReading, netReclaimBytes: bigint): bigint {
-  const requestBytes = least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
+  const requestBytes = lowerRequestBytes(before, after);
   const marginBytes = least(requestBytes / MARGIN.divisor, MARGIN.maxBytes);
   const allocated = ({ latest }: LedgerReading): bigint =>
     latest.anonBytes + latest.sharedBytes + latest.swapBytes;
@@ -134,6 +180,10 @@ function gapBelowRequestBytes(before: LedgerReading, after: LedgerReading, netRe
   // A drop in usage beyond the reclaim is not a loss either: the container caused it, for example by deleting a file.
   const leftBytes = greatest(usageBytes(after) + freedBytes, usageBytes(before) - netReclaimBytes);
   return greatest(requestBytes - marginBytes - leftBytes, 0n);
+}
+
+function lowerRequestBytes(before: LedgerReading, after: LedgerReading): bigint {
+  return least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
 }
 
 export function wasReclaimed(before: LedgerSample, after: LedgerSample): boolean {

@@ -1,6 +1,11 @@
 // Tracks protection failures over time, so that each is reported once and stays visible for a day.
 
-import type { FailureRecord, ProtectionLoss, ProtectionOutcome } from '#agent/model/rereads.ts';
+import type {
+  FailureRecord,
+  LossCircumstances,
+  ProtectionLoss,
+  ProtectionOutcome,
+} from '#agent/model/rereads.ts';
 import { BALANCE_KEPT_MS } from './ledger.ts';
 
 type Named = Pick<ProtectionLoss, 'pod' | 'container'>;
@@ -46,6 +51,19 @@ function updated(record: FailureRecord, failing: readonly ProtectionLoss[], nowM
   return cause?.code === record.failure.cause?.code
     ? record
     : { ...record, failure: { ...record.failure, lostAt, cause } };
+}
+
+/**
+ * The time and cause to show for a loss. An ongoing failure keeps its own while its cause stays the same, although rereads keep
+ * changing which part of the loss is the largest.
+ */
+export function circumstancesOf(
+  record: FailureRecord | undefined,
+  main: LossCircumstances | undefined,
+): Partial<LossCircumstances> | undefined {
+  if (record?.isOngoing !== true) return main;
+  const { lostAt, cause } = record.failure;
+  return cause?.code === main?.cause.code ? { lostAt, cause } : main;
 }
 
 /** The part of the verdict that lists earlier failures. */

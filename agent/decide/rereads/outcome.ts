@@ -16,7 +16,7 @@ import { protectsRequests } from '#config/scheme.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
 import { coveringRequestBytes, LEAST_REREAD_BYTES } from './cause.ts';
-import { failureHistory, recordOf } from './failures.ts';
+import { circumstancesOf, failureHistory, recordOf } from './failures.ts';
 import { balanceBytes, mainLoss, recentRereadBytes } from './ledger.ts';
 
 /**
@@ -104,7 +104,8 @@ function significantLoss(
 ): ProtectionLoss | undefined {
   const rereadBytes = recentRereadBytes(rereads, 'within-request', nowMs);
   if (rereadBytes < LEAST_REREAD_BYTES) return undefined;
-  const sinceMs = recordOf(failures, { pod: podName(pod), container: container.name })?.endedAtMs;
+  const record = recordOf(failures, { pod: podName(pod), container: container.name });
+  const sinceMs = record?.endedAtMs;
   const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs, sinceMs);
   const { percentOfRequest, minBytes, maxBytes } = FAILING_LOSS;
   const shareBytes = (coveringRequestBytes(pod, container) * percentOfRequest) / 100n;
@@ -114,6 +115,6 @@ function significantLoss(
     container: container.name,
     rereadBytes: Number(rereadBytes),
     lostBytes: Number(lostBytes),
-    ...mainLoss(rereads, nowMs, sinceMs),
+    ...circumstancesOf(record, mainLoss(rereads, nowMs, sinceMs)),
   };
 }

@@ -1,4 +1,4 @@
-import { cacheTurnoverBetween, wasReclaimed } from '#agent/decide/rereads/cause.ts';
+import { cacheTurnoverBetween, readRateSince, wasReclaimed } from '#agent/decide/rereads/cause.ts';
 import type { RecentReclaimConditions } from '#agent/decide/rereads/conditions.ts';
 import { nextRereads, onlyTotals } from '#agent/decide/rereads/ledger.ts';
 import { protectionTerms } from '#agent/decide/rereads/outcome.ts';
@@ -15,6 +15,7 @@ import {
 import type { Pod } from '#agent/model/pod.ts';
 import type {
   LedgerReading,
+  LedgerSample,
   LimitEvents,
   PodSample,
   RereadLedger,
@@ -30,6 +31,7 @@ import {
   isLowWritten,
   type PlacedContainer,
   placedContainers,
+  readCeilingBytes,
   readContainerSample,
   readCurrentBytes,
   readInheritedBytes,
@@ -215,25 +217,36 @@ export class ContainerWatch {
     this.#listed.forEach((placed, key) => {
       const first = this.#entries.has(key) ? undefined : firstReading(node, placed, atMs);
       if (first === undefined) return;
-      const podSample = this.#podSample(node, first, true);
-      const terms = protectionTerms(first, this.#enforced);
-      const found = { ...first, podSample, terms, isNew: this.#sweptAtMs > -Infinity };
-      const watched = { ...found, rereads: this.#resumedRereads(node, found) };
+      const stored = this.#takeStored(first);
+      const found = {
+        ...this.#withLedgerFacts(node, first, stored?.latest),
+        podSample: this.#podSample(node, first, true),
+        isNew: this.#sweptAtMs > -Infinity,
+      };
+      const watched = { ...found, rereads: stored && this.#resumedRereads(node, stored, found) };
       const sampling = nextSampling(undefined, watched);
       this.#entries.set(key, { watched, sampling, checkedAtMs: atMs, wasSkipped: false });
       this.#all = undefined;
     });
   }
 
+  /** The state that an earlier agent saved for this container. */
+  #takeStored({ cgroup, latest }: WatchedContainer): StoredContainer | undefined {
+    const stored = this.#stored.get(cgroup);
+    this.#stored.delete(cgroup);
+    // Counters never fall, so lower ones belong to another cgroup of the same name.
+    return stored !== undefined && latest.reclaimedBytes >= stored.latest.reclaimedBytes ? stored : undefined;
+  }
+
   /**
    * Continues a container's saved rereads. The time since the saved sample is judged like any other interval, unless the container's
    * protection was reset in the meantime.
    */
-  #resumedRereads(node: SampledNode, found: WatchedContainer): RereadLedger | undefined {
-    const stored = this.#stored.get(found.cgroup);
-    this.#stored.delete(found.cgroup);
-    // Counters never fall, so lower ones belong to another cgroup of the same name.
-    if (stored === undefined || found.latest.reclaimedBytes < stored.latest.reclaimedBytes) return undefined;
+  #resumedRereads(
+    node: SampledNode,
+    stored: StoredContainer,
+    found: WatchedContainer,
+  ): RereadLedger | undefined {
     const rereads = stored.rereads && { ...stored.rereads, bytes: {} };
     const wasReset = stored.terms?.isProtected === true && !hasProtection(node, found);
     return wasReset ? rereads : this.#nextRereads(node, { ...stored, rereads }, found);
@@ -267,8 +280,22 @@ export class ContainerWatch {
     this.#set(entry, this.#withRereads(node, entry.watched, next));
   }
 
+  /** Adds what is needed to judge the intervals before and after a new sample. */
+  #withLedgerFacts(
+    node: SampledNode,
+    next: WatchedContainer,
+    earlier: LedgerSample | undefined,
+  ): WatchedContainer {
+    return {
+      ...next,
+      terms: protectionTerms(next, this.#enforced),
+      ceilingBytes: readCeilingBytes(node, next),
+      readBytesPerSecond: readRateSince(earlier, next.latest),
+    };
+  }
+
   #withRereads(node: SampledNode, before: WatchedContainer, next: WatchedContainer): WatchedContainer {
-    const withTerms = { ...next, terms: protectionTerms(next, this.#enforced) };
+    const withTerms = this.#withLedgerFacts(node, next, next.minute.at(-2));
     const readsEvents = isNewlyProtected(before, withTerms) || wasReclaimed(before.latest, next.latest);
     const after = { ...withTerms, podSample: this.#podSample(node, before, readsEvents) };
     return { ...after, rereads: this.#nextRereads(node, before, after) };

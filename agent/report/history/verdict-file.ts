@@ -9,7 +9,7 @@ import {
 } from '#agent/model/rereads.ts';
 import type { VerdictStore } from '#agent/ports.ts';
 import { readTextFile } from '#cgroup/disk/bounded-read.ts';
-import { failureOf, replaceDurably } from '#cgroup/disk/state-files.ts';
+import { failureOf, replaceAtomically } from '#cgroup/disk/state-files.ts';
 import { errorCode, systemErrorMessage } from '#cgroup/disk/system-error.ts';
 import { digits, listOf, parseAs } from '#config/text/json-schemas.ts';
 
@@ -45,6 +45,8 @@ const container = z.object({
   }),
   podSample: z.object({ usageBytes: count.optional(), ...events }).optional(),
   terms: z.object({ requestBytes: count, isProtected: z.boolean() }).optional(),
+  ceilingBytes: count.optional(),
+  readBytesPerSecond: z.number().nonnegative().optional(),
   // The totals are left out. They are Prometheus counters, which begin at 0 in each process.
   rereads: z
     .object({
@@ -63,10 +65,7 @@ const CONTENT = z.object({
   ),
 });
 
-/**
- * `warn` is called if the stored file cannot be used. A failed write is not reported here, since the other code that writes to the
- * state directory reports such failures.
- */
+/** `warn` is called if the stored file cannot be used. */
 export function verdictFile(
   stateDirectory: string,
   bootId: string | null,
@@ -80,9 +79,11 @@ export function verdictFile(
       warn(`${stored}; ${CONSEQUENCE}`);
       return undefined;
     },
-    write: async (verdict, savedAtMs): Promise<void> => {
+    write: async (verdict, savedAtMs): Promise<string | undefined> => {
       const content = { schemaVersion: SCHEMA_VERSION, bootId, savedAtMs, ...z.encode(CONTENT, verdict) };
-      await failureOf(path, () => replaceDurably(stateDirectory, path, `${JSON.stringify(content)}\n`));
+      // The file is of no use after a reboot, so it need not reach the disk.
+      const failure = await failureOf(path, () => replaceAtomically(path, `${JSON.stringify(content)}\n`));
+      return failure?.message;
     },
   };
 }

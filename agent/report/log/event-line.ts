@@ -442,6 +442,7 @@ const SEVERITY: ReadonlyMap<AgentComponent, LineLevel> = new Map([
   ['refusals', 'debug'],
   ['stop-file', 'warning'],
   ['unlisted', 'warning'],
+  ['verdict', 'warning'],
 ]);
 
 /** The recovery message of each component for which "recovered" would be misleading. */

@@ -17,7 +17,7 @@ import { VerdictSaver } from './verdict-saver.ts';
 
 export interface ProtectionDependencies {
   readonly clock: Clock;
-  readonly reporter: Pick<EventReporter, 'events'>;
+  readonly reporter: Pick<EventReporter, 'events' | 'reportFailure'>;
   readonly containers: {
     readonly all: readonly WatchedContainer[];
     resume(stored: readonly StoredContainer[]): void;
@@ -50,7 +50,7 @@ export class ProtectionStep {
 
   constructor(deps: ProtectionDependencies) {
     this.#deps = deps;
-    this.#saver = deps.store && new VerdictSaver(deps.store, deps.clock);
+    this.#saver = deps.store && new VerdictSaver(deps.store, deps.clock, deps.reporter);
   }
 
   /** The verdict at this moment. */

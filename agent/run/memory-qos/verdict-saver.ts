@@ -3,9 +3,11 @@ import type { FailureRecord } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import type { Clock, VerdictStore } from '#agent/ports.ts';
 import { MINUTE_MS } from '#config/numbers/duration.ts';
+import type { EventReporter } from '../event-reporter.ts';
 
 /** Routine changes are saved rarely, because after a kill the next agent can recover them from the kernel's counters. */
-const SAVE_EVERY_MS = { important: 5000, routine: 5 * MINUTE_MS } as const;
+const SAVE_EVERY_MS = { loss: 5000, newContainer: MINUTE_MS, routine: 5 * MINUTE_MS } as const;
+const RETRY_MS = MINUTE_MS;
 const LAST_WRITE_MS = 500;
 
 /** The state that is saved. */
@@ -18,26 +20,32 @@ interface VerdictState {
 export class VerdictSaver {
   readonly #store: VerdictStore;
   readonly #clock: Clock;
+  readonly #reporter: Pick<EventReporter, 'reportFailure'>;
   readonly #startedAtMs: number;
   #saved: (VerdictState & { readonly atMs: number }) | undefined;
   #writing: Promise<void> | undefined;
+  #hasFailed = false;
 
-  constructor(store: VerdictStore, clock: Clock) {
+  constructor(store: VerdictStore, clock: Clock, reporter: Pick<EventReporter, 'reportFailure'>) {
     this.#store = store;
     this.#clock = clock;
+    this.#reporter = reporter;
     this.#startedAtMs = clock.nowMs();
   }
 
   /** Saves the state if a save is due. A changed failure is saved at once, so that the next agent does not report it again. */
   saveIfDue(state: VerdictState): void {
-    if (this.#writing === undefined && this.#isDue(state)) void this.#save(state);
+    if (this.#writing !== undefined || !this.#isDue(state)) return;
+    // After a kill, these samples can be minutes old, and their rates would say nothing about the time since.
+    const containers = state.containers.map((one) => ({ ...one, readBytesPerSecond: undefined }));
+    void this.#save(state, containers);
   }
 
   /** Saves the state before the agent exits. */
   async close(state: VerdictState): Promise<void> {
     const last = async (): Promise<void> => {
       await this.#writing;
-      await this.#save(state);
+      await this.#save(state, state.containers);
     };
     await finishesWithin(last(), LAST_WRITE_MS, this.#clock);
   }
@@ -46,20 +54,25 @@ export class VerdictSaver {
     const saved = this.#saved ?? { containers: [], failures: [], atMs: -Infinity };
     if (failures.some((record, index) => record !== saved.failures[index])) return true;
     const nowMs = this.#clock.nowMs();
-    if (containers === saved.containers || nowMs - saved.atMs < SAVE_EVERY_MS.important) return false;
+    const ageMs = nowMs - saved.atMs;
+    if (this.#hasFailed && ageMs >= RETRY_MS) return true;
+    if (containers === saved.containers || ageMs < SAVE_EVERY_MS.loss) return false;
     if (nowMs - Math.max(saved.atMs, this.#startedAtMs) >= SAVE_EVERY_MS.routine) return true;
+    if (containers.some((one) => isProtected(one) && hasLostSince(one, saved.atMs))) return true;
+    if (ageMs < SAVE_EVERY_MS.newContainer) return false;
     const known = new Set(saved.containers.filter(isProtected).map(({ cgroup }) => cgroup));
-    return containers.some(
-      (one) => isProtected(one) && (!known.has(one.cgroup) || hasLostSince(one, saved.atMs)),
-    );
+    return containers.some((one) => isProtected(one) && !known.has(one.cgroup));
   }
 
-  #save(state: VerdictState): Promise<void> {
+  #save(state: VerdictState, toStore: readonly WatchedContainer[]): Promise<void> {
     const atMs = this.#clock.nowMs();
-    const containers = state.containers.filter(({ endedAtMs }) => endedAtMs === undefined);
+    const containers = toStore.filter(({ endedAtMs }) => endedAtMs === undefined);
     this.#saved = { ...state, atMs };
-    this.#writing = this.#store.write({ containers, failures: state.failures }, atMs).then(() => {
+    this.#writing = this.#store.write({ containers, failures: state.failures }, atMs).then((failure) => {
       this.#writing = undefined;
+      this.#hasFailed = failure !== undefined;
+      const message = failure && `${failure}; a restart would forget the losses and failures of protection`;
+      void this.#reporter.reportFailure('verdict', message);
     });
     return this.#writing;
   }

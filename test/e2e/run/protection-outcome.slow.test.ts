@@ -78,7 +78,7 @@ it('status and doctor say that free memory does not help a pod that is bound to 
 });
 
 it("explain names each cause with its remedy, and its override ends the pod's throttling", async () => {
-  const pods = { ...PODS, feed: ROOMY, tiles: { ...ROOMY, request: '310Mi' } };
+  const pods = { ...PODS, feed: ROOMY, tiles: { ...ROOMY, request: '290Mi' } };
   const node = await RereadingNode.start({ mode: 'enforce', pods });
   const churn = { reclaimedMib: 60, rereadMib: 20 };
   node.turnOver({

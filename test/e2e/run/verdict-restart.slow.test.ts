@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { RereadingNode } from '../support/rereading-node.ts';
 
@@ -56,6 +56,18 @@ it('protected cache that is lost while no agent runs is a failure, with the abse
   await node.agent.says(
     /protection does not hold; .*: the agent was not running; remedy: keep the agent running/,
   );
+});
+
+it('an agent that cannot write verdict.json logs that once', async () => {
+  const prepare = ({ files }: RereadingNode): void => {
+    mkdirSync(files.path(`${FILE}.new`), { recursive: true });
+  };
+  const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, prepare });
+  await node.agent.says(/verdict: .*verdict.json.*; a restart would forget/);
+  node.turnOver({ ledger: { reclaimedMib: 300, rereadMib: 20 } });
+  await node.agent.says(/protection does not hold/);
+  await node.agent.kill('SIGTERM');
+  expect(node.agent.stderr.match(/a restart would forget/g)).toHaveLength(1);
 });
 
 it('an agent starts with a damaged verdict.json, warns of it, and replaces it', async () => {

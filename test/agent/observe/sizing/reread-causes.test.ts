@@ -6,6 +6,7 @@ import {
 } from '#agent/decide/rereads/conditions.ts';
 import { protectionOutcome } from '#agent/decide/rereads/outcome.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import type { StoredContainer } from '#agent/model/rereads.ts';
 import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -44,6 +45,8 @@ class WatchedPod {
   isCutShort = false;
   /** The memory.low in Mi, by the cgroup's name. By default none is written. */
   lows: Readonly<Record<string, number>> = {};
+  /** Other files in Mi, such as `db/memory.max`. */
+  files: Readonly<Record<string, number>> = {};
   /** What the agent sees of the node from the next tick on. */
   conditions: Partial<ReclaimConditions> = {};
   hasRecursiveProt = true;
@@ -98,9 +101,14 @@ class WatchedPod {
     return this;
   }
 
-  /** A new agent takes over what the present one would save. */
-  restart(): this {
-    const stored = this.watch.all;
+  /** Sets these files, and has `db` sampled. */
+  withFiles(files: Readonly<Record<string, number>>): this {
+    this.files = files;
+    return this.add('db', { used: 3 }).tick();
+  }
+
+  /** A new agent takes over what the present one would save at a stop, or else what it has `stored`. */
+  restart(stored: readonly StoredContainer[] = this.watch.all): this {
     this.#recent = undefined;
     this.watch = new ContainerWatch();
     this.watch.resume(stored);
@@ -121,6 +129,8 @@ class WatchedPod {
     readFile: (path: string) => {
       this.reads.push(path);
       const [file = '', name = ''] = path.split('/').reverse();
+      const amountMi = this.files[`${name}/${file}`];
+      if (amountMi !== undefined) return { kind: 'read', text: `${amountMi * MI}\n` };
       const { used, anon, huge, reclaimed, reread, high, max, low, nestedMax } =
         this.#counters[name] ?? WHEN_IDLE;
       const counters = `workingset_refault_file ${reread * 256}\npgsteal ${reclaimed * 256}\n`;
@@ -340,6 +350,53 @@ describe('a drop in usage that the container may have caused itself', () => {
   });
 });
 
+describe('a container that cannot have been beyond its request', () => {
+  const LOSS = { reclaimed: 24, used: -12, reread: 12 };
+  const ON_POD_REQUEST = {
+    containers: [container('db', { cpu: '1' }), container('proxy', {})],
+    resources: { requests: { memory: '440Mi' } },
+  };
+
+  it.each<[string, Record<string, number>, object]>([
+    ['within-request', { 'db/memory.max': 400 }, {}],
+    ['within-request', { 'db/memory.max': 400, 'db/memory.peak': 401 }, {}],
+    ['within-request', { 'db/memory.max': 900, 'db/memory.peak': 398 }, {}],
+    ['beyond-request', { 'db/memory.max': 900, 'db/memory.peak': 401 }, {}],
+    ['within-request', { 'podshop/memory.max': 440 }, ON_POD_REQUEST],
+    ['within-request', { 'podshop/memory.peak': 430 }, ON_POD_REQUEST],
+    ['beyond-request', { 'podshop/memory.peak': 600, 'db/memory.peak': 398 }, ON_POD_REQUEST],
+  ])('has the cause %s without low events and within the margin, given %j', (cause, files, spec) => {
+    const pod = new WatchedPod(390, spec).withLows().withFiles(files);
+    expect(pod.add('db', LOSS).tick().rereadMi).toEqual({ [cause]: 12 });
+  });
+
+  it.each([
+    [{ max: 1 }, { limit: 12 }],
+    [{ high: 1 }, { throttled: 12 }],
+    [{ nestedMax: 1 }, {}],
+  ])('is still judged by the events %j first', (events, expected) => {
+    const pod = new WatchedPod(390).withLows().withFiles({ 'db/memory.max': 400 });
+    expect(pod.add('db', { ...LOSS, ...events }).tick().rereadMi).toEqual(expected);
+  });
+
+  it('is not one whose limit was higher at the earlier sample, even if its request was too', () => {
+    const pod = new WatchedPod(700).resize('800Mi').withLows({ db: 800 }).withFiles({ 'db/memory.max': 800 });
+    pod
+      .resize('400Mi')
+      .add('db', { reclaimed: 310, used: -310, reread: 5 })
+      .withFiles({ 'db/memory.max': 400 });
+    expect(pod.rereadMi).toEqual({ 'beyond-request': 5 });
+  });
+
+  it('fails without low events, across a restart too', () => {
+    const pod = new WatchedPod(390).withLows().withFiles({ 'db/memory.max': 400 }).restart();
+    expect(pod.add('db', LOSS).tick().outcome()).toMatchObject({
+      state: 'fails',
+      containers: [{ lostBytes: 24 * MI, cause: { code: 'agent-not-running' } }],
+    });
+  });
+});
+
 describe('the likely cause of a loss', () => {
   const LOSS = { reclaimed: 120, used: -100, reread: 20, low: 3 };
   const causeOf = (pod: WatchedPod): string | undefined => pod.outcome().containers[0]?.cause?.code;
@@ -385,6 +442,37 @@ describe('a restarted agent', () => {
     const reset = (pod: WatchedPod): WatchedPod => pod.withLows({ db: 0 }).restart();
     expect(stateAfterRereads(reset(new WatchedPod(300).withLows()).add('db', LOSS))).toBe('holds');
     expect(stateAfterRereads(reset(new WatchedPod(300).withLows().add('db', LOSS).tick()))).toBe('fails');
+  });
+
+  const STREAM = { reclaimed: 900 };
+  const DELETION = { reclaimed: 900, used: -500 };
+  const withoutParents = (usedMi: number): WatchedPod => new WatchedPod(usedMi).withLows({ kubepods: 0 });
+  const beforeKill = ({ watch }: WatchedPod): readonly StoredContainer[] =>
+    watch.all.map((one) => ({ ...one, readBytesPerSecond: undefined }));
+
+  it('allows for what a container has read while the agent was down', () => {
+    const pod = withoutParents(550).add('db', STREAM).tick();
+    expect(stateAfterRereads(pod.restart().add('db', DELETION))).toBe('holds');
+  });
+
+  it('allows for those reads in its own first interval too', () => {
+    const pod = withoutParents(550).restart().add('db', STREAM).tick();
+    expect(stateAfterRereads(pod.add('db', DELETION))).toBe('holds');
+  });
+
+  it('allows for the reads of a container that began to stream after the last save before a kill', () => {
+    const pod = withoutParents(50);
+    const stored = beforeKill(pod);
+    pod.add('db', { ...STREAM, used: 500 }).tick();
+    expect(stateAfterRereads(pod.restart(stored).add('db', DELETION))).toBe('holds');
+  });
+
+  it('counts the loss of an idle container without low events, after a stop and after a kill', () => {
+    const [stopped, killed] = [withoutParents(550), withoutParents(550)];
+    const states = [stopped.restart(), killed.restart(beforeKill(killed))].map((pod) =>
+      stateAfterRereads(pod.add('db', { reclaimed: 450, used: -450 })),
+    );
+    expect(states).toEqual(['fails', 'fails']);
   });
 
   it('drops the saved rereads of a cgroup whose counters have restarted from zero', () => {

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { verdictFile } from '#agent/report/history/verdict-file.ts';
 import { MIB } from '#config/numbers/bytes.ts';
@@ -29,6 +29,28 @@ it('reads the stored sample of version 1, and writes all of it back', async () =
   expect(store.read(NOW_MS)).toEqual({ containers: [], failures: [] });
   if (verdict !== undefined) await store.write(verdict, 905_000.5);
   expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual(JSON.parse(SAMPLE));
+});
+
+it('reads the file of 0.16.0 whole', async () => {
+  const text = readFileSync('test/fixtures/releases/0.16.0/state/verdict.json', 'utf8');
+  const released = { ...(JSON.parse(text) as object), bootId: '7c1d', savedAtMs: NOW_MS };
+  const { store, path, warnings } = storeWith(JSON.stringify(released));
+  await store.write(store.read(NOW_MS) ?? { containers: [], failures: [] }, NOW_MS);
+  expect([JSON.parse(readFileSync(path, 'utf8')), warnings]).toEqual([released, []]);
+});
+
+it("keeps a container's ceiling and its rate of reading", async () => {
+  const { store } = storeWith(SAMPLE);
+  const added = { ceilingBytes: 900n * MIB, readBytesPerSecond: 1234.5 };
+  const containers = store.read(NOW_MS)?.containers.map((one) => ({ ...one, ...added })) ?? [];
+  await store.write({ containers, failures: [] }, NOW_MS);
+  expect(store.read(NOW_MS)?.containers).toMatchObject([added]);
+});
+
+it('returns the error of a failed write', async () => {
+  const { store, path } = storeWith(undefined);
+  mkdirSync(path);
+  expect(await store.write({ containers: [], failures: [] }, NOW_MS)).toContain('verdict.json');
 });
 
 it.each([

@@ -21,6 +21,8 @@ class Followed {
   /** The likely cause of the next losses. */
   cause: FailureCause = FAILURE_CAUSES.unknown;
   readonly saved: StoredVerdict[] = [];
+  writeError: string | undefined;
+  trouble: string | undefined;
   #nowMs = 0;
   #isFirstTick = true;
   #db: WatchedContainer = {
@@ -39,12 +41,29 @@ class Followed {
       wallMs: () => Date.UTC(2026, 4, 6, 3) + this.#nowMs,
       sleep: () => Promise.resolve(),
     },
-    reporter: { events: (events) => Promise.resolve(void this.events.push(...events)) },
+    reporter: {
+      events: (events) => Promise.resolve(void this.events.push(...events)),
+      reportFailure: (_, message) => Promise.resolve(void (this.trouble = message)),
+    },
     containers: this.#containers,
-    store: { read: () => undefined, write: (verdict) => Promise.resolve(void this.saved.push(verdict)) },
+    store: {
+      read: () => undefined,
+      write: (verdict) => {
+        this.saved.push(verdict);
+        return Promise.resolve(this.writeError);
+      },
+    },
     conditions: () => ({}),
     facts: () => this.facts,
   });
+
+  /** Another protected container starts. */
+  addContainer(name: string): void {
+    this.#containers.all = [
+      ...this.#containers.all,
+      { ...watchedContainer(name, [{}]), terms: this.#db.terms },
+    ];
+  }
 
   /** Returns the verdict after that tick. */
   async tick(afterMinutes: number, lostMib = 0n, rereadMib = lostMib): Promise<string> {
@@ -59,7 +78,7 @@ class Followed {
     } as const;
     const hasChanged = lostMib + rereadMib > 0n;
     if (hasChanged) {
-      this.#db = { ...this.#db, rereads: nextRereads(this.#db.rereads, turnover) };
+      this.#db = { ...this.#db, readBytesPerSecond: 7, rereads: nextRereads(this.#db.rereads, turnover) };
       this.#containers.all = [this.#db];
     }
     await this.step.run(hasChanged || this.#isFirstTick);
@@ -167,5 +186,42 @@ describe('the protection verdict over time', () => {
     expect(await savesAfter(0, 10n)).toBe(2);
     expect(await savesAfter(0, 0n, 5n)).toBe(3);
     expect(node.saved.at(-1)?.failures).toMatchObject([{ isOngoing: true }]);
+  });
+
+  it('is saved once a minute while containers keep starting', async () => {
+    const node = new Followed();
+    for (let job = 0; job < 24; job += 1) {
+      node.addContainer(`job-${job}`);
+      await node.tick(1 / 8);
+    }
+    expect(node.saved).toHaveLength(3);
+  });
+
+  it('is saved with the rates of reading only at a stop', async () => {
+    const node = new Followed();
+    await node.tick(0, 70n, 0n);
+    await node.step.close();
+    expect(node.saved.map(({ containers }) => containers[0]?.readBytesPerSecond)).toEqual([undefined, 7]);
+  });
+
+  it('reports a failed save, and tries again although nothing has changed', async () => {
+    const node = new Followed();
+    node.writeError = 'verdict.json: the disk is full';
+    await node.tick(0);
+    await node.tick(0.5);
+    expect([node.saved.length, node.trouble]).toEqual([1, expect.stringContaining('the disk is full')]);
+    node.writeError = undefined;
+    await node.tick(0.5);
+    await node.tick(2);
+    expect([node.saved.length, node.trouble]).toEqual([2, undefined]);
+  });
+
+  it('gives a failure the same time in every list, while later losses and rereads are added', async () => {
+    const node = new Followed();
+    await node.tick(0, 80n, 5n);
+    await node.tick(2, 200n, 30n);
+    const { containers, lastFailure } = node.step.outcome;
+    const lostAt = '2026-05-06T03:00:00.000Z';
+    expect([containers[0]?.lostAt, lastFailure?.lostAt]).toEqual([lostAt, lostAt]);
   });
 });
