@@ -169,12 +169,25 @@ const loss = z.object({
   ...circumstances,
 });
 
+/** A loss within the request that is large enough for a failure, but has not been reread yet. */
+export type PendingLoss = z.output<typeof pendingLoss>;
+const pendingLoss = z.object({
+  pod: z.string(),
+  container: z.string(),
+  lostBytes: z.number(),
+  ...circumstances,
+});
+
 /** The verdict on protection. The optional fields are absent from an older agent. */
 export type ProtectionOutcome = z.output<typeof PROTECTION_OUTCOME>;
 export const PROTECTION_OUTCOME = z.object({
   state: openEnum(PROTECTION_STATES),
   /** The containers whose protection fails, or that enforcing would help; most rereads first. */
   containers: listOf(loss),
+  /** Largest first. Absent if there is none, and in dry-run. */
+  pendingLosses: listOf(pendingLoss).optional(),
+  /** Set if a running pod is not protected because the pod source does not report its requests. */
+  hasUnknownRequests: z.boolean().optional(),
   /** Always set with `not-in-force`, and with `fails` if one is known. */
   reason: obstacle.optional(),
   /** When this agent began to watch in its current mode, in RFC 3339. The verdict says nothing about earlier times. */

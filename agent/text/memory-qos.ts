@@ -19,12 +19,10 @@ const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
 /** The summary as labelled lines, without the unknown ones. `isDryRun` is the mode of the running agent. */
 export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos['facts'] {
   const { setup, values, protected: amounts, keepFree } = summary;
-  // Do not call the covered memory "Protected" while an obstacle keeps the values from taking effect.
-  const coveredTerm = summary.protection?.state === 'not-in-force' ? 'Values cover' : 'Protected';
   const texts = {
     'Memory QoS': setupText(setup),
     Values: values && valuesText(values, isDryRun),
-    [coveredTerm]:
+    [coveredTerm(summary)]:
       amounts &&
       `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
     Protection: outcomeText(summary),
@@ -32,6 +30,12 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
     'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
   };
   return Object.entries(texts).flatMap(([term, text]) => (text === undefined ? [] : { term, text }));
+}
+
+/** The memory that the values cover is not called "Protected" if they do not work, or if nodeqos does not maintain them. */
+function coveredTerm({ setup, protection }: MemoryQosSummary): string {
+  const isIneffective = protection?.state === 'not-in-force' || protection?.state === 'fails';
+  return setup.enabled && !isIneffective ? 'Protected' : 'Values cover';
 }
 
 function setupText({ enabled, reservationPolicy, throttlingFactor, protection }: MemoryQosSetup): string {

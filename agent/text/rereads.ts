@@ -1,6 +1,12 @@
 // The text that every view shows for rereads. This file is also part of the web page's bundle.
 
-import type { ProtectionFailure, ProtectionLoss, ProtectionOutcome, RereadCause } from '../model/rereads.ts';
+import type {
+  PendingLoss,
+  ProtectionFailure,
+  ProtectionLoss,
+  ProtectionOutcome,
+  RereadCause,
+} from '../model/rereads.ts';
 import { humanBytes } from './human.ts';
 import { truncatedList } from './sentences.ts';
 import { labelOf, unrecognisedText } from './unrecognised.ts';
@@ -12,6 +18,9 @@ const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
   'beyond-request': 'beyond its request',
 };
 
+const UNKNOWN_REQUESTS =
+  'Burstable pods are not protected, because the pod source does not report their requests; to protect them, set api.kubeconfig in nodeqos.yaml and leave pods.source at auto';
+
 /** Completes "its page cache was reclaimed". */
 export function causeLabel(cause: string): string {
   return labelOf(CAUSE_LABELS, cause, 'for the reason ');
@@ -19,10 +28,28 @@ export function causeLabel(cause: string): string {
 
 /** The verdict on protection, worded to follow "Protection". */
 export function protectionText(outcome: ProtectionOutcome): string {
-  const { state, lastFailure } = outcome;
-  if (lastFailure === undefined || state === 'fails') return stateText(outcome);
-  const { pod, container } = lastFailure;
-  return `${stateText(outcome)}; it last failed for ${pod} (${container}) ${failureText(lastFailure)}`;
+  const { state, lastFailure, hasUnknownRequests } = outcome;
+  return [
+    stateText(outcome),
+    ...(hasUnknownRequests === true ? [UNKNOWN_REQUESTS] : []),
+    ...(lastFailure === undefined || state === 'fails' ? [] : [lastFailureText(lastFailure)]),
+  ].join('; ');
+}
+
+function lastFailureText(failure: ProtectionFailure): string {
+  return `it last failed for ${failure.pod} (${failure.container}) ${failureText(failure)}`;
+}
+
+/** How much a container has lost, when, and why. It follows the container's name. */
+export function pendingLossText({ lostBytes, lostAt, cause }: PendingLoss): string {
+  const time = lostAt === undefined ? '' : ` at ${timeText(lostAt)}`;
+  const why = cause === undefined ? '' : ` (likely cause: ${cause.message})`;
+  return `lost ${humanBytes(BigInt(lostBytes))} of page cache within its request${time} and has not reread it yet${why}`;
+}
+
+function pendingLossesText({ pendingLosses = [] }: ProtectionOutcome): string {
+  const losses = pendingLosses.map((loss) => `${loss.pod} (${loss.container}) ${pendingLossText(loss)}`);
+  return losses.length === 0 ? '' : `, but ${truncatedList(losses)}`;
 }
 
 /** When protection failed, why, and what helps. It follows "failed". */
@@ -41,7 +68,7 @@ function stateText(outcome: ProtectionOutcome): string {
   const losses = truncatedList(containers.map(lossText));
   switch (state) {
     case 'holds':
-      return `holds; ${historyText(outcome)}`;
+      return `holds${pendingLossesText(outcome)}; ${historyText(outcome)}`;
     case 'fails':
       return `does not hold; page cache was reclaimed within a request: ${losses}${explanationText(outcome)}`;
     case 'not-in-force':
@@ -51,7 +78,9 @@ function stateText(outcome: ProtectionOutcome): string {
         ? `not enforced in dry-run; no container would have needed it ${dryRunPeriodText(watchingSince)}`
         : `not enforced in dry-run; these containers would benefit: ${losses}`;
     case 'none':
-      return 'none; the settings do not protect any running container';
+      return outcome.hasUnknownRequests === true
+        ? 'none'
+        : 'none; the settings do not protect any running container';
     case 'unknown':
       return 'unknown; the agent cannot observe its node';
     default:

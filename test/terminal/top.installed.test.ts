@@ -51,7 +51,7 @@ describe.skipIf(lacking('top in tmux', { tmux: 'tmux' }))('top in tmux', () => {
     );
     expect(tmux.coloured()).toMatch(COLOUR);
     tmux.resize(200, 50);
-    await tmux.shows(fills(200, 50), /PROTECTED {2}WHY/, /─ Tiers ─.*─ Last evictions/);
+    await tmux.shows(fills(200, 50), /COVERED {2}WHY/, /─ Tiers ─.*─ Last evictions/);
     tmux.resize(80, 24);
     await tmux.shows(fills(80, 24));
     for (const [keys, expected] of [

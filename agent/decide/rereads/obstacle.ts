@@ -7,7 +7,7 @@ import { ancestorAdvice } from '../memory-qos/ancestor-warnings.ts';
 import { lruLeak, type ProtectedNode } from '../memory-qos/lru-leak.ts';
 import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '../node/exposed-node.ts';
 
-/** The obstacles that the last reconciliation found in the cgroup tree. */
+/** The obstacles in the cgroup tree. */
 export interface TreeObstacles {
   /** Which of the pods' values is missing, and why. */
   readonly unwritten?: string;
@@ -17,6 +17,8 @@ export interface TreeObstacles {
   readonly isCapped?: boolean;
   /** The ancestors that have too little protection for the cgroups below them. */
   readonly ancestors?: readonly AncestorShortfall[];
+  /** The result of `emptyParentsText`. */
+  readonly emptyParents?: string;
 }
 
 /** The keep-free state of an agent that is meant to keep memory free. */
@@ -28,7 +30,7 @@ export interface KeepFreeHealth {
 
 /** The first obstacle, in the order in which they have to be removed. */
 export function protectionObstacle(
-  { unwritten, isWritingFirstPlan, ancestors = [] }: TreeObstacles,
+  { unwritten, isWritingFirstPlan, ancestors = [], emptyParents }: TreeObstacles,
   node: ProtectedNode,
   kubepods: string,
   keeper: KeepFreeHealth,
@@ -39,6 +41,7 @@ export function protectionObstacle(
   const [ancestor] = ancestorAdvice(ancestors.filter(({ claimants }) => claimants.includes(kubepods)));
   if (ancestor !== undefined)
     return { code: 'ancestor', message: `a parent cgroup caps the pods' protection: ${ancestor.found}` };
+  if (emptyParents !== undefined) return { code: 'ancestor', message: emptyParents };
   if (isExposedToHostReclaim(node.machine.nesting))
     return {
       code: 'ancestor',

@@ -1,8 +1,10 @@
 // The verdict on protection. Every view, the log and the alert take it from `protectionOutcome`.
 
 import type { AgentMode } from '#agent/model/agent-event.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import type {
   FailureRecord,
+  PendingLoss,
   ProtectionLoss,
   ProtectionObstacle,
   ProtectionOutcome,
@@ -37,10 +39,13 @@ export function isProtected(
   { pod, container }: Pick<WatchedContainer, 'pod' | 'container'>,
   policy: MemoryQosPolicy | undefined,
 ): boolean {
+  return protectsRequestsOf(pod, policy) && coveringRequestBytes(pod, container) > 0n;
+}
+
+function protectsRequestsOf(pod: Pod, policy: MemoryQosPolicy | undefined): boolean {
   return (
     policy !== undefined &&
     protectsRequests(policy.scheme) &&
-    coveringRequestBytes(pod, container) > 0n &&
     overrideOf(pod, 'protection', policy.overrides)?.value !== 'none'
   );
 }
@@ -76,21 +81,48 @@ export function protectionOutcome(
   if (isBlind === true) return { state: 'unknown', containers: [], ...history };
   const isCovered = (one: WatchedContainer): boolean =>
     one.endedAtMs === undefined && isProtected(one, policy);
-  if (!watched.some(isCovered)) return { state: 'none', containers: [], ...history };
-  const containers = watched
+  const hasUnknownRequests = watched.some((one) => lacksRequest(one, policy)) || undefined;
+  if (!watched.some(isCovered)) return { state: 'none', containers: [], hasUnknownRequests, ...history };
+  const losses = watched
     // Skip a container until its first sample under protection, since its ledger still has the losses from before.
     .filter((one) => one.rereads !== undefined && (mode === 'dry-run' || one.terms?.isProtected === true))
     .filter(isCovered)
-    .flatMap((one) => significantLoss(one, nowMs, failures) ?? [])
-    .sort(
-      orderedBy(
-        byNumber(({ rereadBytes }) => -rereadBytes),
-        byText(({ pod, container }) => `${pod}/${container}`),
-      ),
-    );
-  if (mode === 'dry-run') return { state: 'dry-run', containers, watchingSince, ...history };
+    .flatMap((one) => significantLoss(one, nowMs, failures) ?? []);
+  const containers = losses.filter(isReread).sort(largestFirst('rereadBytes'));
+  const common = { containers, hasUnknownRequests, watchingSince, ...history };
+  if (mode === 'dry-run') return { state: 'dry-run', ...common };
   const state = containers.length > 0 ? 'fails' : obstacle === undefined ? 'holds' : 'not-in-force';
-  return { state, containers, reason: obstacle, watchingSince, ...history };
+  return { state, ...common, pendingLosses: pendingLosses(losses, failures), reason: obstacle };
+}
+
+/** Whether the settings would protect this running container if its request were known. */
+function lacksRequest({ pod, endedAtMs }: WatchedContainer, policy: MemoryQosPolicy | undefined): boolean {
+  return pod.hasUnknownRequests === true && endedAtMs === undefined && protectsRequestsOf(pod, policy);
+}
+
+type Loss = ProtectionLoss & PendingLoss;
+
+function isReread({ rereadBytes }: Loss): boolean {
+  return rereadBytes >= LEAST_REREAD_BYTES;
+}
+
+/** The losses that have not become failures. A failure whose rereads have just ended is not one of them. */
+function pendingLosses(
+  losses: readonly Loss[],
+  failures: readonly FailureRecord[],
+): ProtectionOutcome['pendingLosses'] {
+  const pending = losses
+    .filter((loss) => !isReread(loss) && recordOf(failures, loss)?.isOngoing !== true)
+    .sort(largestFirst('lostBytes'))
+    .map(({ rereadBytes, ...loss }) => loss);
+  return pending.length === 0 ? undefined : pending;
+}
+
+function largestFirst(amount: 'rereadBytes' | 'lostBytes'): (one: Loss, other: Loss) => number {
+  return orderedBy(
+    byNumber((loss) => -loss[amount]),
+    byText(({ pod, container }) => `${pod}/${container}`),
+  );
 }
 
 /**
@@ -101,9 +133,8 @@ function significantLoss(
   { pod, container, rereads }: WatchedContainer,
   nowMs: number,
   failures: readonly FailureRecord[],
-): ProtectionLoss | undefined {
+): Loss | undefined {
   const rereadBytes = recentRereadBytes(rereads, 'within-request', nowMs);
-  if (rereadBytes < LEAST_REREAD_BYTES) return undefined;
   const record = recordOf(failures, { pod: podName(pod), container: container.name });
   const sinceMs = record?.endedAtMs;
   const lostBytes = rereadBytes + balanceBytes(rereads, 'within-request', nowMs, sinceMs);

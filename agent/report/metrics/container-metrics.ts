@@ -29,6 +29,7 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   let ranked: ReturnType<typeof worstFirst> | undefined;
   let policy: MemoryQosPolicy | undefined;
   let failing: readonly string[] | undefined;
+  let pendingBytes: ReadonlyMap<string, number> = new Map();
   const shown = () => (ranked ?? []).slice(0, MAX_CONTAINERS);
   const counter = (name: string, help: string, read: (sample: ContainerSample) => Value): void => {
     metrics.scraped(name, help, LABELS, () => shown().map(({ key, watched }) => [key, read(watched.latest)]));
@@ -64,6 +65,12 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
     LABELS,
     () => failureSeries(ranked ?? [], policy, failing),
   );
+  metrics.scraped(
+    'nodeqos_container_memory_pending_loss_bytes',
+    'Page cache that a protected container has lost within its request and has not reread yet, in bytes. The series exists only while that loss is large enough for a failure.',
+    LABELS,
+    () => (ranked ?? []).map(({ key, watched }) => [key, pendingBytes.get(nameOf(watched))]),
+  );
   counter(
     'nodeqos_container_memory_throttles_total',
     'Number of times that a container was throttled at memory.high.',
@@ -81,15 +88,18 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   return async (containers, enforced, outcome, nowMs) => {
     if (nowMs === undefined) return await metrics.text();
     const failingNow = failingNames(outcome);
+    const pendingNow = pendingBytesByName(outcome);
     if (
       last?.containers.length !== containers.length ||
       enforced !== policy ||
       failingNow?.join() !== failing?.join() ||
+      [...pendingNow].join() !== [...pendingBytes].join() ||
       containers.some((one, at) => one !== last?.containers[at])
     ) {
       ranked = worstFirst(containers, nowMs);
       policy = enforced;
       failing = failingNow;
+      pendingBytes = pendingNow;
       last = { containers, text: await metrics.text() };
     }
     return last.text;
@@ -111,6 +121,16 @@ function failingNames(outcome: ProtectionOutcome | undefined): readonly string[]
   return outcome?.containers.map(({ pod, container }) => `${pod}/${container}`);
 }
 
+/** The largest losses that have not been reread, by `namespace/pod/container`. */
+function pendingBytesByName(outcome: ProtectionOutcome | undefined): ReadonlyMap<string, number> {
+  const largest = outcome?.pendingLosses?.slice(0, MAX_CONTAINERS) ?? [];
+  return new Map(largest.map(({ pod, container, lostBytes }) => [`${pod}/${container}`, lostBytes]));
+}
+
+function nameOf({ pod, container }: WatchedContainer): string {
+  return `${podName(pod)}/${container.name}`;
+}
+
 /** A failing container has a series even if it is not among those that suffer most. There are none while the verdict is unknown. */
 function failureSeries(
   ranked: ReturnType<typeof worstFirst>,
@@ -120,7 +140,7 @@ function failureSeries(
   if (failing === undefined) return [];
   const names = new Set(failing.slice(0, MAX_CONTAINERS));
   return ranked.flatMap(({ key, watched }, index): readonly Series[] => {
-    const name = `${podName(watched.pod)}/${watched.container.name}`;
+    const name = nameOf(watched);
     const isShown = index < MAX_CONTAINERS || names.has(name);
     return isShown && isProtected(watched, enforced) ? [[key, Number(failing.includes(name))]] : [];
   });

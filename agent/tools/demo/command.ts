@@ -117,7 +117,7 @@ interface Scene extends Excerpt {
 
 const BACKUP_STATUS: Excerpt = {
   argv: ['status'],
-  shown: /^(?:Protected|Protection|Kept free|Giving up page cache): .*(?:\n {2}.*)*/gm,
+  shown: /^(?:Protected|Values cover|Protection|Kept free|Giving up page cache): .*(?:\n {2}.*)*/gm,
 };
 
 const SCENES: readonly Scene[] = [

@@ -135,7 +135,7 @@ const COLUMNS: readonly Fact[] = [
   ['STALL', 'the share of the last minute spent waiting for memory; of a pod, its worst container'],
   ['THROTTLED', 'how often it was throttled at memory.high; yellow while that goes on'],
   ['WITH CACHE', 'usage and all page cache, which is what limits and protection count'],
-  ['PROTECTED', 'how much of that it keeps when the node reclaims memory'],
+  ['COVERED', 'how much of that its memory.min or memory.low covers'],
   ['WHY', 'why it ranks before the next pod, or why it is skipped'],
   ['REREADS', 'page cache read back after reclaim; CAUSE says what took it'],
   ['-', 'unknown'],

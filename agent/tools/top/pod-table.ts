@@ -62,7 +62,7 @@ const COLUMNS: readonly Column[] = [
     cell: ({ cgroup }) => quietIfNone(bytesText(cgroup?.currentBytes ?? null)),
   },
   {
-    head: 'PROTECTED',
+    head: 'COVERED',
     width: 10,
     fromColumns: 115,
     cell: ({ cgroup }) => quietIfNone(bytesText(protectionOf(cgroup))),

@@ -1,5 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { PODS_FILE } from '#agent/observe/node/root.ts';
+import type { PlainRecord } from '#config/text/plain-value.ts';
 import { answerOf } from '../support/http-answer.ts';
 import { RereadingNode } from '../support/rereading-node.ts';
 
@@ -36,6 +38,58 @@ it('status and doctor say that protection holds until a protected container rere
   const { stdout } = await node.files.run('status');
   expect(stdout).toContain('Protection: unknown; only a running agent can tell whether it holds');
 });
+
+it('status, doctor, explain and the metrics show a loss before it is reread', async () => {
+  const node = await RereadingNode.start({ mode: 'enforce', pods: PODS });
+  const gauge = async (): Promise<string | undefined> => {
+    const { text } = await answerOf({ socketPath: node.socket }, '/metrics');
+    return /^nodeqos_container_memory_pending_loss_bytes(.*)/m.exec(text)?.[1];
+  };
+  node.turnOver({ wiki: { reclaimedMib: 200 }, mail: { reclaimedMib: 8, rereadMib: 8, meets: 'max' } });
+  await node.untilCounted(8);
+  expect(await gauge()).toBe(`{namespace="default",pod="wiki",container="app"} ${200 << 20}`);
+  const loss = 'lost 200Mi of page cache within its request at .* UTC .*likely cause: the node had no';
+  for (const command of ['status', 'doctor'])
+    expect(await node.ask(command)).toMatch(new RegExp(`holds, but default/wiki .app. ${loss}`));
+  expect(await node.ask('explain', 'wiki')).toMatch(new RegExp(`Container app ${loss}`));
+
+  node.turnOver({ wiki: { rereadMib: 10 } });
+  await node.untilCounted(18);
+  expect(await gauge()).toBeUndefined();
+});
+
+it("protection is not in force while the kubelet's own sums are 0", async () => {
+  const kubelet = { memoryReservationPolicy: 'TieredReservation' };
+  const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, kubelet });
+  expect(await node.ask('status')).toMatch(
+    /Values cover: 0 bytes in pods .* Protection: not in force; the kubelet manages kubepods.memory.low .* hand/,
+  );
+  for (const parent of ['kubepods', 'kubepods/burstable'])
+    node.files.write(`sys/fs/cgroup/${parent}/memory.low`, `${2 ** 31}\n`);
+  expect(await node.ask('status')).toMatch(/Protected: 600\S+ in pods .* Protection: holds/);
+});
+
+it.each([
+  ['holds', PODS],
+  ['none', { wiki: ROOMY }],
+])(
+  'the verdict "%s" says that Burstable pods with unknown requests are not protected',
+  async (state, pods) => {
+    const prepare = ({ files }: RereadingNode): void => {
+      files.edit(PODS_FILE, (text) => {
+        const list = JSON.parse(text) as { items: PlainRecord[] };
+        const [first, ...others] = list.items;
+        const unknown = { nodeqos: { hasUnknownRequests: true }, spec: { containers: [{ name: 'app' }] } };
+        const status = { ...(first?.status as object), qosClass: 'Burstable' };
+        return JSON.stringify({ ...list, items: [{ ...first, ...unknown, status }, ...others] });
+      });
+    };
+    const node = await RereadingNode.start({ mode: 'enforce', pods, prepare });
+    const verdict = `${state};.* Burstable pods are not protected, .* set api.kubeconfig`;
+    expect(await node.ask('status')).toMatch(new RegExp(`Protection: ${verdict}`));
+    expect(await node.ask('doctor')).toMatch(new RegExp(`partly Protection .memory.min, low. ${verdict}`));
+  },
+);
 
 it("a loss under the kubelet's tiers and the multi-generational LRU is not blamed on a lack of unprotected cache", async () => {
   const settings = { memoryQos: { reservationPolicy: 'TieredReservation' } };

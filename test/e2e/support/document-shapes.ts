@@ -347,6 +347,10 @@ const NODE_STATUS = z.looseObject({
           ...lossCircumstances,
         }),
       ),
+      pendingLosses: z
+        .array(fields({ pod: text, container: text, lostBytes: bytes, ...lossCircumstances }))
+        .optional(),
+      hasUnknownRequests: z.boolean().optional(),
       reason: fields({ code: text, message: text }).optional(),
       watchingSince: text.optional(),
       lastFailure: protectionFailure.optional(),

@@ -1,6 +1,8 @@
 import { reclaimsBelowMemoryLow, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
+import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ReclaimConditions } from '#agent/decide/rereads/conditions.ts';
+import { emptyParentsText, type ParentFacts } from '#agent/decide/rereads/empty-parents.ts';
 import { protectionObstacle } from '#agent/decide/rereads/obstacle.ts';
 import { isProtected, type ProtectionFacts, type ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
 import type { MemoryQosOutcome } from '#agent/model/agent-state.ts';
@@ -15,6 +17,7 @@ import type { ProtectionStep } from '#agent/run/memory-qos/protection-step.ts';
 import type { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { parentPath } from '#agent/text/paths.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { flatKeyedValue } from '#cgroup/tree/parse.ts';
 import type { AgentEnvironment, AgentInputs } from '../node/inputs.ts';
 
@@ -68,13 +71,26 @@ export function nodeConditions(
 }
 
 function currentObstacle(
-  { inputs, agent, memoryQos, reporter }: DaemonParts,
+  { env, inputs, agent, containers, memoryQos, reporter }: DaemonParts,
   keepFree: KeepFreeStats | undefined,
 ): ProtectionObstacle | undefined {
   const { machine, policy, layout } = inputs.node;
   const node = { machine, policy, ...swappinessSupportOf(agent.last) };
   const keeper = { isFailing: reporter.hasFailure('keep-free'), limitedBy: keepFree?.limitedBy };
-  return protectionObstacle(memoryQos.obstacles, node, layout.kubepods, keeper);
+  const leftToKubelet = readKubeletSums(env, inputs);
+  const emptyParents = emptyParentsText(containers.all, { policy, layout, leftToKubelet });
+  return protectionObstacle({ ...memoryQos.obstacles, emptyParents }, node, layout.kubepods, keeper);
+}
+
+/** Reads the parents' files that the agent leaves to a running kubelet. Usually there are none. */
+function readKubeletSums(
+  { root, kubelet }: AgentEnvironment,
+  { node }: AgentInputs,
+): ParentFacts['leftToKubelet'] {
+  const sums = (kubelet.hasRunLately ? writingKubelet(node)?.sums : undefined) ?? [];
+  return new Map(
+    Array.from(sums, (file) => [file, { isZero: parseLimit(textOf(root.cgroups, file)) === 0n }]),
+  );
 }
 
 /** Whether protection holds, and how much memory is free. It is computed per request, so that it adds no cost to a tick. */

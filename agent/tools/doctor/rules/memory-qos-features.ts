@@ -1,6 +1,6 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
-import { PROTECTION_STATES } from '#agent/model/rereads.ts';
+import { PROTECTION_STATES, type ProtectionOutcome } from '#agent/model/rereads.ts';
 import { protectionText } from '#agent/text/rereads.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
@@ -106,7 +106,7 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
 function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   const outcome = facts.own.outcome?.protection;
   const hindered = protectionObstacle(facts, writes);
-  if (outcome === undefined || (outcome.state === 'none' && outcome.lastFailure === undefined))
+  if (outcome === undefined || hasNothingToReport(outcome))
     return (
       hindered ??
       yes(PROTECTION, 'the node supports it; run the agent in enforce mode to see whether it holds')
@@ -116,12 +116,20 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
   if (outcome.reason !== undefined) return no(PROTECTION, verdict);
   if (outcome.state === 'fails')
     return no(PROTECTION, hindered === undefined ? verdict : `${verdict}; also, ${hindered.because}`);
+  const works = outcome.state === 'unknown' || outcome.hasUnknownRequests === true ? partly : yes;
   // An agent that reports `watchingSince` has also checked that its values are in effect.
   if (outcome.state === 'holds' && outcome.watchingSince !== undefined)
     return hindered?.works === 'partly'
       ? partly(PROTECTION, `${verdict}; however, ${hindered.because}`)
-      : yes(PROTECTION, verdict);
-  return hindered ?? (outcome.state === 'unknown' ? partly : yes)(PROTECTION, verdict);
+      : works(PROTECTION, verdict);
+  if (hindered === undefined) return works(PROTECTION, verdict);
+  return outcome.hasUnknownRequests === true
+    ? { ...hindered, because: `${verdict}; also, ${hindered.because}` }
+    : hindered;
+}
+
+function hasNothingToReport({ state, lastFailure, hasUnknownRequests }: ProtectionOutcome): boolean {
+  return state === 'none' && lastFailure === undefined && hasUnknownRequests !== true;
 }
 
 function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {

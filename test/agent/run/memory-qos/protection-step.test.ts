@@ -119,6 +119,32 @@ describe('the protection verdict over time', () => {
     expect(node.events).toHaveLength(2);
   });
 
+  it('names a loss before it is reread, from the size of a failure on and for a day', async () => {
+    const node = new Followed();
+    node.cause = FAILURE_CAUSES.noUnprotectedCache;
+    expect(await node.tick(0, 51n, 0n)).toMatch(/^holds; no failures/);
+    expect(await node.tick(2, 400n, 0n)).toMatch(
+      /^holds, but shop\/db \(app\) lost 451Mi .* at 2026-05-06 03:02:00 UTC and has not reread it yet \(likely cause: the node had no unprotected/,
+    );
+    expect(await node.tick(23 * 60)).toContain('lost 451Mi');
+    expect(await node.tick(61)).toMatch(/^holds; no failures/);
+    expect(node.events).toEqual([]);
+  });
+
+  it('no longer lists a loss as pending once it has become a failure, or after that has ended', async () => {
+    const node = new Followed();
+    await node.tick(0, 600n, 0n);
+    const pendingAfter = async (minutes: number, rereadMib = 0n): Promise<number | undefined> => {
+      await node.tick(minutes, 0n, rereadMib);
+      return node.step.outcome.pendingLosses?.length;
+    };
+    expect([await pendingAfter(5), await pendingAfter(5, 9n), await pendingAfter(20)]).toEqual([
+      1,
+      undefined,
+      undefined,
+    ]);
+  });
+
   it('reports no failure in dry-run, and starts watching when the agent enforces', async () => {
     const node = new Followed();
     node.facts = { ...node.facts, mode: 'dry-run' };

@@ -91,6 +91,19 @@ describe("explain's remedy for rereads", () => {
     expect(explained({ cause: 'limit' }, { protection })).toContain('container pg failed at');
   });
 
+  it('does not call a loss too small while it has not been reread, and names only the losses of this pod', () => {
+    const loss = { pod: 'books/pg-0', container: 'pg', lostBytes: 700 << 20, lostAt: '2026-03-02T01:15:00Z' };
+    const pendingLosses = [{ ...loss, pod: 'books/pg-1', lostBytes: 800 << 20 }, loss];
+    const text = explained(
+      { cause: 'within-request' },
+      { protection: { state: 'holds', containers: [], pendingLosses } },
+    );
+    expect(text).toContain(
+      'Container pg lost 700Mi of page cache within its request at 2026-03-02 01:15:00 UTC',
+    );
+    expect(text).not.toMatch(/too small|800Mi/);
+  });
+
   it.each(['within-request', 'beyond-request'] as const)(
     'says for the cause %s that the shortage may be in kubepods rather than the whole node',
     (cause) => {

@@ -59,3 +59,18 @@ it('status shows free memory with the keep-free goal, and does not say that prot
     "Kept free: up to 96Mi above the kernel's watermarks; 3Mi is free now",
   ]);
 });
+
+it.each([
+  ['Protected', true, 'holds'],
+  ['Values cover', true, 'fails'],
+  ['Values cover', true, 'not-in-force'],
+  ['Values cover', false, 'none'],
+  ['Values cover', false, undefined],
+] as const)('status says "%s" if memoryQos.enabled is %s and the verdict is %s', (term, enabled, state) => {
+  const status = {
+    setup: { ...setup, enabled },
+    protected: { podsBytes: 3n << 30n, servicesBytes: 0n },
+    protection: state && { state, containers: [] },
+  };
+  expect(memoryQosLines(status, { pid: 3 })[1]).toMatch(`${term}: 3Gi in pods`);
+});

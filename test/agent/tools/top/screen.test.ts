@@ -137,7 +137,7 @@ it.each([
 
 it.each([
   [80, 'PRIO|USAGE|OVER|PER MIN|STALL|THROTTLED'],
-  [120, 'CLASS|PRIO|USAGE|REQUEST|OVER|PER MIN|STALL|THROTTLED|WITH CACHE|PROTECTED'],
+  [120, 'CLASS|PRIO|USAGE|REQUEST|OVER|PER MIN|STALL|THROTTLED|WITH CACHE|COVERED'],
 ])('keeps two spaces between headings at %i columns', (columns, headings) => {
   expect(screenOf(contentOf(['a']), INITIAL_VIEW, { columns, rows: 24 }).replaceAll(/ {2,}/g, '|')).toContain(
     headings,

@@ -7,6 +7,7 @@ import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import {
+  type PendingLoss,
   PROTECTION_STATES,
   type ProtectionFailure,
   type ProtectionOutcome,
@@ -15,7 +16,7 @@ import {
 } from '#agent/model/rereads.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { BECOMES_BURSTABLE } from '#agent/text/qos-change.ts';
-import { causeLabel, failureText, protectionText } from '#agent/text/rereads.ts';
+import { causeLabel, failureText, pendingLossText, protectionText } from '#agent/text/rereads.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
@@ -58,14 +59,19 @@ export function rereadSections(all: readonly ContainerRereads[], context: Reread
   return sentences.length === 0 ? [] : [{ heading: 'Rereads', sentences }];
 }
 
-/** Says how much each container has reread, why, and what helps. Then lists the pod's protection failures in the last day. */
+/** Says how much each container has reread, why, and what helps. Then lists the pod's losses and failures of the last day. */
 export function rereadLines(all: readonly ContainerRereads[], context: RereadContext): readonly string[] {
   return [
     ...all.flatMap((one) => [amountSentence(one), ...causeSentences(one, context)]),
+    ...pendingLossesOfPod(context).map((loss) => `Container ${loss.container} ${pendingLossText(loss)}.`),
     ...failuresOfPod(context).map(
       (failure) => `The protection of container ${failure.container} failed ${failureText(failure)}.`,
     ),
   ];
+}
+
+function pendingLossesOfPod({ pod, protection }: RereadContext): readonly PendingLoss[] {
+  return protection?.pendingLosses?.filter((loss) => loss.pod === podName(pod)) ?? [];
 }
 
 /** The pod's recent protection failures. An older agent reports only its last failure. */
@@ -173,6 +179,8 @@ function verdictSentences(container: string, context: RereadContext): string {
   if (reason !== undefined)
     return `Protection is ${protectionText({ state: 'not-in-force', containers: [], reason })}. ${seeDoctor}`;
   if (state === 'unknown') return seeDoctor;
+  if (pendingLossesOfPod(context).some((pending) => pending.container === container))
+    return 'Its protection holds only as long as it does not need the cache that it has lost.';
   return failuresOfPod(context).some((failure) => failure.container === container)
     ? 'That was a failure of its protection, which holds again now.'
     : 'That loss was too small or too long ago to count as a failure, so its protection holds.';
