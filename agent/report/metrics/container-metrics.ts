@@ -21,16 +21,44 @@ type ContainerText = (
   nowMs: number | undefined,
 ) => Promise<string>;
 
+/** What the series are computed from. */
+interface ContainerView {
+  /** Absent before the first tick. */
+  readonly ranked?: ReturnType<typeof worstFirst>;
+  readonly enforced?: MemoryQosPolicy;
+  readonly failing?: readonly string[];
+  readonly pendingBytes: ReadonlyMap<string, number>;
+}
+
 /**
  * Declares the metrics that show how each running container suffers from a lack of memory, and returns the function that prints
  * them. The kernel's counters are exported unchanged, so a container's restart resets them.
  */
 export function containerMetrics(metrics: MetricSet): ContainerText {
-  let ranked: ReturnType<typeof worstFirst> | undefined;
-  let policy: MemoryQosPolicy | undefined;
-  let failing: readonly string[] | undefined;
-  let pendingBytes: ReadonlyMap<string, number> = new Map();
-  const shown = () => (ranked ?? []).slice(0, MAX_CONTAINERS);
+  let view: ContainerView = { pendingBytes: new Map() };
+  declareMetrics(metrics, () => view);
+
+  // Cache the text: these are most of the agent's series, and on an idle node none changes between two scrapes.
+  let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
+  return async (containers, enforced, outcome, nowMs) => {
+    if (nowMs === undefined) return await metrics.text();
+    const [failing, pendingBytes] = [failingNames(outcome), pendingBytesByName(outcome)];
+    if (
+      last?.containers.length !== containers.length ||
+      enforced !== view.enforced ||
+      failing?.join() !== view.failing?.join() ||
+      [...pendingBytes].join() !== [...view.pendingBytes].join() ||
+      containers.some((one, at) => one !== last?.containers[at])
+    ) {
+      view = { ranked: worstFirst(containers, nowMs), enforced, failing, pendingBytes };
+      last = { containers, text: await metrics.text() };
+    }
+    return last.text;
+  };
+}
+
+function declareMetrics(metrics: MetricSet, view: () => ContainerView): void {
+  const shown = () => (view().ranked ?? []).slice(0, MAX_CONTAINERS);
   const counter = (name: string, help: string, read: (sample: ContainerSample) => Value): void => {
     metrics.scraped(name, help, LABELS, () => shown().map(({ key, watched }) => [key, read(watched.latest)]));
   };
@@ -57,19 +85,19 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
     () =>
       shown()
         .filter(({ watched }) => watched.rereads?.bytes['within-request'] !== undefined)
-        .map(({ key, watched }) => [key, Number(isProtected(watched, policy))]),
+        .map(({ key, watched }) => [key, Number(isProtected(watched, view().enforced))]),
   );
   metrics.scraped(
     'nodeqos_container_memory_protection_failing',
     'Whether a protected container has lost page cache within its request and has reread some of it in the last ten minutes.',
     LABELS,
-    () => failureSeries(ranked ?? [], policy, failing),
+    () => failureSeries(view()),
   );
   metrics.scraped(
     'nodeqos_container_memory_pending_loss_bytes',
     'Page cache that a protected container has lost within its request and has not reread yet, in bytes. The series exists only while that loss is large enough for a failure.',
     LABELS,
-    () => (ranked ?? []).map(({ key, watched }) => [key, pendingBytes.get(nameOf(watched))]),
+    () => (view().ranked ?? []).map(({ key, watched }) => [key, view().pendingBytes.get(nameOf(watched))]),
   );
   counter(
     'nodeqos_container_memory_throttles_total',
@@ -80,30 +108,12 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
     'nodeqos_containers_omitted',
     `Number of running containers that have no series. Only the ${MAX_CONTAINERS} containers that suffer most from a lack of memory are exported.`,
     [],
-    () => [[{}, ranked && Math.max(0, ranked.length - MAX_CONTAINERS)]],
+    () => [[{}, omittedCount(view())]],
   );
+}
 
-  // Cache the text: these are most of the agent's series, and on an idle node none changes between two scrapes.
-  let last: { readonly containers: readonly WatchedContainer[]; readonly text: string } | undefined;
-  return async (containers, enforced, outcome, nowMs) => {
-    if (nowMs === undefined) return await metrics.text();
-    const failingNow = failingNames(outcome);
-    const pendingNow = pendingBytesByName(outcome);
-    if (
-      last?.containers.length !== containers.length ||
-      enforced !== policy ||
-      failingNow?.join() !== failing?.join() ||
-      [...pendingNow].join() !== [...pendingBytes].join() ||
-      containers.some((one, at) => one !== last?.containers[at])
-    ) {
-      ranked = worstFirst(containers, nowMs);
-      policy = enforced;
-      failing = failingNow;
-      pendingBytes = pendingNow;
-      last = { containers, text: await metrics.text() };
-    }
-    return last.text;
-  };
+function omittedCount({ ranked }: ContainerView): number | undefined {
+  return ranked && Math.max(0, ranked.length - MAX_CONTAINERS);
 }
 
 function rereadSeries({
@@ -132,11 +142,7 @@ function nameOf({ pod, container }: WatchedContainer): string {
 }
 
 /** A failing container has a series even if it is not among those that suffer most. There are none while the verdict is unknown. */
-function failureSeries(
-  ranked: ReturnType<typeof worstFirst>,
-  enforced: MemoryQosPolicy | undefined,
-  failing: readonly string[] | undefined,
-): readonly Series[] {
+function failureSeries({ ranked = [], enforced, failing }: ContainerView): readonly Series[] {
   if (failing === undefined) return [];
   const names = new Set(failing.slice(0, MAX_CONTAINERS));
   return ranked.flatMap(({ key, watched }, index): readonly Series[] => {
