@@ -7,7 +7,7 @@ import type { EventReporter } from '../event-reporter.ts';
 
 /** Routine changes are saved rarely, because after a kill the next agent can recover them from the kernel's counters. */
 const SAVE_EVERY_MS = { loss: 5000, newContainer: MINUTE_MS, routine: 5 * MINUTE_MS } as const;
-const RETRY_MS = MINUTE_MS;
+const RETRY_MS = 10_000;
 const LAST_WRITE_MS = 500;
 
 /** The state that is saved. */

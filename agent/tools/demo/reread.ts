@@ -70,7 +70,13 @@ function usageFor(
     );
   const requestBytes = requestOf(container, node);
   const { currentBytes } = kernel.usageOf(container);
-  if (cause === 'beyond-request') return greatest(currentBytes, requestBytes);
+  if (cause === 'beyond-request') {
+    const beyondBytes = greatest(currentBytes, requestBytes + MIB);
+    const usedBytes = least(beyondBytes, maxBytes ?? beyondBytes);
+    return usedBytes > requestBytes
+      ? usedBytes
+      : 'its memory limit keeps it within its request; raise the limit, or choose another cause';
+  }
   return requestBytes === 0n
     ? 'it has no memory request; give it one, or choose beyond-request'
     : least(currentBytes, (requestBytes * 3n) / 4n);

@@ -33,7 +33,7 @@ describe.skipIf(!canMount).concurrent('run (needs root, unshare and mount)', () 
       expect(run.node.changed()).toEqual([]);
       // An urgent eviction does not wait for the disk, so the failure is in the state of a later tick.
       const { troubles } = await run.untilTrouble('pending:');
-      expect(partsOf(troubles)).toEqual(['audit', 'lock', 'pending']);
+      expect(partsOf(troubles)).toEqual(['audit', 'lock', 'pending', 'verdict']);
       expect((await run.ask('/metrics')).text).toMatch(/^nodeqos_trouble\{part="lock"\} 1$/m);
       expect((await run.ask('/healthz')).status).toBe(200);
       const { root } = run.node;

@@ -62,6 +62,13 @@ describe('fake-tree --reread', () => {
     expect(node.read('sys/fs/cgroup/kubepods/memory.stat')).toMatch(/^workingset_refault_file [1-9]/m);
   });
 
+  it('refuses beyond-request for a container whose limit equals its request', async () => {
+    const spec = { containers: [container('app', { memory: '1Gi' }, { memory: '1Gi' })] };
+    const node = await BuiltNode.of({ pods: [runningPod('db', '', { spec })] });
+    const { status, stderr } = await run('fake-tree', '--dir', node.root, '--reread', 'db=beyond-request');
+    expect([status, stderr]).toEqual([65, expect.stringContaining('keeps it within its request')]);
+  });
+
   it.each([
     ['free', 64, 'write POD=CAUSE, with one of limit, throttled'],
     ['free=slow', 64, 'write POD=CAUSE'],

@@ -234,7 +234,7 @@ describe('the protection verdict over time', () => {
     const node = new Followed();
     node.writeError = 'verdict.json: the disk is full';
     await node.tick(0);
-    await node.tick(0.5);
+    await node.tick(0.1);
     expect([node.saved.length, node.trouble]).toEqual([1, expect.stringContaining('the disk is full')]);
     node.writeError = undefined;
     await node.tick(0.5);
