@@ -27,6 +27,7 @@ export function kubeletEvidenceOf({
     hasKubeconfig: nodeqos.api.kubeconfig !== undefined,
     hasNodeObject: nodeObject !== undefined,
     podSource: namedSource ?? nodeqos.pods.source,
+    distribution: root?.kubelet.distribution,
     running: root?.kubelet.running,
     hasRun: root?.kubelet.hasRun === true,
   });

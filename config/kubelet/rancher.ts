@@ -6,6 +6,12 @@ import { type KubeletFlags, parseKubeletFlags } from './flags.ts';
 export const RANCHER_DISTRIBUTIONS = ['k3s', 'rke2'] as const;
 export type RancherDistribution = (typeof RANCHER_DISTRIBUTIONS)[number];
 
+/** The systemd units of a server and of an agent. Both run a kubelet. */
+export const RANCHER_UNITS: Readonly<Record<RancherDistribution, readonly string[]>> = {
+  k3s: ['k3s.service', 'k3s-agent.service'],
+  rke2: ['rke2-server.service', 'rke2-agent.service'],
+};
+
 const DROP_INS = '/etc/kubelet.conf.d';
 
 /** What k3s or RKE2 has published on its Node. */

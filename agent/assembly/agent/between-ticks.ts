@@ -3,6 +3,7 @@
 import { readCapacities, withReadings } from '#agent/inputs/possible-amounts.ts';
 import { interruptibly, reportWarnings } from '#agent/io.ts';
 import type { Observation } from '#agent/model/observation.ts';
+import { hasFoundKubelet } from '#agent/observe/kubelet/detection.ts';
 import { liveCgroups, memoryCapacityOf, readMeminfo } from '#agent/observe/node/machine.ts';
 import type { Evictor } from '#agent/ports.ts';
 import { counted } from '#agent/text/human.ts';
@@ -47,7 +48,7 @@ export function betweenTicks(daemon: Daemon): () => Promise<boolean> {
     prepared = evictor;
     await modeReporter.report(agent.config);
     await access.ensure(agent.config.mode);
-    if (daemon.env.kubelet.detection.hasRun) access.noteKubelet();
+    if (hasFoundKubelet(daemon.env.kubelet.detection)) access.noteKubelet();
     await updateMitigations();
     return isReloaded;
   };

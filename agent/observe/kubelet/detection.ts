@@ -1,9 +1,10 @@
 // Detects the node's kubelet. All code that depends on the kubelet's process uses this result, so that it cannot disagree.
 
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
+import type { RancherDistribution } from '#config/kubelet/rancher.ts';
 import { rootProcesses } from './processes.ts';
 import { isStillRunning, type RunningKubelet, runningKubelet } from './running-kubelet.ts';
-import { type RunningRancher, rancherNamed, runningRancher } from './running-rancher.ts';
+import { installedRancher, type RunningRancher, rancherNamed, runningRancher } from './running-rancher.ts';
 import { kubeletSocket } from './sockets.ts';
 
 export interface KubeletDetection {
@@ -17,6 +18,8 @@ export interface KubeletDetection {
   readonly process: RunningKubelet | undefined;
   /** The last known k3s or RKE2. It is used only if no kubelet process is known. */
   readonly rancher: RunningRancher | undefined;
+  /** The k3s or RKE2 that this check or an earlier one has found running or installed. */
+  readonly distribution: RancherDistribution | undefined;
 }
 
 export const NO_KUBELET_DETECTED: KubeletDetection = {
@@ -24,6 +27,7 @@ export const NO_KUBELET_DETECTED: KubeletDetection = {
   hasRun: false,
   process: undefined,
   rancher: undefined,
+  distribution: undefined,
 };
 
 const KUBELET = 'kubelet';
@@ -50,7 +54,13 @@ export function detectKubelet(
     hasRun: before.hasRun || running !== undefined,
     process: runningKubelet(files, kubelets) ?? lastProcess,
     rancher: rancher ?? before.rancher,
+    distribution: rancher?.distribution ?? before.distribution ?? installedRancher(files),
   };
+}
+
+/** Whether the node has shown that it has a kubelet, even if none is running now. */
+export function hasFoundKubelet({ hasRun, distribution }: KubeletDetection): boolean {
+  return hasRun || distribution !== undefined;
 }
 
 /** Like `running`, but checks only the sockets, which is quick enough to do before an eviction. */

@@ -1,7 +1,9 @@
-import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { type FileTree, rootRelative, textOf } from '#cgroup/tree/file-tree.ts';
 import {
+  agentDirectory,
   dataDirOption,
   RANCHER_DISTRIBUTIONS,
+  RANCHER_UNITS,
   type RancherDistribution,
   type RancherNode,
 } from '#config/kubelet/rancher.ts';
@@ -10,6 +12,8 @@ import { asRecord, asString } from '#config/text/plain-value.ts';
 import { isNodeService, type RootProcess } from './processes.ts';
 
 export type RunningRancher = Omit<RancherNode, 'kubeletArguments'>;
+
+const UNIT_DIRECTORIES = ['etc/systemd/system', 'usr/local/lib/systemd/system', 'usr/lib/systemd/system'];
 
 /** The distribution that a process of this name belongs to. */
 export function rancherNamed(name: string): RancherDistribution | undefined {
@@ -30,6 +34,20 @@ export function runningRancher(
       return { distribution, dataDir: dataDirOption(words) ?? configuredDataDir(files, distribution) };
   }
   return undefined;
+}
+
+/**
+ * The k3s or RKE2 that is installed, whether or not it runs. Its pods keep running while it is stopped. A unit shows it before its
+ * first start, and also if only its command line names its data directory.
+ */
+export function installedRancher(files: FileTree): RancherDistribution | undefined {
+  return RANCHER_DISTRIBUTIONS.find((distribution) => {
+    const agent = agentDirectory({ distribution, dataDir: configuredDataDir(files, distribution) });
+    const units = UNIT_DIRECTORIES.flatMap((directory) =>
+      RANCHER_UNITS[distribution].map((unit) => `${directory}/${unit}`),
+    );
+    return [rootRelative(agent), ...units].some((path) => files.inodeOf(path) !== undefined);
+  });
 }
 
 /** The last `data-dir` in config.yaml and its drop-ins. */

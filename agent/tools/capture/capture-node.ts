@@ -15,6 +15,7 @@ import {
   type KubeletStartup,
 } from '#agent/observe/captured/manifest.ts';
 import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
+import { hasFoundKubelet } from '#agent/observe/kubelet/detection.ts';
 import { filesystemsOf } from '#agent/observe/node/disk.ts';
 import { hostFactsOf } from '#agent/observe/node/host.ts';
 import { LRU_FILE, LRU_MIN_TTL_FILE, MM_DIRECTORY } from '#agent/observe/node/lru.ts';
@@ -266,7 +267,7 @@ function withoutWrapper(main: TextFile): TextFile {
 function capturedStartup({ texts, nodeObject, root }: WithRoot<LoadedNode>): KubeletStartup | undefined {
   const { version, flags, hasDropInDirectory = false } = texts.kubelet;
   const own = version?.source === 'node' && nodeObject !== undefined ? undefined : version;
-  const isSeen = root.kubelet.hasRun || root.captured?.kubeletStartup !== undefined;
+  const isSeen = hasFoundKubelet(root.kubelet) || root.captured?.kubeletStartup !== undefined;
   if (own === undefined && flags === undefined && !hasDropInDirectory && !isSeen) return undefined;
   return { version: own, flags: flags && redactedFlags(flags), hasDropInDirectory };
 }

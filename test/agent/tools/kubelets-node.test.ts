@@ -50,3 +50,43 @@ it('check, status, doctor, the agent and a capture all detect whether a fake nod
     expect(await answers()).toEqual(Array.from({ length: 5 }, () => hasKubelet));
   }
 });
+
+describe.each(['kubelet', 'protect'])('without a kubeconfig, under the profile %s', (profile) => {
+  const starting = (name: string, title: string): Record<string, string> => ({
+    'proc/640/comm': `${name}\n`,
+    'proc/640/cmdline': `${title}\0`,
+    'proc/640/status': `Name:\t${name}\nState:\tS (sleeping)\nUid:\t0\t0\t0\t0\n`,
+  });
+
+  async function outcomeWith(files: Record<string, string>): Promise<readonly unknown[]> {
+    const node = await BuiltNode.of({ pods: [runningPod('web', '64Mi')] });
+    const thresholds = 'eviction: {thresholds: {hard: {memory.available: 99%}}}';
+    node.write('etc/nodeqos/nodeqos.yaml.d/own.yaml', `profile: ${profile}\nlisten: none\n${thresholds}`);
+    for (const [path, text] of Object.entries(files)) node.write(path, text);
+    const start = (await node.tick('--enforce')).find(({ kind }) => kind === 'start');
+    const { summary } = await node.ask('check');
+    return [start?.['evictions'], summary];
+  }
+
+  it.each([
+    ['a k3s server is starting', starting('k3s-server', '/usr/local/bin/k3s server')],
+    ['a k3s agent is starting', starting('k3s-agent', '/usr/local/bin/k3s agent')],
+    ['an RKE2 agent is starting', starting('rke2', '/usr/bin/rke2 agent')],
+    ['k3s is stopped', { 'var/lib/rancher/k3s/agent/client-ca.crt': '' }],
+    [
+      'RKE2 is stopped, and has another data directory',
+      { 'etc/rancher/rke2/config.yaml': 'data-dir: /srv/rke2', 'srv/rke2/agent/client-ca.crt': '' },
+    ],
+    ['a k3s agent has never started', { 'etc/systemd/system/k3s-agent.service': '' }],
+    ['an RKE2 server has never started', { 'usr/local/lib/systemd/system/rke2-server.service': '' }],
+  ])('the agent kills no pod if %s', async (_, files) => {
+    expect(await outcomeWith(files)).toMatchObject(['dry', { evictions: { hasKubelet: true } }]);
+  });
+
+  it.each([
+    ['k3s only runs as kubectl', starting('k3s', 'k3s kubectl get pods')],
+    ['only a kubeconfig of k3s was copied here', { 'etc/rancher/k3s/k3s.yaml': '' }],
+  ])('the host has no kubelet if %s', async (_, files) => {
+    expect(await outcomeWith(files)).toMatchObject(['on', { evictions: { hasKubelet: false } }]);
+  });
+});

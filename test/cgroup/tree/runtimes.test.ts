@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { RUNTIMES, runtimeOfScheme } from '#cgroup/tree/runtimes.ts';
+import { RANCHER_UNITS } from '#config/kubelet/rancher.ts';
 
 it.each(Object.values(RUNTIMES))(
   'the systemd units and the polkit rule list $title',
@@ -13,6 +14,11 @@ it.each(Object.values(RUNTIMES))(
     expect(/isContainer = \/\^\((.*?)\)/.exec(rule)?.[1]?.split('|')).toContain(prefix);
   },
 );
+
+it.each(['nodeqos.service', 'nodeqos-apply.service'])('%s starts after k3s and RKE2', (unit) => {
+  const lines = readFileSync(`systemd/${unit}`, 'utf8').match(/(?<=^After=).*/gm) ?? [];
+  expect(lines.join(' ').split(' ')).toEqual(expect.arrayContaining(Object.values(RANCHER_UNITS).flat()));
+});
 
 it.each(['isulad', 'constructor', ''])('%j is not the scheme of a known runtime', (scheme) => {
   expect(runtimeOfScheme(scheme)).toBe('other');

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { evictionPolicy } from '#agent/decide/eviction/state/policy.ts';
 import { MEMORY_SIGNALS } from '#agent/decide/signals/memory-trend.ts';
+import { hasFoundKubelet } from '#agent/observe/kubelet/detection.ts';
 import { derivesThresholds } from '#config/policy.ts';
 import type { Daemon } from '../daemon.ts';
 import { withEvictionMode } from '../node/inputs.ts';
@@ -27,7 +28,7 @@ export function evictionModeUpdater(daemon: Daemon): (hasReadNode: boolean) => v
     const isResized = dependsOnSize && capacities !== lastCapacities;
     lastCapacities = capacities;
     // An agent that started alone must not evict a second victim alongside a kubelet that started later.
-    const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && env.kubelet.detection.hasRun;
+    const hasNewKubelet = inputs.resolvedMode.kubelet === undefined && hasFoundKubelet(env.kubelet.detection);
     if (hasReadNode || hasNewSource || isResized || hasNewKubelet) updateEvictionMode(daemon);
   };
 }
