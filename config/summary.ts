@@ -15,6 +15,8 @@ export const CONFIGURATION_SUMMARY = z.object({
   throttlingFactor: z.number().nullable(),
   /** Whether rules or annotations can change the protection or the throttling of single pods. */
   overrides: z.object({ protection: z.boolean(), throttling: z.boolean() }),
+  /** Set if the pods come from the container runtime. Burstable pods then get no value that depends on their requests. */
+  lacksRequests: z.literal(true).optional(),
   evictions: z.object({
     action: z.enum(['evict', 'log', 'leave-to-kubelet', 'none']),
     /** Why evictions are only logged; absent for the other actions. */

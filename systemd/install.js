@@ -95,7 +95,7 @@ function suggestKubeconfig() {
   if (kubeconfig === undefined) return;
   const command = ['sudo', process.execPath, import.meta.filename, '--kubeconfig', kubeconfig];
   process.stdout.write(
-    `A kubelet runs here, so the service needs the API server to evict pods. To use the kubelet's credentials:\n  ${command.map(shellWord).join(' ')}\n`,
+    `A kubelet runs here, so the service needs the API server. Without it, Burstable pods are not protected, because the container runtime does not report their requests, and pods cannot be evicted. To use the kubelet's credentials:\n  ${command.map(shellWord).join(' ')}\n`,
   );
 }
 

@@ -1,6 +1,7 @@
 import { TimedOut } from '../exit.ts';
 import { isRemote } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
+import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
 import type { PodSource } from '../ports.ts';
 import type { PodSetup } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';
@@ -36,4 +37,14 @@ async function apiSource(
   const client = (): Promise<ApiClient> =>
     nodeFailure instanceof TimedOut ? Promise.reject(nodeFailure) : clients.api();
   return apiPods({ client, nodeName: clients.nodeName, clock, withFinishedPods });
+}
+
+/** Whether `auto` runs on this machine, and has credentials for neither the API server nor the kubelet. */
+export function lacksClusterAccess({
+  root,
+  kubelet,
+  nodeqos,
+}: Pick<PodSetup, 'root' | 'kubelet' | 'nodeqos'>): boolean {
+  if (root?.kind !== 'host' || root.isFake || nodeqos.api.kubeconfig !== undefined) return false;
+  return kubelet.readOnlyPort === undefined && !hasKubeletCredentials(nodeqos.kubelet);
 }

@@ -270,3 +270,8 @@ export interface PodSnapshot {
 export function isClusterSource(source: string): boolean {
   return source === 'api' || source.startsWith('kubelet:') || source.startsWith('pods-api:');
 }
+
+/** Whether a pod source is the container runtime, which reports neither requests nor priorities. */
+export function isRuntimeSource(source: string): boolean {
+  return source.startsWith('cri:');
+}

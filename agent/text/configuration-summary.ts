@@ -15,14 +15,35 @@ export function summaryLines(summary: ConfigurationSummary): readonly string[] {
     summary.overrides[name] ? ', unless an override applies' : '';
   return [
     `Mode: ${isDryRun ? 'dry-run, so nodeqos only logs what it would do' : 'enforce'}`,
-    `${isDryRun ? 'Would protect' : 'Protects'}: ${protectionText(summary.protection)}${exception('protection')}`,
+    `${isDryRun ? 'Would protect' : 'Protects'}: ${protectionText(summary)}${exception('protection')}`,
+    ...(isBurstableLeftOut(summary) ? [burstableText(summary.evictions.hasKubelet)] : []),
     `${isDryRun ? 'Would keep' : 'Keeps'} memory free: ${keepFreeText(summary.keepFree)}`,
-    `${isDryRun ? 'Would throttle' : 'Throttles'}: ${throttlingText(summary.throttlingFactor)}${exception('throttling')}`,
+    `${isDryRun ? 'Would throttle' : 'Throttles'}: ${throttlingText(summary)}${exception('throttling')}`,
     `Evictions: ${evictionsText(summary.evictions, isDryRun)}`,
   ];
 }
 
-function protectionText({ min, low, services }: ConfigurationSummary['protection']): string {
+/** Why Burstable pods get no protection from an agent that reads its pods from the container runtime, and the remedy. */
+export function burstableText(hasKubelet: boolean): string {
+  // Do not suggest a kubeconfig on a host without a kubelet, since that would turn evictions off.
+  const remedy = hasKubelet
+    ? 'set api.kubeconfig (install.js --kubeconfig does that), and leave pods.source at auto'
+    : 'set pods.source to a file that states them';
+  return `Burstable pods are not protected, because the container runtime does not report their requests; ${remedy}`;
+}
+
+function isBurstableLeftOut({ protection: { min, low }, lacksRequests }: ConfigurationSummary): boolean {
+  return lacksRequests === true && [min, low].some((classes) => classes !== withoutBurstable(classes));
+}
+
+function withoutBurstable(classes: QosClassSet): QosClassSet {
+  return classes === 'both' || classes === 'Guaranteed' ? 'Guaranteed' : 'none';
+}
+
+function protectionText({ protection, lacksRequests }: ConfigurationSummary): string {
+  const inEffect = (classes: QosClassSet): QosClassSet =>
+    lacksRequests === true ? withoutBurstable(classes) : classes;
+  const [min, low, services] = [inEffect(protection.min), inEffect(protection.low), protection.services];
   const requests = [
     ...(min === 'none' ? [] : [`${PODS[min]} (memory.min)`]),
     ...(low === 'none' ? [] : [`${PODS[low]} (memory.low)`]),
@@ -36,10 +57,15 @@ function keepFreeText(keepFree: ConfigurationSummary['keepFree']): string {
   return `${keepFree === 'default' ? 'yes' : `up to ${keepFree}`}, if the kernel needs and supports it`;
 }
 
-function throttlingText(factor: number | null): string {
-  return factor === null
-    ? 'nothing'
-    : `Burstable and BestEffort containers (memory.high), with a factor of ${factor}`;
+function throttlingText({
+  throttlingFactor: factor,
+  lacksRequests,
+  evictions,
+}: ConfigurationSummary): string {
+  if (factor === null) return 'nothing';
+  // Without a kubelet, a request that is not reported counts as 0, so memory.high can still be computed.
+  const classes = lacksRequests === true && evictions.hasKubelet ? 'BestEffort' : 'Burstable and BestEffort';
+  return `${classes} containers (memory.high), with a factor of ${factor}`;
 }
 
 function evictionsText(

@@ -85,6 +85,7 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
       installer --kubeconfig /etc/kubelet.conf
       installer`);
     expect(output.match(/install\.js'? --kubeconfig \/etc\/kubelet\.conf$/gm)).toHaveLength(1);
+    expect(output.match(/Burstable pods are not protected/g)).toHaveLength(1);
   });
 
   it('treats an empty field of the kubeconfig as unset', () => {

@@ -1,13 +1,20 @@
 // Summarises what a configuration does, for `check`, the agent's start-up log and `status`.
 
+import { isClusterSource, isRuntimeSource } from '#agent/model/pod.ts';
 import { thresholdAmountText } from '#agent/text/threshold-amount.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { Scheme } from '#config/scheme.ts';
 import type { ConfigurationSummary } from '#config/summary.ts';
-import { type EvictionModeInputs, evictionMode } from './eviction-mode.ts';
+import { chooseEvictor, evictionMode, evictorSetting, type UnavailableEvictors } from './eviction-mode.ts';
 
-type EvictionContext = Pick<EvictionModeInputs, 'kubelet' | 'evictor'>;
+interface SummaryContext {
+  /** The evidence that the node has a kubelet, as a clause for messages; undefined if it has none. */
+  readonly kubelet: string | undefined;
+  readonly podSource: string;
+  readonly unavailable?: UnavailableEvictors;
+}
+
 type MemoryQosPart = Omit<ConfigurationSummary, 'mode' | 'evictions'>;
 
 const MEMORY_QOS_OFF: MemoryQosPart = {
@@ -17,14 +24,28 @@ const MEMORY_QOS_OFF: MemoryQosPart = {
   overrides: { protection: false, throttling: false },
 };
 
+/**
+ * The source that the agent will use once all of them are up. On a kubelet's node, `auto` moves to the cluster as soon as that
+ * answers, and otherwise to the runtime. `current` is the source in use, if there is one.
+ */
+export function expectedPodSource(
+  named: string,
+  node: { readonly hasKubelet: boolean; readonly lacksClusterAccess: boolean; readonly current?: string },
+): string {
+  const { hasKubelet, lacksClusterAccess, current = named } = node;
+  if (named !== 'auto' || !hasKubelet || isClusterSource(current)) return current;
+  return lacksClusterAccess ? 'cri:' : 'api';
+}
+
 export function configurationSummary(
   { mode, memoryQos, eviction }: NodeQosSettings,
   policy: MemoryQosPolicy,
-  context: EvictionContext,
+  context: SummaryContext,
 ): ConfigurationSummary {
   return {
     mode,
     ...(memoryQos.enabled ? memoryQosPart(policy) : MEMORY_QOS_OFF),
+    ...(isRuntimeSource(context.podSource) && { lacksRequests: true }),
     evictions: { ...evictionAction(eviction, context), hasKubelet: context.kubelet !== undefined },
   };
 }
@@ -62,11 +83,12 @@ function keepFreeSetting({ keepFree }: Scheme): string | null {
  */
 function evictionAction(
   eviction: NodeQosSettings['eviction'],
-  context: EvictionContext,
+  { kubelet, podSource, unavailable }: SummaryContext,
 ): Omit<ConfigurationSummary['evictions'], 'hasKubelet'> {
-  const { evictions, because } = evictionMode({ ...context, eviction, mode: 'enforce' });
+  const evictor = chooseEvictor(evictorSetting(eviction, kubelet !== undefined), podSource, unavailable);
+  const { evictions, because } = evictionMode({ kubelet, evictor, eviction, mode: 'enforce' });
   if (evictions === 'on') return { action: 'evict' };
   if (evictions === 'off') return { action: 'none' };
-  const isLeftToKubelet = context.kubelet !== undefined && eviction.alongsideKubelet === 'observe';
+  const isLeftToKubelet = kubelet !== undefined && eviction.alongsideKubelet === 'observe';
   return isLeftToKubelet ? { action: 'leave-to-kubelet' } : { action: 'log', because };
 }

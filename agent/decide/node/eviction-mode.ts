@@ -1,5 +1,5 @@
 import type { AgentMode } from '#agent/model/agent-event.ts';
-import { isClusterSource } from '#agent/model/pod.ts';
+import { isClusterSource, isRuntimeSource } from '#agent/model/pod.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 
 /** Whether evictions are enforced, and if not, why. */
@@ -138,7 +138,7 @@ function evictorOf(podSource: string): 'cgroup' | 'cri' | 'api' {
   if (isClusterSource(podSource)) {
     return 'api';
   }
-  return podSource.startsWith('cri:') ? 'cri' : 'cgroup';
+  return isRuntimeSource(podSource) ? 'cri' : 'cgroup';
 }
 
 /**

@@ -15,6 +15,7 @@ import { machineOf, nodeObjectOf } from '#agent/inputs/machine.ts';
 import { missingFiles } from '#agent/inputs/named-files.ts';
 import { nodeUncheckedMessage } from '#agent/inputs/own-node.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
+import { lacksClusterAccess } from '#agent/inputs/pod-source.ts';
 import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
 import { readNodeFacts } from '#agent/inputs/thresholds.ts';
 import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
@@ -257,7 +258,11 @@ async function checkFiles(
       ],
     ),
     node && readHiddenMemory(node),
-    facts,
+    {
+      ...facts,
+      lacksClusterAccess:
+        kubelet.settings && lacksClusterAccess({ root: node, kubelet: kubelet.settings, nodeqos }),
+    },
   );
   return {
     report: {
@@ -390,7 +395,7 @@ export function configReport(
   kubelet: KubeletReading,
   nodeqos: NodeQosReading,
   hidden?: HiddenMemory,
-  node: NodeFacts = { hasKubelet: true },
+  node: NodeFacts & { readonly lacksClusterAccess?: boolean } = { hasKubelet: true },
 ): ConfigReport {
   const errors = [...nodeqos.errors, ...kubelet.errors].map(ordered);
   const warnings = [...nodeqos.warnings, ...kubelet.warnings].map(ordered);
@@ -405,7 +410,7 @@ export function configReport(
     hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
   return {
     ...HEAD,
-    summary: expectedSummary(kubelet.settings, nodeqos.settings, node.hasKubelet),
+    summary: expectedSummary(kubelet.settings, nodeqos.settings, node.hasKubelet, node.lacksClusterAccess),
     valid: true,
     errors,
     warnings,

@@ -1,7 +1,6 @@
 // Summarises what an agent would do with a configuration, and warns if it would enforce nothing.
 
-import { configurationSummary } from '#agent/decide/node/configuration-summary.ts';
-import { chooseEvictor, evictorSetting } from '#agent/decide/node/eviction-mode.ts';
+import { configurationSummary, expectedPodSource } from '#agent/decide/node/configuration-summary.ts';
 import { type ConfigProblem, problemIf } from '#config/diagnostic.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
@@ -14,12 +13,11 @@ export function expectedSummary(
   kubelet: KubeletSettings,
   nodeqos: NodeQosSettings,
   hasKubelet: boolean,
+  lacksClusterAccess = false,
 ): ConfigurationSummary {
-  const { source } = nodeqos.pods;
-  const podSource = source === 'auto' && hasKubelet ? 'api' : source;
   return configurationSummary(nodeqos, memoryQosPolicy(kubelet, nodeqos), {
     kubelet: hasKubelet ? 'the node has a kubelet' : undefined,
-    evictor: chooseEvictor(evictorSetting(nodeqos.eviction, hasKubelet), podSource),
+    podSource: expectedPodSource(nodeqos.pods.source, { hasKubelet, lacksClusterAccess }),
   });
 }
 

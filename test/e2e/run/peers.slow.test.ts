@@ -232,6 +232,22 @@ describe.concurrent('run with the pods of an API server', () => {
     }),
   );
 
+  it.each([
+    ['has no other source', 'pods.json'],
+    ['reads pod files meanwhile', 'none'],
+  ])('logs at its start that it will evict, if the server is still down and it %s', (_, removed) =>
+    besideApi(async (on, server) => {
+      const eviction = 'eviction: {alongsideKubelet: act, thresholds: {hard: {memory.available: 150Mi}}}';
+      on.configure('api: {kubeconfig: /etc/nodeqos/kubeconfig}', eviction);
+      on.node.write('pods.json', JSON.stringify(list(PODS)));
+      rmSync(on.node.path(removed), { force: true });
+      await server.stop();
+      const agent = on.start(['--enforce', '--node-name', 'mill-1']);
+      await agent.says(/Evictions: .*\n/);
+      expect(agent.stdout + agent.stderr).toContain('Evictions: nodeqos evicts pods');
+    })(),
+  );
+
   it(
     'evicts through the API server and posts an Event, but evicts no pod whose budget refuses',
     besideApi(async (on, server, evictions) => {

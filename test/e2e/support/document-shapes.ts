@@ -53,6 +53,7 @@ const configurationSummary = fields({
   keepFree: text.nullable(),
   throttlingFactor: z.number().positive().max(1).nullable(),
   overrides: fields({ protection: z.boolean(), throttling: z.boolean() }),
+  lacksRequests: z.literal(true).optional(),
   evictions: fields({
     action: z.enum(['evict', 'log', 'leave-to-kubelet', 'none']),
     because: text.optional(),

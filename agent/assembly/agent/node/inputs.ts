@@ -1,6 +1,6 @@
 import type { Processes } from '#agent/act/eviction/processes.ts';
 import { writablePaths } from '#agent/assembly/limits/write-session.ts';
-import { configurationSummary } from '#agent/decide/node/configuration-summary.ts';
+import { configurationSummary, expectedPodSource } from '#agent/decide/node/configuration-summary.ts';
 import {
   type ChosenEvictor,
   chooseEvictor,
@@ -8,6 +8,7 @@ import {
   evictionMode,
   evictorSetting,
   fallbackEvictors,
+  type UnavailableEvictors,
 } from '#agent/decide/node/eviction-mode.ts';
 import { type TaintEvictionMode, taintEvictionMode } from '#agent/decide/taints/mode.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
@@ -16,6 +17,7 @@ import { awaitedFiles, type MissingFile } from '#agent/inputs/named-files.ts';
 import { readNodeName, readNodeNameFromCertificate } from '#agent/inputs/node-name.ts';
 import { loadSetup, type NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles, RunParams } from '#agent/inputs/params.ts';
+import { lacksClusterAccess } from '#agent/inputs/pod-source.ts';
 import { createClients } from '#agent/inputs/pods.ts';
 import type { RemoteClients } from '#agent/inputs/remote-clients.ts';
 import type { InputRoot } from '#agent/inputs/root.ts';
@@ -89,6 +91,8 @@ export interface AgentEvictionMode extends EvictionMode {
   readonly node: NodeFacts;
   /** The summary depends on the evictor and the kubelet, so it is updated together with them. Absent while the agent is on hold. */
   readonly summary?: ConfigurationSummary;
+  /** The summary once every source that is late has answered. The start-up log shows this one, since it is not repeated. */
+  readonly expectedSummary?: ConfigurationSummary;
 }
 
 export type AgentSettings = Pick<AgentInputs, 'node' | 'nodeName' | 'certifiedName' | 'settings' | 'missing'>;
@@ -201,8 +205,15 @@ function currentEvictionMode(
   const hasRuntime = unavailable.cri === undefined;
   const fallbacks = fallbackEvictors(setting, evictor.name, { hasRuntime, hasKubelet });
   // A hold turns everything off in `settings`, so a summary of them would misstate what the configuration does.
-  const summary =
-    missing.length > 0 ? undefined : configurationSummary(settings, node.policy, { kubelet, evictor });
+  const summaryWith = (source: string, without: UnavailableEvictors): ConfigurationSummary | undefined =>
+    missing.length > 0
+      ? undefined
+      : configurationSummary(settings, node.policy, { kubelet, podSource: source, unavailable: without });
+  const expected = pods.isRemote
+    ? expectedPodSource(named, { hasKubelet, lacksClusterAccess: lacksClusterAccess(node), current: from })
+    : podSource;
+  // The runtime's socket can still appear, but credentials for the API server have to be configured.
+  const expectedSummary = summaryWith(expected, { api: unavailable.api });
   return {
     ...resolvedMode,
     taints,
@@ -211,6 +222,7 @@ function currentEvictionMode(
     kubelet,
     podSource,
     node: facts,
-    summary,
+    summary: isOpen ? expectedSummary : summaryWith(podSource, unavailable),
+    expectedSummary,
   };
 }

@@ -1,6 +1,8 @@
 import { writeDenial } from '#agent/decide/node/confinement.ts';
 import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
+import { isRuntimeSource } from '#agent/model/pod.ts';
 import { PROTECTION_STATES, type ProtectionOutcome } from '#agent/model/rereads.ts';
+import { burstableText } from '#agent/text/configuration-summary.ts';
 import { protectionText } from '#agent/text/rereads.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
@@ -132,6 +134,10 @@ function hasNothingToReport({ state, lastFailure, hasUnknownRequests }: Protecti
   return state === 'none' && lastFailure === undefined && hasUnknownRequests !== true;
 }
 
+function isPlannedFromRuntime({ plan }: DoctorFacts): boolean {
+  return plan !== undefined && 'pods' in plan && isRuntimeSource(plan.podSource ?? '');
+}
+
 function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
   if (!own.policy.protects) return no(PROTECTION, `it is off; to turn it on, set ${recommendedSettings()}`);
@@ -145,6 +151,9 @@ function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFe
   }
   if (isExposedToHostReclaim(facts.kernel.nesting))
     return no(PROTECTION, `${HOST_RECLAIM_WARNING.found}, so ${HOST_RECLAIM_WARNING.consequence}`);
+  // The verdict of an enforcing agent says this itself.
+  if (isPlannedFromRuntime(facts) && own.outcome?.protection?.hasUnknownRequests !== true)
+    return partly(PROTECTION, burstableText(facts.kubelet.evidence !== undefined));
   const [short] = cgroup.shortfalls ?? [];
   if (short !== undefined)
     return partly(

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { expectedPodSource } from '#agent/decide/node/configuration-summary.ts';
 import { summaryLines } from '#agent/text/configuration-summary.ts';
 import { configReport } from '#agent/tools/check/check.ts';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
@@ -92,6 +93,48 @@ describe('the summary of a configuration', () => {
       evictions: { action: 'evict', hasKubelet: true },
     });
   });
+});
+
+describe('the summary for pods that come from the container runtime', () => {
+  const FROM_RUNTIME = 'mode: enforce\npods: {source: "cri:/run/crio/crio.sock"}\n';
+  const NOT_PROTECTED = /^Burstable pods are not protected, because the container runtime/;
+
+  it.each([`memoryQos: {${SAFE}}`, 'profile: protect'])('leaves out Burstable pods with %s', (settings) => {
+    const [, protects, burstable] = linesFor(FROM_RUNTIME + settings);
+    expect(protects).toBe('Protects: the requests of Guaranteed pods (memory.low), and system services');
+    expect(burstable).toMatch(NOT_PROTECTED);
+    expect(burstable).toContain('set api.kubeconfig');
+  });
+
+  it('keeps memory.min of Guaranteed pods, and the throttling of BestEffort containers', () => {
+    const lines = linesFor(
+      `${FROM_RUNTIME}memoryQos: {reservationPolicy: TieredReservation, throttlingFactor: 0.7}`,
+    );
+    expect(lines).toContain(
+      'Protects: the requests of Guaranteed pods (memory.min), but not system services',
+    );
+    expect(lines).toContain('Throttles: BestEffort containers (memory.high), with a factor of 0.7');
+  });
+
+  it('suggests no kubeconfig on a host without a kubelet', () => {
+    expect(linesFor(`${FROM_RUNTIME}memoryQos: {${SAFE}}`, false)[2]).toMatch(/; set pods.source to a file/);
+  });
+
+  it('does not mention Burstable pods if the settings protect nothing', () => {
+    expect(linesFor(FROM_RUNTIME)).not.toContainEqual(expect.stringMatching(NOT_PROTECTED));
+  });
+});
+
+it.each([
+  ['auto', { hasKubelet: true, lacksClusterAccess: true }, 'cri:'],
+  ['auto', { hasKubelet: true, lacksClusterAccess: true, current: 'auto' }, 'cri:'],
+  ['auto', { hasKubelet: true, lacksClusterAccess: true, current: 'pods-api:/run/a' }, 'pods-api:/run/a'],
+  ['auto', { hasKubelet: true, lacksClusterAccess: false, current: 'cri:/run/a' }, 'api'],
+  ['auto', { hasKubelet: false, lacksClusterAccess: true, current: 'cri:/run/a' }, 'cri:/run/a'],
+  ['auto', { hasKubelet: false, lacksClusterAccess: true }, 'auto'],
+  ['file:/pods.yaml', { hasKubelet: true, lacksClusterAccess: true }, 'file:/pods.yaml'],
+])('the source %s on the node %j is expected to become %s', (named, node, source) => {
+  expect(expectedPodSource(named, node)).toBe(source);
 });
 
 describe('the warning that there is nothing to enforce', () => {

@@ -261,6 +261,15 @@ describe('the report of which Memory QoS features will work', () => {
       'partly: without memory_recursiveprot, cgroups inside a container are not protected',
     ],
     [
+      'protection of pods that come from the container runtime',
+      'protection',
+      {
+        kubelet: { evidence: 'k3s is installed' },
+        plan: { warnings: [], pods: [], histories: [], podSource: 'cri:/run/crio/crio.sock' },
+      },
+      'partly: Burstable pods are not protected, because the container runtime does not report their requests; set api.kubeconfig (install.js --kubeconfig does that), and leave pods.source at auto',
+    ],
+    [
       'protection with unknown mount options',
       'protection',
       { cgroup: { options: undefined } },
