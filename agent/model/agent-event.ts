@@ -7,6 +7,7 @@ import type {
   EvictionOutcome,
   EvictionTrigger,
   FreezeReport,
+  Unconfirmed,
   WithheldEviction,
   WithheldForTaint,
 } from './eviction.ts';
@@ -200,6 +201,7 @@ export type AgentEvent =
       readonly order: EvictionOrder;
       readonly evictor: string;
       readonly outcome: EvictionOutcome;
+      readonly unconfirmed?: Unconfirmed;
       /** From the sample that crossed the threshold to the call of the evictor. */
       readonly reactionMs: number | undefined;
       readonly tookMs: number;
@@ -226,6 +228,7 @@ export type AgentEvent =
       readonly trigger: EvictionTrigger;
       readonly gracePeriodSeconds: number;
       readonly outcome: EvictionOutcome;
+      readonly unconfirmed?: Unconfirmed;
       /** How long ago the eviction began; undefined if the node has rebooted since. */
       readonly ageMs: number | undefined;
     }

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { SIGNALS } from '#config/signal.ts';
 import { integer, lenient, listOf } from '#config/text/json-schemas.ts';
-import { MAKE_ROOM_REASONS, PROMOTION_REASONS, STORAGE_LIMITS } from './eviction.ts';
+import { MAKE_ROOM_REASONS, OWN_REASONS, PROMOTION_REASONS, STORAGE_LIMITS } from './eviction.ts';
 import { OOM_LIMITS } from './oom.ts';
 
 const text = z.string();
@@ -88,6 +88,10 @@ export const OUTCOME_FLAGS = {
   budgetOverridden: z.boolean().optional(),
   /** An earlier run of the agent began the eviction, and this run only found its outcome. */
   unresumed: z.boolean().optional(),
+  /** The API server was not seen to accept the request, and nodeqos did not stop the pod itself. */
+  unconfirmed: z.boolean().optional(),
+  /** With `unconfirmed`: why the pod has ended, if its status says so. */
+  ownReason: lenient(z.enum(OWN_REASONS)),
 };
 
 /** The fields added by the record of the eviction's end, whose kind is `eviction`. */

@@ -137,7 +137,7 @@ describe('an agent beside a real API server', () => {
       await story.until('all four are gone', () => node.records('eviction').length >= pods.length);
       await story.shortageOver();
       const sinceLast = node.log.slice(node.log.lastIndexOf(': evicting '));
-      const waits = sinceLast.split('\n').filter((line) => line.includes('evicted and still terminating'));
+      const waits = sinceLast.split('\n').filter((line) => line.includes('being evicted, and enough'));
       expect(waits.length).toBeLessThanOrEqual(1);
     }),
   );

@@ -65,6 +65,7 @@ const ENDED = {
   },
   isOomKilled: true,
   isBudgetOverridden: true,
+  unconfirmed: { ownReason: 'completed' },
   warnings: [],
 } as const;
 
@@ -174,6 +175,7 @@ export const KINDS: Kinds = {
       trigger,
       gracePeriodSeconds: 0,
       outcome: { kind: 'still-there', why: '' },
+      unconfirmed: { ownReason: 'completed' },
       ageMs: 0,
     })),
   },

@@ -115,7 +115,9 @@ describe.each(RELEASES)('after an upgrade from %s', (release) => {
     const closing = linesOf(`${state}/audit.jsonl`).filter((line) => line.includes('"unresumed":true'));
     expect(closing.map((line) => JSON.parse(line))).toMatchObject([{ name: 'leak', outcome: 'gone' }]);
     const { stdout } = await run('explain', 'shop/leak', '--audit-log', `${state}/audit.jsonl`);
-    expect(stdout).toMatch(/shop\/leak was evicted.*The pod has terminated.*256Mi/s);
+    const isConfirmed = read(`test/fixtures/releases/${release}/state/pending.json`).includes('isConfirmed');
+    expect(stdout).toMatch(isConfirmed ? /leak was evicted.*has terminated/s : /leak was chosen.*not known/s);
+    expect(stdout).toContain('256Mi');
   });
 
   it('the old nodeqos.yaml still protects a node that lacks the credentials and the socket that a drop-in names but does not need', async () => {

@@ -20,7 +20,7 @@ describe('the wait for an evicted pod to release its resources', () => {
       evict: [],
     });
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a: evicted and still terminating, and enough will be freed',
+      'memory.available': 'default/a: being evicted, and enough will be freed',
     });
   });
   it('allows a second eviction if the first will not free enough, and then counts both pods', () => {
@@ -30,12 +30,12 @@ describe('the wait for an evicted pod to release its resources', () => {
     expect(story.look(1, { 'memory.available': '499Mi' }, { pods }).evict).toEqual(EVICTS('b'));
     expect(story.look(2, { 'memory.available': '100Mi' }, { pods }).evict).toEqual([]);
     expect(story.withheld).toEqual({
-      'memory.available': 'default/a, default/b: evicted and still terminating, and enough will be freed',
+      'memory.available': 'default/a, default/b: being evicted, and enough will be freed',
     });
     expect(story.look(3, { 'memory.available': '99Mi' }, { pods }).evict).toEqual(EVICTS('c'));
     expect(story.look(4, { 'memory.available': '-900Mi' }, { pods }).evict).toEqual([]);
     expect(story.withheld).toEqual({
-      'memory.available': 'no pod may be evicted (3 evicted a moment ago)',
+      'memory.available': 'no pod may be evicted (3 being evicted)',
     });
   });
   it("counts the pod's current usage if it is measured", () => {
@@ -172,7 +172,7 @@ describe('an eviction that fails', () => {
   });
   it.each([
     ['refused', { kind: 'refused', why: 'another inode' }, 6, 'eviction refused'],
-    ['still there', { kind: 'still-there', why: 'a process does not die' }, 11, 'evicted, but still running'],
+    ['still there', { kind: 'still-there', why: 'a process does not die' }, 11, 'eviction overdue'],
   ] as const)(
     '%s: the next pod is evicted at the next tick, and the first again after its backoff',
     (_, outcome, againAt, label) => {

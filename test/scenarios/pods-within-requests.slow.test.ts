@@ -317,7 +317,7 @@ it('does not report a resumed eviction as failed while it is pending', async () 
   });
   const failures = () =>
     shop.log.filter(
-      (line) => !line.startsWith('no eviction for') && line.includes('is still running after its eviction'),
+      (line) => !line.startsWith('no eviction for') && line.includes('is still running, and it is not known'),
     );
   for (let second = 0; second < 40; second += 1) {
     await shop.run(1);
@@ -334,9 +334,7 @@ describe('an eviction that the kubelet does not carry out', () => {
     };
     await shop.run(200);
     expect(shop.requests).toEqual(['a']);
-    expect(shop.log.join('\n')).toContain(
-      'the eviction of shop/a was accepted, but the pod is still running',
-    );
+    expect(shop.log.join('\n')).toContain('the eviction of shop/a is overdue, and the pod is still running');
     shop.node.pods = shop.node.pods.filter(({ name }) => name !== 'a');
     await shop.run(1);
     expect(shop.requests).toEqual(['a', 'b']);

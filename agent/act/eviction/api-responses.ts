@@ -1,3 +1,4 @@
+import type { EvictionOutcome, PodStatus } from '#agent/model/eviction.ts';
 import type { ApiAnswer } from '#agent/peers/api/api-client.ts';
 import {
   forbiddenText,
@@ -20,7 +21,7 @@ export type ApiVerdict =
    * will take the pod with it.
    */
   | { readonly kind: 'accepted'; readonly isLeftToNamespace?: true }
-  | { readonly kind: 'gone'; readonly wasAlreadyDeleted?: true }
+  | Extract<EvictionOutcome, { kind: 'gone' }>
   /** Either the pod's UID differs, or a concurrent update won. Reading the pod shows which. */
   | { readonly kind: 'conflict'; readonly why: string }
   | BudgetRefusal
@@ -28,7 +29,7 @@ export type ApiVerdict =
   /** A 429 or 5xx that is not a refusal: the same request may succeed in a moment. */
   | { readonly kind: 'busy'; readonly why: string; readonly retryAfterMs?: number }
   /** A problem with the server, the credentials or the role, which says nothing about this pod. */
-  | { readonly kind: 'unreachable'; readonly why: string };
+  | { readonly kind: 'unreachable'; readonly why: string; readonly isUnanswered?: true };
 
 export interface BudgetRefusal {
   readonly kind: 'budget';
@@ -106,7 +107,7 @@ function serverProblem(answer: ApiAnswer): ApiVerdict {
 
 /** The status of a pod after its eviction was requested. */
 export type EvictedPodStatus =
-  | { readonly kind: 'gone' }
+  | { readonly kind: 'gone'; readonly lastStatus?: PodStatus }
   | {
       readonly kind: 'there';
       /** metadata.deletionTimestamp, which is the end of the pod's grace period. Absent if the pod is not terminating. */
@@ -129,8 +130,10 @@ export function readEvictedPod(answer: ApiAnswer, uid: string, asked: RbacReques
   if (answer.status !== 200 || metadata === undefined || found === undefined) {
     return { kind: 'unknown', why: statusText(answer) };
   }
-  if (found !== uid || hasEnded(answer.body)) return { kind: 'gone' };
+  if (found !== uid) return { kind: 'gone' };
   const endsBy = asString(metadata['deletionTimestamp']);
+  const lastStatus = finalStatus(answer.body, endsBy !== undefined);
+  if (lastStatus !== undefined) return { kind: 'gone', lastStatus };
   const finalizers = (asList(metadata['finalizers']) ?? []).flatMap((one) => asString(one) ?? []);
   return { kind: 'there', finalizers, endsBy };
 }
@@ -152,17 +155,21 @@ export function readListedPod(answer: ApiAnswer, uid: string, asked: RbacRequest
 export function stillThereReason(status: EvictedPodStatus, waitedMs: number): string {
   const seconds = Math.round(waitedMs / 1000);
   if (status.kind === 'unknown') {
-    return `its eviction was accepted, but its status is unknown: ${status.why}`;
+    return `its status is unknown: ${status.why}`;
   }
   if (status.kind === 'gone' || status.endsBy === undefined) {
     return `the API server accepted it, and after ${seconds} s the pod is not terminating`;
   }
   return status.finalizers.length > 0
-    ? `its eviction was accepted, and after ${seconds} s it waits for its finalizers ${status.finalizers.join(', ')}`
+    ? `after ${seconds} s it waits for its finalizers ${status.finalizers.join(', ')}`
     : `it was due to terminate by ${status.endsBy}, and after ${seconds} s its kubelet has not confirmed that`;
 }
 
-function hasEnded(body: PlainValue | undefined): boolean {
-  const phase = asString(asRecord(asRecord(body)?.['status'])?.['phase']);
-  return phase === 'Succeeded' || phase === 'Failed';
+/** undefined unless the pod has finished. */
+function finalStatus(body: PlainValue | undefined, terminating: boolean): PodStatus | undefined {
+  const status = asRecord(asRecord(body)?.['status']);
+  const phase = asString(status?.['phase']);
+  if (phase !== 'Succeeded' && phase !== 'Failed') return undefined;
+  const reason = asString(status?.['reason']);
+  return { phase, terminating, disruption: reason === undefined ? undefined : { reason } };
 }

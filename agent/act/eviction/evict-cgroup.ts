@@ -68,13 +68,12 @@ async function evictOpened(
   if (isEmpty(podCgroup.whole)) {
     return { kind: 'gone' };
   }
-  if (processes === undefined || !options.control.isCgroup2) {
-    return await killAndWait(options, podCgroup, signal);
-  }
-  if (processesIn(podCgroup.whole).includes(processes.ownPid)) {
+  const canSignal = processes !== undefined && options.control.isCgroup2;
+  if (canSignal && processesIn(podCgroup.whole).includes(processes.ownPid)) {
     return refused('nodeqos itself runs in this pod');
   }
-  if ((await grantGrace({ ...options, processes }, podCgroup, target, signal)) === 'aborted') {
+  target.onConfirmed?.();
+  if (canSignal && (await grantGrace({ ...options, processes }, podCgroup, target, signal)) === 'aborted') {
     return stillThere('the agent stopped before the grace period was over; nothing was killed');
   }
   return await killAndWait(options, podCgroup, signal);

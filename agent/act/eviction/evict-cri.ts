@@ -97,6 +97,7 @@ async function evictOpened(eviction: Eviction): Promise<EvictionOutcome> {
       ? { kind: 'gone' }
       : refused(`${options.client.name} has no pod with its UID, and its cgroup is not empty`);
   }
+  target.onConfirmed?.();
   // Report the answer early: StopContainer returns only after the grace period, and a long one must not delay a more urgent
   // eviction.
   if (target.gracePeriodSeconds > IMMEDIATE_GRACE_SECONDS) target.onAnswer?.();

@@ -1,11 +1,14 @@
 import type { RequestListener } from 'node:http';
-import { isContinuedBy } from '#agent/decide/explain/eviction-outcome.ts';
+import { isContinuedBy, withLateEnd } from '#agent/decide/explain/eviction-outcome.ts';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
+import { RESUMED_MESSAGE } from '#agent/model/eviction.ts';
+import type { Observation } from '#agent/model/observation.ts';
 import type { NodeOverview, OverviewEviction } from '#agent/model/overview.ts';
 import type { MemorySample, PageDecision, PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
+import { withEarlierRecords } from '#agent/observe/audit/audit-log.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
 import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
 import type { MemorySampleHistory } from '#agent/report/page/history.ts';
@@ -34,7 +37,7 @@ export function agentRoutes(
         overview,
         memoryQos: memoryQosOf(daemon, agent.last, overview),
         memory: memoryUntil(overview, history, agent.last),
-        decisions: decisions(recorder, overview, agent.last),
+        decisions: decisions(recorder, overview, agent.last, daemon.evictions.observation),
         plan: plan(daemon),
       };
     },
@@ -45,9 +48,13 @@ export function agentRoutes(
         (await inAgentSpareTime(daemon, (pause) => shortageOutcome(inputs, availableBytes, pause))())
       );
     },
-    report: (key) => {
-      const eviction = recordedEviction(recorder.evictions.get(key)?.record);
-      return eviction && evictionReport(eviction, daemon.inputs.node.nodeName);
+    report: async (key) => {
+      const kept = recordedEviction(recorder.evictions.get(key)?.record);
+      if (kept === undefined) return undefined;
+      const { auditFile } = daemon.sinks;
+      const isInherited = kept.message === RESUMED_MESSAGE;
+      const eviction = isInherited ? await withEarlierRecords(kept, auditFile) : kept;
+      return evictionReport(eviction, daemon.inputs.node.nodeName);
     },
   });
 }
@@ -87,6 +94,7 @@ function decisions(
   { evictions, others }: DecisionRecorder,
   { recent }: NodeOverview,
   { agent: { startedAtMs }, pending }: TickRecord,
+  observation: Observation | undefined,
 ): readonly PageDecision[] {
   const earlier = (recent?.evictions ?? []).filter(
     (one) => one.atMs < startedAtMs && ![...evictions.values()].some((later) => isContinuedBy(one, later)),
@@ -96,8 +104,10 @@ function decisions(
     outcome === 'evicting' && !pending.some((one) => podName(one) === pod && (one.uid ?? null) === uid);
   return [
     ...others,
-    ...earlier.map((one) => evictionDecision(isAbandoned(one) ? { ...one, outcome: 'unknown' } : one)),
-    ...[...evictions].map(([key, eviction]) => evictionDecision(eviction, key)),
+    ...earlier.map((one) =>
+      evictionDecision(isAbandoned(one) ? { ...one, outcome: 'unknown' } : withLateEnd(one, observation)),
+    ),
+    ...[...evictions].map(([key, eviction]) => evictionDecision(withLateEnd(eviction, observation), key)),
   ]
     .reverse()
     .sort(newestFirst);

@@ -144,5 +144,7 @@ function consumption(who: string, used: bigint, request: Quantity, resource: str
   return `${who} was using ${usage}, request is ${formatQuantity(request)}, has larger consumption of ${resource}. `;
 }
 
-export const BUDGET_OVERRIDDEN =
-  "nodeqos overrode the pod's PodDisruptionBudget (eviction.budgetRefused: delete)";
+export function budgetOverriddenText(isConfirmed: boolean): string {
+  const verb = isConfirmed ? 'overrode' : 'tried to override';
+  return `nodeqos ${verb} the pod's PodDisruptionBudget (eviction.budgetRefused: delete)`;
+}

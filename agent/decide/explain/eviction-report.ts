@@ -5,9 +5,10 @@ import {
 } from '#agent/model/recorded-eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
+import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal } from '#config/signal.ts';
-import { BUDGET_OVERRIDDEN } from '../eviction/message.ts';
+import { budgetOverriddenText } from '../eviction/message.ts';
 import { podName } from '../pods/pod.ts';
 import { amountText, type StarvedResource, starvedResource, valueText } from '../signals/usage.ts';
 import { type EvictionAdvice, evictionAdvice, victimOf } from './eviction-advice.ts';
@@ -33,6 +34,7 @@ export const RESOURCE_NAMES: Readonly<Record<StarvedResource, string>> = {
   pids: 'process IDs',
 };
 
+const OOM_KILLED = "The kernel's OOM killer killed the pod before its eviction completed.";
 const NO_CONTROLLER = 'The pod has no controller, so it will not be recreated after an eviction.';
 
 export function evictionReport(eviction: RecordedEviction, nodeName?: string): EvictionReport {
@@ -51,7 +53,9 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
     title: `${podName(eviction)} ${evictionVerdict(eviction)}`,
     happened: [
       ...causeSentences(eviction),
-      ...(eviction.budgetOverridden === true ? [`${BUDGET_OVERRIDDEN}.`] : []),
+      ...(eviction.budgetOverridden === true
+        ? [`${budgetOverriddenText(eviction.unconfirmed !== true)}.`]
+        : []),
       outcomeSentence(eviction),
       ...(eviction.controller === null ? [NO_CONTROLLER] : []),
     ],
@@ -62,9 +66,16 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
   };
 }
 
-export function evictionVerdict({ outcome, oomKilled, alreadyDeleted }: RecordedEviction): string {
-  if (outcome === 'gone' && alreadyDeleted !== true)
-    return oomKilled === true ? 'was OOM-killed during its eviction' : 'was evicted';
+export function evictionVerdict({
+  outcome,
+  oomKilled,
+  alreadyDeleted,
+  unconfirmed,
+}: RecordedEviction): string {
+  if (outcome === 'gone' && alreadyDeleted !== true) {
+    if (oomKilled === true) return 'was OOM-killed during its eviction';
+    if (unconfirmed !== true) return 'was evicted';
+  }
   return outcome === 'dry-run' ? 'would have been evicted' : 'was chosen for eviction';
 }
 
@@ -114,13 +125,14 @@ function outcomeSentence(eviction: RecordedEviction): string {
     case 'gone':
       if (eviction.alreadyDeleted === true)
         return 'The pod was already deleted, so the API server had nothing to evict.';
-      return `${graceSentence(eviction)}${replacementSentence(eviction)}`;
+      if (eviction.unconfirmed !== true) return `${graceSentence(eviction)}${replacementSentence(eviction)}`;
+      return eviction.oomKilled === true ? OOM_KILLED : `The pod ${unconfirmedEnding(eviction.ownReason)}.`;
     case 'dry-run':
       return `This was a dry run, so nodeqos left the pod alone${ending}`;
     case 'refused':
       return `The eviction was refused, and may be tried again${ending}`;
     case 'unreachable':
-      return `The API server or the container runtime failed, so the eviction was not confirmed${ending}`;
+      return `The API server or the container runtime failed, so ${eviction.unconfirmed === true ? EFFECT_NOT_KNOWN : 'the eviction was not confirmed'}${ending}`;
     case 'still-there':
       return eviction.handedOver === true
         ? 'The agent stopped before the pod had terminated. Its next run continues the eviction.'
@@ -146,7 +158,7 @@ function graceSentence({
   oomKilled,
   unresumed,
 }: RecordedEviction): string {
-  if (oomKilled === true) return "The kernel's OOM killer killed the pod before its eviction completed.";
+  if (oomKilled === true) return OOM_KILLED;
   if (unresumed === true)
     return 'The pod has terminated. The agent was restarted during the eviction, and did not see when.';
   if (graceGrantedMs === undefined || graceGrantedMs >= gracePeriodSeconds * 1000)

@@ -9,6 +9,7 @@ import {
   type EvictionTrigger,
   type FreezeReport,
   RESUMED_MESSAGE,
+  type Unconfirmed,
 } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import {
@@ -39,6 +40,7 @@ export function evictionFields({
   order,
   evictor,
   outcome,
+  unconfirmed,
   reactionMs,
   graceGrantedMs,
   tookMs,
@@ -53,6 +55,7 @@ export function evictionFields({
     evictor,
     outcome: outcome.kind,
     ...whyOf(outcome),
+    ...unconfirmedFields(unconfirmed),
     handedOver: isHandedOver === true ? true : undefined,
     reactionMs: reactionMs === undefined ? undefined : Math.round(reactionMs),
     tookMs: Math.round(tookMs),
@@ -73,6 +76,7 @@ export function unresumedFields({
   trigger,
   gracePeriodSeconds,
   outcome,
+  unconfirmed,
 }: EventOf<'unresumed-eviction'>): RecordedStart & RecordedEnd {
   return {
     ...nameFields(pod),
@@ -83,8 +87,13 @@ export function unresumedFields({
     evictor: UNKNOWN_EVICTOR,
     outcome: outcome.kind,
     ...whyOf(outcome),
+    ...unconfirmedFields(unconfirmed),
     unresumed: true,
   };
+}
+
+function unconfirmedFields(unconfirmed: Unconfirmed | undefined): RecordedEnd {
+  return unconfirmed === undefined ? {} : { unconfirmed: true, ownReason: unconfirmed.ownReason };
 }
 
 function freezeFields({ frozenMs, killed, alsoFrozen }: FreezeReport): RecordedEnd {

@@ -1,4 +1,4 @@
-import { BUDGET_OVERRIDDEN, resourceName } from '#agent/decide/eviction/message.ts';
+import { budgetOverriddenText, resourceName } from '#agent/decide/eviction/message.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { amountText, valueText } from '#agent/decide/signals/usage.ts';
@@ -7,6 +7,7 @@ import type { EvictionOrder, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
+import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { visible } from '#agent/text/visible.ts';
 import { defined } from '#config/text/defined.ts';
 
@@ -66,7 +67,8 @@ export function evictionEvents({ event, mode, wallMs }: TimedEvent): readonly Ku
   const isRepeat = outcome.kind !== 'gone' && order.retry?.lastError === outcome.why;
   if (isRepeat || event.isHandedOver === true) return [];
   const [reason, text] = reasonAndMessage(event);
-  const message = event.isBudgetOverridden === true ? `${text.trimEnd()} ${BUDGET_OVERRIDDEN}.` : text;
+  const overridden = budgetOverriddenText(event.unconfirmed === undefined);
+  const message = event.isBudgetOverridden === true ? `${text.trimEnd()} ${overridden}.` : text;
   return aboutPodAndController(order.pod, { reason, message, annotations: annotationsOf(event), wallMs });
 }
 
@@ -216,9 +218,11 @@ const KILLED: Readonly<Record<Kill['because'], string>> = {
 function reasonAndMessage({
   order,
   outcome,
+  unconfirmed,
   isOomKilled,
   freezeReport,
 }: Ended): readonly [reason: string, message: string] {
+  const doubt = unconfirmed === undefined ? '' : `; ${EFFECT_NOT_KNOWN}`;
   switch (outcome.kind) {
     case 'refused':
       return [
@@ -228,12 +232,12 @@ function reasonAndMessage({
     case 'unreachable':
       return [
         'EvictionFailed',
-        `${outcome.wasAccepted === true ? 'nodeqos cannot tell whether this pod has terminated' : 'nodeqos cannot evict this pod, and keeps trying'}: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `${outcome.wasAccepted === true ? 'nodeqos cannot tell whether this pod has terminated' : 'nodeqos cannot evict this pod, and keeps trying'}: ${withoutFullStop(outcome.why)}${doubt}. ${order.message}`,
       ];
     case 'still-there':
       return [
         'EvictionFailed',
-        `nodeqos evicted this pod, but it is still there: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `nodeqos ${unconfirmed === undefined ? 'evicted' : 'tried to evict'} this pod, but it is still there: ${withoutFullStop(outcome.why)}${doubt}. ${order.message}`,
       ];
     case 'gone':
     case 'dry-run':
@@ -241,6 +245,12 @@ function reasonAndMessage({
         return [
           'EvictionFailed',
           `The kernel's OOM killer killed this pod before its eviction completed. ${order.message}`,
+        ];
+      }
+      if (unconfirmed !== undefined) {
+        return [
+          'EvictionUnconfirmed',
+          `nodeqos tried to evict this pod. It ${unconfirmedEnding(unconfirmed.ownReason)}. ${order.message}`,
         ];
       }
       return ['Evicted', evictedMessage(order, freezeReport?.killed)];

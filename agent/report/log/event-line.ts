@@ -1,4 +1,4 @@
-import { BUDGET_OVERRIDDEN } from '#agent/decide/eviction/message.ts';
+import { budgetOverriddenText } from '#agent/decide/eviction/message.ts';
 import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
@@ -12,13 +12,14 @@ import {
   type LimitOwner,
   type TimedEvent,
 } from '#agent/model/agent-event.ts';
-import type { EvictionOrder, FreezeReport, Kill } from '#agent/model/eviction.ts';
+import type { EvictionOrder, FreezeReport, Kill, Unconfirmed } from '#agent/model/eviction.ts';
 import { summaryLines } from '#agent/text/configuration-summary.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
 import { makeRoomTaintText } from '#agent/text/make-room-taint.ts';
 import { protectionText } from '#agent/text/rereads.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
+import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { IMAGES_FIRST } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { evictionModeText } from './eviction-mode-text.ts';
@@ -286,7 +287,7 @@ function evictionLine(event: EventOf<'eviction'>): Line {
   const { freezeReport, warnings = [] } = event;
   const { level, text } = outcomeLine(event);
   const clauses = [
-    ...(event.isBudgetOverridden === true ? [BUDGET_OVERRIDDEN] : []),
+    ...(event.isBudgetOverridden === true ? [budgetOverriddenText(event.unconfirmed === undefined)] : []),
     ...(freezeReport === undefined ? [] : freezeClauses(freezeReport, event.order)),
     ...warnings,
   ];
@@ -329,6 +330,7 @@ function outcomeLine({
   order,
   evictor,
   outcome,
+  unconfirmed,
   graceGrantedMs,
   tookMs,
   isHandedOver,
@@ -352,12 +354,17 @@ function outcomeLine({
         };
       const grace = freezeReport === undefined ? graceText(order, graceGrantedMs) : '';
       const gone = `gone after ${humanDuration(tookMs)}${grace} (evictor ${evictor})`;
-      return isOomKilled === true
-        ? {
-            level: 'warning',
-            text: `the kernel's OOM killer killed ${name} before its eviction completed: ${gone}`,
-          }
-        : { level: 'notice', text: `evicted ${name}: ${gone}` };
+      if (isOomKilled === true)
+        return {
+          level: 'warning',
+          text: `the kernel's OOM killer killed ${name} before its eviction completed: ${gone}`,
+        };
+      return unconfirmed === undefined
+        ? { level: 'notice', text: `evicted ${name}: ${gone}` }
+        : {
+            level: 'notice',
+            text: `${name} ${unconfirmedEnding(unconfirmed.ownReason)} (evictor ${evictor})`,
+          };
     }
     case 'dry-run':
       return {
@@ -367,7 +374,7 @@ function outcomeLine({
     case 'still-there':
       return {
         level: 'error',
-        text: `${name} is still running after its eviction: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+        text: `${stillRunningText(name, unconfirmed)}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
       };
     case 'unreachable':
       if (outcome.wasAccepted === true)
@@ -378,7 +385,7 @@ function outcomeLine({
       // Debug level is usually enough, since the outage is logged separately as a failure of the component `evictor`.
       return {
         level: isFallback === true ? 'error' : 'debug',
-        text: `cannot evict ${name}: ${withoutFullStop(outcome.why)} (evictor ${evictor})`,
+        text: `cannot evict ${name}: ${withoutFullStop(outcome.why)}${unconfirmed === undefined ? '' : `; ${EFFECT_NOT_KNOWN}`} (evictor ${evictor})`,
       };
     case 'refused':
       return {
@@ -388,12 +395,23 @@ function outcomeLine({
   }
 }
 
-function unresumedLine({ pod, outcome }: EventOf<'unresumed-eviction'>): Line {
+function stillRunningText(name: string, unconfirmed: Unconfirmed | undefined): string {
+  return unconfirmed === undefined
+    ? `${name} is still running after its eviction`
+    : `${name} is still running, and ${EFFECT_NOT_KNOWN}`;
+}
+
+function unresumedLine({ pod, outcome, unconfirmed }: EventOf<'unresumed-eviction'>): Line {
   const name = podName(pod);
-  if (!('why' in outcome))
-    return { level: 'notice', text: `${name} has terminated; an earlier run of nodeqos had evicted it` };
+  if (!('why' in outcome)) {
+    const ending =
+      unconfirmed === undefined
+        ? 'has terminated; an earlier run of nodeqos had evicted it'
+        : `${unconfirmedEnding(unconfirmed.ownReason)}; an earlier run of nodeqos had chosen it`;
+    return { level: 'notice', text: `${name} ${ending}` };
+  }
   return outcome.kind === 'still-there'
-    ? { level: 'error', text: `${name} is still running after its eviction: ${outcome.why}` }
+    ? { level: 'error', text: `${stillRunningText(name, unconfirmed)}: ${outcome.why}` }
     : { level: 'notice', text: `${name} was not evicted: ${outcome.why}` };
 }
 

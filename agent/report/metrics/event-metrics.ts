@@ -1,5 +1,6 @@
 // The metrics that count events. Each function below declares a group of them, and subscribes to the events that update them.
 
+import type { AgentEvent } from '#agent/model/agent-event.ts';
 import { EVICTION_LIMITS, type EvictionTrigger } from '#agent/model/eviction.ts';
 import { PRE_EVICTION_RECLAIM_OUTCOMES, STUCK_ACTIONS } from '#agent/model/mitigation-events.ts';
 import { PRE_EVICTION_RECLAIM_STEPS } from '#config/nodeqos/mitigation-settings.ts';
@@ -15,11 +16,18 @@ const TAINT = 'taint';
 /** Pod names are unbounded, so only the latest victims have a series. */
 const MAX_VICTIMS = 32;
 
+type EvictionEnd = Extract<AgentEvent, { kind: 'eviction' | 'unresumed-eviction' }>;
+
 function evictionMetrics(metrics: MetricSet): void {
   const evictions = metrics.counter(
     'nodeqos_evictions_total',
     'Number of finished evictions, by outcome and by the signal, storage limit or taint that triggered them.',
     { signal: [], outcome: [] },
+  );
+  const unconfirmed = metrics.counter(
+    'nodeqos_evictions_unconfirmed_total',
+    'Number of evictions with the outcome gone in which the API server was not seen to accept the request, and nodeqos did not stop the pod itself.',
+    { signal: [] },
   );
   const withheld = metrics.counter(
     'nodeqos_evictions_withheld_total',
@@ -48,16 +56,23 @@ function evictionMetrics(metrics: MetricSet): void {
       if (known.has(signal)) continue;
       known.add(signal);
       for (const outcome of EVICTION_OUTCOMES) evictions.inc({ signal, outcome }, 0);
+      unconfirmed.inc({ signal }, 0);
       withheld.inc({ signal }, 0);
     }
   });
-  metrics.on('eviction', ({ order, outcome, reactionMs, tookMs }) => {
-    evictions.inc({ signal: signalOf(order.trigger), outcome: outcome.kind });
+  const count = (trigger: EvictionTrigger, end: EvictionEnd): void => {
+    const [signal, outcome] = [signalOf(trigger), end.outcome.kind];
+    evictions.inc({ signal, outcome });
+    if (outcome === 'gone' && end.unconfirmed !== undefined) unconfirmed.inc({ signal });
+  };
+  metrics.on('eviction', (event) => {
+    const { order, outcome, reactionMs, tookMs } = event;
+    count(order.trigger, event);
     if (reactionMs !== undefined) reaction.observe(reactionMs / 1000);
     if (outcome.kind !== 'dry-run') duration.observe(tookMs / 1000);
   });
-  metrics.on('unresumed-eviction', ({ trigger, outcome }) => {
-    evictions.inc({ signal: signalOf(trigger), outcome: outcome.kind });
+  metrics.on('unresumed-eviction', (event) => {
+    count(event.trigger, event);
   });
   metrics.on('no-eviction', (event) => {
     withheld.inc({ signal: 'taint' in event ? TAINT : event.signal });

@@ -5,6 +5,7 @@ import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision, PageMemoryQos, PagePlan } from '#agent/model/page.ts';
 import { PROTECTION_STATES } from '#agent/model/rereads.ts';
 import { memoryQosFacts } from '#agent/text/memory-qos.ts';
+import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -21,22 +22,32 @@ const OUTCOMES = new Map([
   ['already-deleted', 'was already deleted when nodeqos chose it'],
   ['dry-run', 'would have been evicted by nodeqos'],
   ['still-there', 'kept running after nodeqos evicted it'],
+  ['ended-late', 'ended late after nodeqos evicted it'],
   ['unknown', 'was being evicted by nodeqos'],
 ]);
 
-export function evictionDecision(
-  eviction: Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string },
-  report?: string,
-): PageDecision {
-  const { atMs, pod, cause, outcome, insteadOf } = eviction;
-  const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
-  const unknown = outcome === 'unknown' ? '; the agent was restarted, and recorded no outcome' : '';
-  const what = OUTCOMES.get(shownOutcome(eviction));
+type ListedEviction = Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string };
+
+export function evictionDecision(eviction: ListedEviction, report?: string): PageDecision {
+  const { atMs, pod, cause } = eviction;
   return {
     atMs,
-    text: `${what ?? `could not be evicted by nodeqos (${outcome})`} for ${cause}${instead}${unknown}`,
+    text: evictionText(eviction),
     eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
+}
+
+function evictionText(eviction: ListedEviction): string {
+  const { cause, outcome, insteadOf, unconfirmed, ownReason } = eviction;
+  const shown = shownOutcome(eviction);
+  if (unconfirmed === true && !['evicting', 'unknown', 'oom-killed'].includes(shown)) {
+    const hasEnded = outcome === 'gone' || outcome === 'ended-late';
+    return `was chosen by nodeqos for ${cause}; ${hasEnded ? `it ${unconfirmedEnding(ownReason)}` : EFFECT_NOT_KNOWN}`;
+  }
+  const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
+  const unknown = outcome === 'unknown' ? '; the agent was restarted, and recorded no outcome' : '';
+  const what = OUTCOMES.get(shown) ?? `could not be evicted by nodeqos (${outcome})`;
+  return `${what} for ${cause}${instead}${unknown}`;
 }
 
 /** Entries without a time come last. */

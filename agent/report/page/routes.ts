@@ -18,7 +18,7 @@ const MAX_MISSED = 10;
 export interface PageSource {
   snapshot(moment?: number): Promise<PageSnapshot | undefined>;
   whatIf(availableBytes: bigint, moment?: number): Promise<ShortageOutcome | undefined>;
-  report?(key: string): EvictionReport | undefined;
+  report?(key: string): Promise<EvictionReport | undefined>;
 }
 
 interface Reply {
@@ -143,7 +143,7 @@ async function computeReply(source: PageSource, path: string, query: URLSearchPa
     }
     case '/report.html':
     case '/report.txt': {
-      const report = source.report?.(query.get('pod') ?? '');
+      const report = await source.report?.(query.get('pod') ?? '');
       if (report === undefined)
         return {
           status: 404,

@@ -93,6 +93,10 @@ export class FreezeExecutor {
     return actions !== undefined && !this.#deps.freezer.isRunning(actions.target);
   }
 
+  hasKilled(order: EvictionOrder): boolean {
+    return this.#actions.get(order)?.killed !== undefined;
+  }
+
   /** The freezes and the kill for this eviction so far; undefined if freezing and killing never applied to it. */
   report(order: EvictionOrder): FreezeReport | undefined {
     const actions = this.#actions.get(order);

@@ -1,5 +1,6 @@
 import { signalOf } from '#agent/decide/eviction/choose.ts';
 import { apiGraceMs } from '#agent/decide/eviction/grace.ts';
+import { unconfirmedOf } from '#agent/decide/eviction/pending/attribution.ts';
 import { isRefused } from '#agent/decide/eviction/protect/make-room.ts';
 import { failuresIn, isInBackoff, pendingOf } from '#agent/decide/eviction/state/record.ts';
 import { type EvictionState, podKey } from '#agent/decide/eviction/state/state.ts';
@@ -64,7 +65,7 @@ export class EvictionNotices {
   async overdue(failed: readonly PendingEviction[], state: EvictionState): Promise<void> {
     for (const eviction of failed) {
       this.#overdue = podKey(eviction);
-      const message = `${podName(eviction)} was evicted and is still running after its deadline; it is skipped during a backoff`;
+      const message = `${podName(eviction)} is still running after its eviction's deadline; it is skipped during a backoff`;
       await this.#reporter.reportFailure('eviction', message);
     }
     if (this.#overdue !== undefined && !isInBackoff(this.#overdue, state)) {
@@ -165,17 +166,17 @@ export class EvictionNotices {
 export function outcomeEvent(
   ended: EndedEviction,
   freezeReport: FreezeReport | undefined,
-  isStopping: boolean,
+  { isConfirmed, isStopping }: { readonly isConfirmed: boolean; readonly isStopping: boolean },
 ): AgentEvent {
   const { order, outcome, evictor, reactionMs, resumedAfterMs } = ended;
   const warnings = [...(ended.warnings ?? []), ...(freezeReport?.failures ?? [])];
-  const wasAsked =
-    outcome.kind === 'gone' ? outcome.wasAlreadyDeleted !== true : outcome.kind === 'still-there';
+  const wasAsked = isConfirmed && (outcome.kind === 'gone' || outcome.kind === 'still-there');
   return {
     kind: 'eviction',
     order,
     evictor: evictor.name,
     outcome,
+    unconfirmed: unconfirmedOf(outcome, isConfirmed),
     reactionMs,
     freezeReport,
     tookMs: ended.endedAtMs - ended.startedAtMs,

@@ -34,6 +34,8 @@ export type EvictionEvent =
   | { readonly kind: 'called'; readonly call: EvictorCall; readonly isAnswered: boolean }
   /** The API server or the runtime has `answered` without refusing, or the API server shows the pod as `deleted`. */
   | { readonly kind: 'answered' | 'deleted'; readonly order: EvictionOrder }
+  /** The API server has accepted a request, or nodeqos has stopped the pod itself. It counts even if that call was replaced. */
+  | { readonly kind: 'confirmed' }
   /** The pod's containers have `exited`, or the evictor has `ended` with an outcome. */
   | {
       readonly kind: 'exited' | 'ended';
@@ -70,11 +72,11 @@ export function recordAfterEvent(
   if (isSuperseded(record, event)) return record;
   switch (event.kind) {
     case 'decided':
-      return idleRecord({ ...record, ...newAttempt(record, event), freezePlan: undefined });
+      return decided(record, event);
     case 'inherited':
-      return record?.pending
-        ? record
-        : idleRecord({ ...record, pending: clamped(event.pending, event.atMs) });
+      return record?.pending ? record : inherited(record, event);
+    case 'confirmed':
+      return record && { ...record, isConfirmed: true };
     case 'called':
       return { ...record, stage: event.isAnswered ? 'accepted' : 'asked', call: event.call };
     case 'answered':
@@ -112,8 +114,9 @@ function idleRecord({
   failure,
   backOffUntilMs,
   freezePlan,
+  isConfirmed,
 }: CommonFields): EvictionRecord | undefined {
-  const left = { failure, backOffUntilMs, freezePlan };
+  const left = { failure, backOffUntilMs, freezePlan, isConfirmed };
   if (pending !== undefined && pending.goneAtMs === undefined) return { ...left, stage: 'decided', pending };
   if (failure !== undefined)
     return { ...left, stage: failure.kind === 'refused' ? 'refused' : 'failed', failure, pending };
@@ -123,6 +126,19 @@ function idleRecord({
 
 function changed(record: EvictionRecord, change: CommonFields): EvictionRecord | undefined {
   return isUnderWay(record) ? { ...record, ...change } : idleRecord({ ...record, ...change });
+}
+
+function decided(record: CommonFields | undefined, event: EventOf<'decided'>): EvictionRecord | undefined {
+  // A terminating pod gets no second request, so the first one still counts.
+  const isConfirmed = event.order.pod.terminating ? record?.isConfirmed : undefined;
+  return idleRecord({ ...record, ...newAttempt(record, event), freezePlan: undefined, isConfirmed });
+}
+
+function inherited(
+  record: CommonFields | undefined,
+  { pending, atMs }: EventOf<'inherited'>,
+): EvictionRecord | undefined {
+  return idleRecord({ ...record, pending: clamped(pending, atMs), isConfirmed: pending.isConfirmed });
 }
 
 /** The record's fields for a new attempt. From now on, the pod's usage counts as about to be freed. */

@@ -1,12 +1,13 @@
 // Finds the outcome of an eviction that an earlier run of the agent began, and that this run has not resumed. No evictor waits
 // for such a pod, so the pod list and the pod's cgroup have to show what became of it.
 
+import { isFinished } from '#agent/decide/pods/pod.ts';
 import type { EvictionOutcome, InheritedEviction } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 
 /** What a tick with a current pod list knows about the pod of such an eviction. */
 export interface VictimNow {
-  /** undefined if the pod has finished, or has left the pod list. */
+  /** undefined if the pod has left the pod list. */
   readonly pod: Pod | undefined;
   /** Whether the cgroup that the earlier run acted on still has a process. */
   readonly isRunning: boolean;
@@ -27,6 +28,7 @@ export function unresumedOutcome(
   { goneAtMs, isFromEarlierBoot }: InheritedEviction,
   { pod, isRunning, isPending, isThroughApi }: VictimNow,
 ): EvictionOutcome | undefined {
+  if (pod !== undefined && isFinished(pod)) return { kind: 'gone', lastStatus: pod };
   if (pod === undefined || goneAtMs !== undefined) return { kind: 'gone' };
   if (isFromEarlierBoot === true)
     return pod.terminating

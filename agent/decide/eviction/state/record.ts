@@ -43,6 +43,8 @@ export interface CommonFields {
   /** How the last attempt failed. During a new attempt, it is kept only if the pod has outlived an accepted eviction. */
   readonly failure?: EvictionFailure;
   readonly backOffUntilMs?: number;
+  /** The API server has accepted the request, or nodeqos has stopped the pod itself. */
+  readonly isConfirmed?: true;
   /** Set if pods may be frozen for this eviction, and its pod killed. */
   readonly freezePlan?: FreezePlan;
 }
@@ -85,9 +87,10 @@ export function pendingEvictions({ evictions }: State): readonly PendingEviction
 /** The pending evictions as pending.json stores them. */
 export function evictionsToStore({ evictions }: State): readonly PendingEviction[] {
   return [...evictions.values()].flatMap((record) => {
-    const { pending } = record;
-    if (pending?.goneAtMs === undefined) return pending ?? [];
-    return { ...pending, awaitsOutcome: isUnderWay(record) || undefined };
+    const { pending, isConfirmed } = record;
+    if (pending === undefined) return [];
+    if (pending.goneAtMs === undefined) return { ...pending, isConfirmed };
+    return { ...pending, isConfirmed, awaitsOutcome: isUnderWay(record) || undefined };
   });
 }
 
@@ -109,6 +112,10 @@ export function failureOf(key: string, { evictions }: State): EvictionFailure | 
 /** Each pod's last failed attempt, with the pod's key. */
 export function failuresIn({ evictions }: State): readonly (readonly [string, EvictionFailure])[] {
   return [...evictions].flatMap(([key, { failure }]) => (failure ? [[key, failure] as const] : []));
+}
+
+export function isConfirmed(key: string, { evictions }: State): boolean {
+  return evictions.get(key)?.isConfirmed === true;
 }
 
 export function isInBackoff(key: string, { evictions }: State): boolean {

@@ -143,7 +143,6 @@ type SkipReasonOf<K extends SkipReason['kind']> = SkipReason & { readonly kind: 
 /** The reasons to skip a pod that is on its way out. */
 export const LEAVING_REASONS: readonly SkipReason['kind'][] = ['evicted', 'terminating', 'backoff'];
 
-const JUST_EVICTED = 'evicted a moment ago';
 const NO_STAND_IN = 'it is not evicted in place of a higher-ranked pod whose eviction is blocked';
 
 const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<K>) => Wording } = {
@@ -154,7 +153,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
   // Say "gone" rather than "evicted", because the kernel may have killed the pod while its request was open. Only the eviction's
   // outcome tells which.
   'being-freed': ({ pods, areGone, areEvicted }) => {
-    const terminating = areEvicted ? 'evicted and still terminating' : 'terminating';
+    const terminating = areEvicted ? 'being evicted' : 'terminating';
     return {
       why: `${pods.join(', ')}: ${areGone ? 'gone' : terminating}, and enough will be freed`,
       waitsFor: 'release',
@@ -228,8 +227,8 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     ofPod: 'its eviction was refused and will be retried shortly',
     label: 'refused',
   }),
-  evicted: () => ({ why: 'it was evicted and is still terminating', label: JUST_EVICTED }),
-  backoff: () => ({ why: 'it is in backoff after an eviction (eviction.backOff)', label: JUST_EVICTED }),
+  evicted: () => ({ why: 'it is being evicted', label: 'being evicted' }),
+  backoff: () => ({ why: 'it is in backoff after an eviction (eviction.backOff)', label: 'in backoff' }),
   terminating: () => ({ why: 'it is already terminating', label: 'terminating' }),
   unmeasured: () => ({
     why: 'it has no usage statistics (set eviction.unmeasured: evict to allow evicting it)',
@@ -263,7 +262,7 @@ const WORDINGS: { readonly [K in SkipReason['kind']]: (skipReason: SkipReasonOf<
     label: 'too small to help',
   }),
   'not-carried-out': ({ pod }) => ({
-    why: `the eviction of ${pod} was accepted, but the pod is still running; until it terminates, only growing pods are evicted; check the kubelet`,
+    why: `the eviction of ${pod} is overdue, and the pod is still running; until it terminates, only growing pods are evicted; check the kubelet`,
     ofPod: `the eviction of ${pod} has not been carried out`,
     label: 'waiting for the kubelet',
   }),
@@ -373,7 +372,7 @@ function afterRefusalText({ refused, why, leftTo }: SkipReasonOf<'room-refused' 
 
 function shieldedBy({ pod, behind }: SkipReasonOf<'stand-in'>): Wording {
   if (!LEAVING_REASONS.includes(behind.kind)) return wordingOf(behind);
-  const state = behind.kind === 'terminating' ? 'is terminating' : 'was evicted';
+  const state = behind.kind === 'terminating' ? 'is terminating' : 'is being evicted';
   return {
     why: `${pod} ${state} and still uses more than its request; pods within their requests are not evicted`,
   };
@@ -391,7 +390,7 @@ function failure({ kind, pod, why, hasLastResort }: SkipReasonOf<'refused' | 'st
   return {
     why: `${pod} is first in line, and ${others}: ${withoutFullStop(why)}`,
     ofPod: 'it is in backoff after a failed eviction (eviction.backOff)',
-    label: kind === 'refused' ? 'eviction refused' : 'evicted, but still running',
+    label: kind === 'refused' ? 'eviction refused' : 'eviction overdue',
   };
 }
 

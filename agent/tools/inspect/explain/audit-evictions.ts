@@ -1,9 +1,6 @@
-import { createReadStream, existsSync } from 'node:fs';
 import * as z from 'zod';
 import { podName } from '#agent/decide/pods/pod.ts';
-import { EXIT, Failure } from '#agent/exit.ts';
 import {
-  EVICTION_END,
   FORECAST,
   OOM_KILL,
   type RecordedEviction,
@@ -12,9 +9,9 @@ import {
   type RecordedStall,
   STALL,
 } from '#agent/model/recorded-eviction.ts';
+import { addRecord, forEachLine, IS_EVICTION, logFiles } from '#agent/observe/audit/audit-log.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
-import { failedRead, HOST_PATHS, STANDARD_INPUT } from '#agent/observe/files/input-file.ts';
-import { errorCode } from '#cgroup/disk/system-error.ts';
+import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
 import { PROFILES, type Profile } from '#config/nodeqos/profile-names.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 import type { RecordedPastWithWrites, RecordedWrite } from './rules/pod-past.ts';
@@ -27,9 +24,6 @@ export interface AuditPast extends RecordedPastWithWrites {
   readonly unreadable: readonly string[];
 }
 
-/** A hundred times the largest eviction record. */
-const MAX_LINE_LENGTH = 1 << 20;
-const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
 const IS_FORECAST = /"kind":\s*"forecast"/;
 const IS_OOM_KILL = /"kind":\s*"oom-kill"/;
 const IS_STALL = /"kind":\s*"stuck"/;
@@ -49,10 +43,8 @@ const MAX_OOM_KILLS = 1000;
 /** An older forecast is likely to be about another shortage. */
 const MAX_FORECAST_AGE_MS = 3_600_000;
 
-/** Reads a log and its rotated files as streams, since this may run within the agent's memory limit. Throws Failure. */
+/** Reads a log and its rotated files. Throws Failure. */
 export async function readAuditPast(log: string, pod: string): Promise<AuditPast> {
-  const files = [log];
-  while (existsSync(`${log}.${files.length}`)) files.unshift(`${log}.${files.length}`);
   const evictions: RecordedEviction[] = [];
   const oomKills: RecordedOomKill[] = [];
   let stalls: readonly RecordedStall[] = [];
@@ -61,7 +53,7 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const unreadable: string[] = [];
   const forecasts = new Map<string, RecordedForecast>();
   const writes = new LatestWrites(pod);
-  for (const file of files) {
+  for (const file of logFiles(log)) {
     await forEachLine(file, (line, number) => {
       if (IS_START.test(line)) profile = parseAs(START, line)?.host.profile;
       writes.take(line);
@@ -129,41 +121,4 @@ function withForecast(
     Date.parse(record.time) - Date.parse(forecast.time) <= MAX_FORECAST_AGE_MS
     ? { ...record, forecast }
     : record;
-}
-
-/** Merges an outcome into the record of the eviction's start. If the agent restarted in between, only the start has the ranking. */
-function addRecord(evictions: RecordedEviction[], record: RecordedEviction): void {
-  const last = evictions.at(-1);
-  const isOpen = last?.uid === record.uid && (last.outcome === undefined || last.handedOver === true);
-  const { outcome, why, handedOver, unresumed } = record;
-  // Skip this duplicate: the earlier agent run recorded the outcome, but ended before it had updated pending.json.
-  if (unresumed === true && last?.uid === record.uid && !isOpen) return;
-  if (!isOpen || outcome === undefined || outcome === 'dry-run') evictions.push(record);
-  // Keep what the earlier agent run did to the pod, but not its reason for handing the eviction over.
-  else evictions[evictions.length - 1] = { ...last, ...EVICTION_END.parse(record), why, handedOver };
-}
-
-async function forEachLine(file: string, take: (line: string, number: number) => void): Promise<void> {
-  const name = HOST_PATHS.nameOf(file);
-  const stream = file === STANDARD_INPUT ? process.stdin : createReadStream(file);
-  const remedy = "give the agent's audit.jsonl as --audit-log FILE";
-  let rest = '';
-  let count = 0;
-  try {
-    for await (const chunk of stream.setEncoding('utf8') as AsyncIterable<string>) {
-      const lines = (rest + chunk).split('\n');
-      rest = lines.pop() ?? '';
-      for (const [index, line] of lines.entries()) take(line, count + index + 1);
-      count += lines.length;
-      if (rest.length > MAX_LINE_LENGTH) break;
-    }
-  } catch (error) {
-    const code = errorCode(error);
-    throw code === 'ENOENT'
-      ? new Failure(EXIT.noInput, `${name}: there is no such file; ${remedy}`)
-      : failedRead(name, code, remedy);
-  }
-  if (rest.length > MAX_LINE_LENGTH)
-    throw new Failure(EXIT.badData, `${name}:${count + 1}: the line is too long for a record; ${remedy}`);
-  take(rest, count + 1);
 }

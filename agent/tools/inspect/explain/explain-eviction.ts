@@ -160,7 +160,8 @@ function firstOfRepeatedEvictions(
       'threshold' in last.cause &&
       cause.threshold.type === last.cause.threshold.type,
   );
-  return first === undefined ? last : { ...first, outcome: last.outcome, why: last.why };
+  const { outcome, why, unconfirmed, ownReason } = last;
+  return first === undefined ? last : { ...first, outcome, why, unconfirmed, ownReason };
 }
 
 function othersHint(pod: string, others: readonly string[]): string {

@@ -162,6 +162,7 @@ describe('against a fake API server, the API evictor', () => {
     // This clock stands still, so that a busy machine cannot make the server seem slow.
     expect(await evicted({ clock: new FakeClock() })).toEqual({
       kind: 'unreachable',
+      isUnanswered: true,
       why: `${client.name} refused the connection; check the address, and that it is running`,
     });
   });

@@ -63,7 +63,7 @@ describe('the API evictor', () => {
     ],
     ['it has succeeded', there({}, 'Succeeded')],
   ])('treats the pod as gone when %s', async (_, look) => {
-    expect((await play({ look: [look] })).outcome).toEqual({ kind: 'gone' });
+    expect((await play({ look: [look] })).outcome).toMatchObject({ kind: 'gone' });
   });
 
   it('reports the pod as already deleted if the eviction returns 404', async () => {
@@ -209,10 +209,11 @@ describe('a failing API server', () => {
       noAnswer('the API server at https://10.0.0.1:443 did not answer within 10 s'),
       'the API server at https://10.0.0.1:443 did not answer within 10 s',
     ],
-  ])('gives the outcome unreachable, not refused, for %s', async (_, answer, why) => {
+  ])('gives the outcome unreachable, not refused, for %s', async (failure, answer, why) => {
     const { outcome, asked } = await play({ tell: [answer], look: [there()] });
     expect(asked.filter((one) => !one.startsWith('GET'))).toEqual(['POST/eviction 0']);
-    expect(outcome).toEqual({ kind: 'unreachable', why });
+    const isUnanswered = failure === 'no answer' || undefined;
+    expect(outcome).toEqual({ kind: 'unreachable', why, isUnanswered });
   });
 
   it.each([
@@ -242,7 +243,7 @@ describe('an evicted pod that does not go away', () => {
       'its finalizers',
       there({ deletionTimestamp: '2026-03-04T05:06:08Z', finalizers: ['shop.example/drain', 'b/c'] }),
       30_000,
-      'its eviction was accepted, and after 30 s it waits for its finalizers shop.example/drain, b/c',
+      'after 30 s it waits for its finalizers shop.example/drain, b/c',
     ],
     [
       'its kubelet',
@@ -259,13 +260,13 @@ describe('an evicted pod that does not go away', () => {
       'a server that does not answer',
       noAnswer('the API server is away'),
       30_000,
-      'its eviction was accepted, but its status is unknown: the API server is away',
+      'its status is unknown: the API server is away',
     ],
     [
       'a 403, as after a restart of the server',
       refusal(403),
       30_000,
-      'its eviction was accepted, but its status is unknown: the API server at https://10.0.0.1:443 does not let nodeqos get pods; grant it the verb "get" on pods in a ClusterRole',
+      'its status is unknown: the API server at https://10.0.0.1:443 does not let nodeqos get pods; grant it the verb "get" on pods in a ClusterRole',
     ],
   ])(
     'gives the outcome unreachable if its status cannot be read because of %s',
@@ -296,7 +297,7 @@ describe('when the agent stops during an API eviction', () => {
     const { outcome } = await play({ look: [DYING], abortAtMs: 700 });
     expect(outcome).toEqual({
       kind: 'still-there',
-      why: 'its eviction was accepted, and the agent stopped before it was gone',
+      why: 'the agent stopped before it was gone',
     });
   });
 

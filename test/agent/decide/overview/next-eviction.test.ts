@@ -63,7 +63,7 @@ describe('the next eviction', () => {
     story.look(0, { 'memory.available': '1Mi' }, { pods: PODS });
     const { next } = nodeOverview({ ...inputs, state: story.state });
     expect(next.pod).toBeNull();
-    expect(next.why).toMatch(/^default\/hog was evicted/);
+    expect(next.why).toMatch(/^default\/hog is being evicted/);
   });
 
   it.each([

@@ -60,9 +60,9 @@ describe('if the agent is down until after the deadline', () => {
     node.reader.isRunning = () => isRunning;
     await node.runFor(PAST_DEADLINE_MS + 200);
     expect(outcomesOf(node)).toMatchObject([{ name: 'hog', outcome, unresumed: true }]);
-    expect(
-      node.warnings.filter((line) => /still running after its (?:eviction|deadline)/.test(line)),
-    ).toHaveLength(Number(isRunning));
+    expect(node.warnings.filter((line) => /still running after its eviction/.test(line))).toHaveLength(
+      Number(isRunning),
+    );
   });
 
   it('a request that the API server never got is recorded as refused', async () => {
@@ -109,4 +109,13 @@ it("a killed pod gets its outcome if the agent is killed while it waits for the 
     { name: 'leaker', outcome: 'gone' },
     { name: 'second', outcome: 'gone' },
   ]);
+});
+
+it('the eviction is unconfirmed if an earlier release has saved it, since that did not store the answer', async () => {
+  const node = await evicting({ kubeletMs: 2000 });
+  await node.runUntil(() => node.pendingText.includes('"isConfirmed":true,'));
+  node.restart('SIGKILL', 4000);
+  node.pendingText = node.pendingText.replace('"isConfirmed":true,', '');
+  await node.runFor(4200);
+  expect(outcomesOf(node)).toMatchObject([{ name: 'hog', outcome: 'gone', unconfirmed: true }]);
 });

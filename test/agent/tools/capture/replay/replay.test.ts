@@ -98,7 +98,7 @@ const WEB = {
 const WAITING = {
   signal: 'memory.available',
   reason: 'being-freed',
-  why: 'shop/web: evicted and still terminating, and enough will be freed',
+  why: 'shop/web: being evicted, and enough will be freed',
   waitsFor: 'release',
 };
 
