@@ -51,6 +51,8 @@ export class LimitGuarantees implements LimitObserver {
   #excusedUntilMs = 0;
   #journal: Journal | undefined;
   #desired: ReadonlyMap<string, string> = new Map();
+  /** The sums that may stay above their desired values, since the pod list lacks a pod that is running. */
+  #notLowered: ReadonlySet<string> | undefined;
   /** The desired values when the writes in flight were started. */
   #planned: ReadonlyMap<string, string> = new Map();
   readonly #writing = new Map<string, MemoryFile>();
@@ -91,7 +93,8 @@ export class LimitGuarantees implements LimitObserver {
   }
 
   /** What is wanted from now on. */
-  wants(desired: readonly DesiredValue[]): void {
+  wants(desired: readonly DesiredValue[], notLowered?: ReadonlySet<string>): void {
+    this.#notLowered = notLowered;
     this.#desired = new Map(
       desired.flatMap(({ cgroup, file, desired: limit }) =>
         cgroup === null ? [] : [[targetKey({ cgroup, file }), formatLimit(limit)] as const],
@@ -235,6 +238,7 @@ export class LimitGuarantees implements LimitObserver {
     if (
       group === undefined ||
       group.files[file].trim() === desired ||
+      (this.#notLowered?.has(key) === true && this.#bytes(cgroup, file) > bytesOf(desired)) ||
       this.#isExcused({ cgroup, file, ...group })
     ) {
       this.#waiting.delete(key);
