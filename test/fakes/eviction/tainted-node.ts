@@ -140,6 +140,7 @@ export class TaintedNode {
       name: 'cgroup',
       evict: (target) => {
         this.targets.push(target);
+        if (this.outcome.kind === 'gone' || this.outcome.kind === 'still-there') target.onConfirmed?.();
         if (this.outcome.kind === 'gone') this.ended.add(podKey(target.pod));
         return Promise.resolve(this.outcome);
       },

@@ -189,7 +189,15 @@ it.each([
   [
     '/overview',
     AGENT_OVERVIEW,
-    ['Guaranteed,Burstable,BestEffort', 'hard,soft', 'kubepods', 'max', 'ok,near,met'],
+    // An unknown `ownReason` is dropped, which leaves the end of the pod as not known.
+    [
+      'Guaranteed,Burstable,BestEffort',
+      'completed,failed,kubelet-eviction',
+      'hard,soft',
+      'kubepods',
+      'max',
+      'ok,near,met',
+    ],
   ],
 ])(
   'every enum of states and reasons in %s accepts unknown values, except for the fixed sets',
