@@ -6,7 +6,7 @@ import { targetKey } from '../tree/limit-port.ts';
 import { isBelow, limitText } from '../tree/memory-files.ts';
 import type { WriteBackoff } from './backoff.ts';
 import type { DriftState } from './drift.ts';
-import { isExternallyReset } from './external-resets.ts';
+import { isExternallyReset, isUnprotected } from './external-resets.ts';
 import type { JournalRecord } from './journal-record.ts';
 
 /** A file that has less protection than planned. */
@@ -32,11 +32,20 @@ export function isLeftToOtherWriter(value: LowValue, { paused, records }: Repair
   return paused.has(key) && !isExternallyReset(value, records?.get(key));
 }
 
-/** Whether another writer has taken away protection that the agent wrote, and the agent is about to write it again. */
-export function isAboutToBeRepaired(value: LowValue, state: RepairState): boolean {
+/**
+ * Whether another writer has taken away protection that was in force, and the agent is about to restore it. The journal shows what was
+ * in force, except for the files in `foundInForce`, which had their planned value without a write.
+ */
+export function isAboutToBeRepaired(
+  value: LowValue,
+  state: RepairState,
+  foundInForce: ReadonlySet<string>,
+): boolean {
   const { canWrite, backoff } = state;
-  const isWritable = canWrite && backoff.blocker === undefined && !backoff.targets.has(targetKey(value));
-  return isWritable && wasLowered(value, state) && !isLeftToOtherWriter(value, state);
+  const key = targetKey(value);
+  if (!canWrite || backoff.blocker !== undefined || backoff.targets.has(key)) return false;
+  if (foundInForce.has(key) && isUnprotected(value)) return true;
+  return wasLowered(value, state) && !isLeftToOtherWriter(value, state);
 }
 
 function wasLowered(value: LowValue, state: RepairState): boolean {

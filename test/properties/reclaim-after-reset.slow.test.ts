@@ -34,6 +34,8 @@ const scene = fc.record({
   cache: arrayFor([...WORKLOADS, ...UNPROTECTED], mib(900)),
   requests: arrayFor(WORKLOADS, mib(1200)),
   hasWatch: fc.boolean(),
+  // These have their planned values from the start, so the agent's journal lacks them.
+  preset: fc.subarray(PLANNED),
   rounds: fc.array(
     fc.record({
       reset: fc.subarray(PLANNED),
@@ -47,9 +49,10 @@ const scene = fc.record({
 
 it('no reclaim request can take planned protection, whichever values were reset when the agent read them', async () => {
   const askedDuringReset = new Set();
-  const property = fc.asyncProperty(scene, async ({ cache, requests, hasWatch, rounds }) => {
+  const property = fc.asyncProperty(scene, async ({ cache, requests, hasWatch, preset, rounds }) => {
     const caches = Object.fromEntries([...WORKLOADS, ...UNPROTECTED].map((one, at) => [one, cache[at]]));
     const node = new ResetNode(caches, planOf(requests), hasWatch);
+    for (const cgroup of preset) node.setLow(cgroup, node.plan[cgroup]);
     await node.repair();
     for (const { reset, next, free } of rounds) {
       for (const cgroup of reset) node.setLow(cgroup, 0);

@@ -2,8 +2,13 @@ import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { desiredLookup } from '#cgroup/plan/diff.ts';
 import { type FileRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import { formatLimit, isBelow, isProtectionFile, limitText } from '#cgroup/tree/memory-files.ts';
-import { isAboutToBeRepaired, isLeftToOtherWriter, type RepairState } from '#cgroup/write/repairs.ts';
+import { formatLimit, isBelow, isProtectionFile, limitText, parseLimit } from '#cgroup/tree/memory-files.ts';
+import {
+  isAboutToBeRepaired,
+  isLeftToOtherWriter,
+  type LowValue,
+  type RepairState,
+} from '#cgroup/write/repairs.ts';
 import type { LimitCache } from './limit-cache.ts';
 
 const PROTECTION_FILES = ['memory.min', 'memory.low'] as const;
@@ -20,6 +25,7 @@ export class PlannedProtection {
   readonly #repairs: () => RepairState;
   #values: readonly DesiredValue[] = [];
   #plannedAt = desiredLookup([]);
+  #foundInForce: ReadonlySet<string> = new Set();
 
   constructor(files: FileTree, cache: Pick<LimitCache, 'possiblyDiffering'>, repairs: () => RepairState) {
     this.#files = files;
@@ -41,6 +47,25 @@ export class PlannedProtection {
     this.#plannedAt = desiredLookup(values);
   }
 
+  /** Remembers the files that have their planned protection although the journal has no write to them, as after it was lost. */
+  findUnjournalled(): void {
+    const { records } = this.#repairs();
+    if (records === undefined) return;
+    const keys = this.#values.flatMap(({ cgroup, file, desired }) => {
+      if (cgroup === null || desired === 0n || !isProtectionFile(file)) return [];
+      const key = targetKey({ cgroup, file });
+      const isFound =
+        this.#foundInForce.has(key) ||
+        (!records.has(key) && parseLimit(textOf(this.#files, key)) === desired);
+      return isFound ? key : [];
+    });
+    this.#foundInForce = new Set(keys);
+  }
+
+  isAboutToBeRepaired(value: LowValue): boolean {
+    return isAboutToBeRepaired(value, this.#repairs(), this.#foundInForce);
+  }
+
   /**
    * Whether a value below this cgroup has been reset and is about to be repaired. A request to the cgroup could then take protected
    * cache, because the kernel only sees the files.
@@ -50,10 +75,7 @@ export class PlannedProtection {
     return this.#cache.possiblyDiffering(this.#values).some(({ cgroup, file, desired }) => {
       if (desired === 0n || !isProtectionFile(file) || cgroup?.startsWith(prefix) !== true) return false;
       const current = limitText(textOf(this.#files, targetKey({ cgroup, file })));
-      return (
-        isBelow(current, formatLimit(desired)) &&
-        isAboutToBeRepaired({ cgroup, file, current }, this.#repairs())
-      );
+      return isBelow(current, formatLimit(desired)) && this.isAboutToBeRepaired({ cgroup, file, current });
     });
   }
 

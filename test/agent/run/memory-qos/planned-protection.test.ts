@@ -80,6 +80,20 @@ describe.each([
     expect(await node.keepFree(0)).toEqual(['kubepods']);
   });
 
+  it('waits for a value that the agent found in force, and so never wrote', async () => {
+    const node = new ResetNode({ [DATABASE]: 3000, ...SMALL_PODS }, PLAN, hasWatch);
+    onTestFinished(() => node.stopping.abort());
+    for (const [cgroup, mib] of Object.entries(PLAN)) node.setLow(cgroup, mib);
+    await node.repair();
+    node.setLow(TIER, 0);
+    expect(await node.keepFree(0)).toEqual([]);
+    node.replan({});
+    await node.startWrites();
+    expect(await node.keepFree(0)).toEqual([]);
+    await node.repair();
+    expect(await node.keepFree(0)).toEqual(['kubepods']);
+  });
+
   it('waits for leftover cache too, but only in the tier that has the reset value', async () => {
     const node = await protectedNode({ [TIER]: 2000, 'kubepods/besteffort': 900 }, {}, hasWatch);
     node.setLow(POD, 0);
