@@ -97,7 +97,6 @@ async function evictOpened(eviction: Eviction): Promise<EvictionOutcome> {
       ? { kind: 'gone' }
       : refused(`${options.client.name} has no pod with its UID, and its cgroup is not empty`);
   }
-  target.onConfirmed?.();
   // Report the answer early: StopContainer returns only after the grace period, and a long one must not delay a more urgent
   // eviction.
   if (target.gracePeriodSeconds > IMMEDIATE_GRACE_SECONDS) target.onAnswer?.();
@@ -106,7 +105,9 @@ async function evictOpened(eviction: Eviction): Promise<EvictionOutcome> {
   );
   if (signal.aborted)
     return stillThere('the agent stopped before the grace period was over; its sandbox was left');
+  const wasRunning = !isGone(eviction);
   const sandbox = await stopSandboxes(eviction, victim);
+  if (sandbox === undefined && wasRunning) target.onConfirmed?.();
   if (sandbox === undefined) target.onAnswer?.();
   return await ended(eviction, victim, { container, sandbox });
 }
@@ -121,9 +122,10 @@ async function stopContainers(
   const stopAll = (graceSeconds: number, until: AbortSignal) =>
     Promise.all(
       containerIds.map((id) =>
-        call({ ...eviction, over: until }, graceSeconds, (signal) =>
-          options.client.stopContainer(id, graceSeconds, signal),
-        ),
+        call({ ...eviction, over: until }, graceSeconds, async (signal) => {
+          await options.client.stopContainer(id, graceSeconds, signal);
+          target.onConfirmed?.();
+        }),
       ),
     );
   const isCut = (): boolean => inGrace.aborted && !over.aborted;

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { createCriEvictor } from '#agent/act/eviction/evict-cri.ts';
 import type { EvictionOutcome } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
@@ -33,17 +33,18 @@ interface Wish {
   readonly at?: readonly (readonly [number, () => void])[];
   readonly signal?: AbortSignal;
   readonly graceCut?: AbortSignal;
+  readonly onConfirmed?: () => void;
 }
 
 async function evicted(wish: Wish = {}): Promise<{ outcome: EvictionOutcome; tookMs: number }> {
   const { pod = cart(), graceS = 3, removes = false, at = [], signal = new AbortController().signal } = wish;
-  const { graceCut = new AbortController().signal } = wish;
+  const { graceCut = new AbortController().signal, timeoutMs, onConfirmed } = wish;
   const place = 'place' in wish ? wish.place : PLACE;
   const { client, control, clock, ownPid } = runtime;
   const evictor = createCriEvictor({ client, control, clock, ownPid, removes });
   let endedAtMs: number | undefined;
   const going = evictor
-    .evict({ pod, place, timeoutMs: wish.timeoutMs, gracePeriodSeconds: graceS, graceCut }, signal)
+    .evict({ pod, place, timeoutMs, gracePeriodSeconds: graceS, graceCut, onConfirmed }, signal)
     .finally(() => {
       endedAtMs = clock.nowMs();
     });
@@ -303,5 +304,27 @@ describe('when the agent stops during an eviction through the runtime', () => {
       kind: 'still-there',
       why: 'it was stopped, and the agent stopped before it was gone',
     });
+  });
+});
+
+describe('an eviction through the runtime is confirmed', () => {
+  const CONTAINERS = ['stop app', 'stop proxy'];
+
+  it.each([
+    ['a container', ['stop proxy', 'stopSandbox s1']],
+    ['only the sandbox', CONTAINERS],
+  ])('once the runtime has stopped %s', async (_, failing) => {
+    for (const name of failing) runtime.fails.add(name);
+    const onConfirmed = vi.fn();
+    await evicted({ onConfirmed });
+    expect(onConfirmed).toHaveBeenCalled();
+  });
+
+  it.each(['fails', 'hangs'])('by no call that %s, even if the pod then ends', async (how) => {
+    for (const name of CONTAINERS) runtime[how].add(name);
+    const onConfirmed = vi.fn();
+    const { outcome } = await evicted({ onConfirmed, at: [[1000, () => runtime.forget('s1')]] });
+    expect(outcome).toEqual({ kind: 'gone' });
+    expect(onConfirmed).not.toHaveBeenCalled();
   });
 });
