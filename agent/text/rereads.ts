@@ -19,7 +19,7 @@ const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
 };
 
 const UNKNOWN_REQUESTS =
-  'Burstable pods are not protected, because the pod source does not report their requests; to protect them, set api.kubeconfig in nodeqos.yaml and leave pods.source at auto';
+  'Burstable pods are not protected, because the pod source does not report their requests; the agent has to reach the API server: set api.kubeconfig in nodeqos.yaml, and leave pods.source at auto';
 
 /** Completes "its page cache was reclaimed". */
 export function causeLabel(cause: string): string {

@@ -35,6 +35,7 @@ export function shownOutcome(eviction: Omit<OverviewEviction, 'uid'>): string {
   if (oomKilled === true) return 'oom-killed';
   if (outcome === 'gone' && unconfirmed === true)
     return ownReason === undefined ? 'unconfirmed' : `own-${ownReason}`;
+  if (outcome === 'unreachable' && unconfirmed === true) return 'unanswered';
   return alreadyDeleted === true ? 'already-deleted' : outcome;
 }
 

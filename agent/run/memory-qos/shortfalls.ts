@@ -62,7 +62,7 @@ interface Obstacles {
 
 /** The failure message for protection that has stayed too low. It has no amounts, because every change of the text is logged. */
 export function shortfallText({ entry, key }: ProtectionShortfall, obstacles: Obstacles): string {
-  return `not in force for over a minute, beginning with ${fileName(entry)}: ${causeOf(key, obstacles)}; nodeqos plan shows all that is missing`;
+  return `not in force for over a minute, beginning with ${fileName(entry)}: ${causeOf(key, obstacles, true)}; nodeqos plan shows all that is missing`;
 }
 
 /**
@@ -85,7 +85,7 @@ export function unwrittenText(
   const first = overdue[0]?.entry ?? differing.find(isMissing);
   return (
     first &&
-    `${fileName(first)} does not have its planned value, because ${causeOf(entryKey(first), obstacles)}`
+    `${fileName(first)} does not have its planned value, because ${causeOf(entryKey(first), obstacles, overdue.length > 0)}`
   );
 }
 
@@ -99,10 +99,9 @@ function blockerOf(key: string, { lacksAccess, backoff, paused }: Obstacles): st
   return backoff.blocker !== undefined || backoff.targets.has(key) ? 'it cannot be written' : undefined;
 }
 
-function causeOf(key: string, obstacles: Obstacles): string {
-  const isUndone = obstacles.drift.histories.has(key);
-  return (
-    blockerOf(key, obstacles) ??
-    (isUndone ? 'another writer undoes every repair at once' : 'its write is still waiting')
-  );
+function causeOf(key: string, obstacles: Obstacles, isOverdue: boolean): string {
+  const blocker = blockerOf(key, obstacles);
+  if (blocker !== undefined) return blocker;
+  if (!obstacles.drift.histories.has(key)) return 'its write is still waiting';
+  return isOverdue ? 'another writer undoes every repair at once' : 'another writer has just reset it';
 }

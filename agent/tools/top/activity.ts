@@ -12,6 +12,7 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['oom-killed', ['OOM-killed first', 'red']],
   ['already-deleted', ['already deleted', 'dim']],
   ['unconfirmed', ['ended, cause not known', 'yellow']],
+  ['unanswered', ['effect not known', 'yellow']],
   ['own-completed', ['completed', 'dim']],
   ['own-failed', ['failed by itself', 'dim']],
   ['own-kubelet-eviction', ['evicted by the kubelet', 'yellow']],

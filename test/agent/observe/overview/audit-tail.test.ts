@@ -7,6 +7,7 @@ import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
 import { auditRecord } from '#agent/report/audit/audit-record.ts';
 import { jsonText } from '#agent/text/json-text.ts';
 import { readAuditPast } from '#agent/tools/inspect/explain/audit-evictions.ts';
+import { recentLines } from '#agent/tools/top/activity.ts';
 import { evictionOrder } from '#test/fakes/program/tick-records.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'nodeqos-tail-'));
@@ -126,4 +127,15 @@ describe('an eviction that spans a restart', () => {
 
 it.each(['missing', '.'])('returns nothing for a log that is not a regular file: %s', async (name) => {
   expect(await new AuditTail().read(join(directory, name), pause)).toBeUndefined();
+});
+
+it('tells top that the effect of an unanswered request is not known', async () => {
+  const file = join(directory, 'unanswered.jsonl');
+  const end = { outcome: { kind: 'unreachable', why: 'no answer' }, unconfirmed: {}, tookMs: 1 };
+  appendFileSync(
+    file,
+    line({ kind: 'evicting', ...started }) + line({ kind: 'eviction', ...started, ...end }),
+  );
+  const recent = await new AuditTail().read(file, pause);
+  expect(JSON.stringify(recentLines({ recent, atMs: 0 }, 3, 120))).toContain('effect not known');
 });

@@ -239,6 +239,13 @@ describe('protection that is not in force', () => {
     expect(trouble()).toContain('undoes every repair');
   });
 
+  it('blames a single reset on that reset, and not on a writer that undoes every repair', async () => {
+    await scene.turn(0);
+    put('0');
+    await scene.turn(1000);
+    expect(scene.loop.obstacles.unwritten).toMatch(/because another writer has just reset it$/);
+  });
+
   it('does not include a value that merely lags behind a rising plan', async () => {
     for (let step = 1; step < 100; step += 1) {
       plan(4096n * BigInt(step));
