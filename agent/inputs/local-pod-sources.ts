@@ -9,7 +9,7 @@ import { isSocket, socketPath } from '../observe/node/runtime-socket.ts';
 import type { PodSourceName } from '../observe/pods/source-name.ts';
 import { type AutoSource, autoPods, lastResort } from '../peers/auto-pods.ts';
 import { criPods } from '../peers/cri/cri-pods.ts';
-import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
+import { hasKubeletCredentials } from '../peers/kubelet/credential-files.ts';
 import { kubeletPods } from '../peers/kubelet/kubelet-pods.ts';
 import { PODS_API_SOCKET } from '../peers/pods-api/pods-api.ts';
 import type { Clock, PodSource } from '../ports.ts';

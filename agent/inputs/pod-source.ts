@@ -1,7 +1,7 @@
 import { TimedOut } from '../exit.ts';
 import { isRemote } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
-import { hasKubeletCredentials } from '../peers/kubelet/credentials.ts';
+import { hasKubeletCredentials } from '../peers/kubelet/credential-files.ts';
 import type { PodSource } from '../ports.ts';
 import type { PodSetup } from './pods.ts';
 import type { RemoteClients } from './remote-clients.ts';

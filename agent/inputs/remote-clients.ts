@@ -6,6 +6,7 @@ import type { PodSourceName } from '../observe/pods/source-name.ts';
 import type { ApiClient } from '../peers/api/api-client.ts';
 import type { CriClient } from '../peers/cri/cri-client.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '../peers/https.ts';
+import { kubeletCredentialFiles } from '../peers/kubelet/credential-files.ts';
 import type { KubeletClient } from '../peers/kubelet/kubelet-client.ts';
 import type { PodsApi } from '../peers/pods-api/pods-api.ts';
 import type { Clock } from '../ports.ts';
@@ -52,7 +53,6 @@ export class RemoteClients {
   /** Throws Failure 64 for an invalid URL. */
   async kubelet(url: string): Promise<KubeletClient> {
     const { kubeletClient } = await import('../peers/kubelet/kubelet-client.ts');
-    const { kubeletCredentialFiles: kubeletFiles } = await import('../peers/kubelet/credentials.ts');
     const known = this.#kubelets.get(url);
     if (known !== undefined) return known;
     const { nodeqos, root, clock } = this.options;
@@ -62,7 +62,7 @@ export class RemoteClients {
       'clientCertificateFile',
       'clientKeyFile',
     ]);
-    const files = kubeletFiles((path) => hostPath(root, path));
+    const files = kubeletCredentialFiles((path) => hostPath(root, path));
     const client = kubeletClient({ url, access, files, nodeName: this.nodeName, clock });
     this.#kubelets.set(url, client);
     return client;

@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -50,6 +49,9 @@ class WatchedEviction {
     const { page } = await openTab(browser, await forwarded(on.node.path('page.sock')));
     on.kernel.use(FLOUR.leaf, 290);
     await agent.until(() => evictions.told.length > 0, 'the request to evict');
+    const pending = join(on.node.state, 'pending.json');
+    const isStored = () => existsSync(pending) && readFileSync(pending, 'utf8').includes('isConfirmed');
+    await agent.until(isStored, 'the stored answer');
     return new WatchedEviction(on, evictions, agent, page);
   }
 

@@ -76,10 +76,10 @@ describe('the bundle', () => {
     ['agent/tools/limits/plan-command.ts', /^node_modules\/winston\/|^agent\/(?:run|whatif)\//],
     [AGENT, /^node_modules\/cli-table3\/|^agent\/whatif\//],
     [AGENT, /\/page\//],
-    // The kubeconfig is read at every start, since its certificate has the Node's name.
+    // The kubeconfig is read at every start, since its certificate has the Node's name. The summary asks for credential files.
     [
       AGENT,
-      /^agent\/(?:peers\/(?!api\/(?:account|kubeconfig)\.ts)\w+|act\/systemd|report\/(?:cluster|trace)|observe\/summary)\//,
+      /^agent\/(?:peers\/(?!api\/(?:account|kubeconfig)\.ts|kubelet\/credential-files)\w+|act\/systemd|report\/(?:cluster|trace)|observe\/summary)\//,
     ],
     [AGENT, /\/(?:manifest-check|archive-tree)\.ts$|\/winston\/transports\/(?:file|http)/],
     ['agent/assembly/page/endpoint.ts', /\/page\/(?:assets|routes)|\/overview\//],

@@ -1,32 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { EXIT, Failure } from '#agent/exit.ts';
-import { HOST_PATHS, type InputTree, readInputFile } from '#agent/observe/files/input-file.ts';
+import { readInputFile } from '#agent/observe/files/input-file.ts';
 import type { KubeletAccess } from '#config/nodeqos/settings.ts';
-import { PEM_CERTIFICATE, SERVICE_ACCOUNT_FOLDER } from '../https.ts';
+import { PEM_CERTIFICATE } from '../https.ts';
 import type { KubeletAddress } from './address.ts';
-
-/** The default credential files. */
-export interface KubeletCredentialFiles {
-  readonly tree: InputTree;
-  /** The service account of the pod that nodeqos runs in, if it runs in one. */
-  readonly serviceAccountToken: string;
-  readonly serviceAccountCa: string;
-  /** The local kubelet's self-signed certificate (kubelet --cert-dir). */
-  readonly ownCertificate: string;
-}
-
-/** The default credential files of a node. `hostPathOf` maps a path on the node to a path on this machine. */
-export function kubeletCredentialFiles(hostPathOf: (path: string) => string): KubeletCredentialFiles {
-  return {
-    tree: HOST_PATHS,
-    serviceAccountToken: hostPathOf(`${SERVICE_ACCOUNT_FOLDER}/token`),
-    serviceAccountCa: hostPathOf(`${SERVICE_ACCOUNT_FOLDER}/ca.crt`),
-    ownCertificate: hostPathOf('/var/lib/kubelet/pki/kubelet.crt'),
-  };
-}
-
-/** The files of this machine. */
-export const HOST_FILES: KubeletCredentialFiles = kubeletCredentialFiles((path) => path);
+import type { KubeletCredentialFiles } from './credential-files.ts';
 
 /** A bearer token and its file. The path may be logged, the token never. */
 interface BearerToken {
@@ -69,15 +47,6 @@ export function readCredentials(
     client,
     ...trustedCertificates(access, address, files),
   };
-}
-
-/** Whether there are any credentials to present; only the kubelet can judge whether they are valid. */
-export function hasKubeletCredentials(
-  access: KubeletAccess,
-  { tree, serviceAccountToken } = HOST_FILES,
-): boolean {
-  const isNamed = access.tokenFile !== undefined || access.clientCertificateFile !== undefined;
-  return isNamed || tree.readFile(serviceAccountToken).kind !== 'missing';
 }
 
 function bearer({ tokenFile }: KubeletAccess, files: KubeletCredentialFiles): BearerToken | undefined {

@@ -6,7 +6,8 @@ import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { type BodyFilter, withTimeout } from '../transport.ts';
 import { blockedByUnit } from '../unit-network.ts';
 import { type KubeletAddress, kubeletAddress } from './address.ts';
-import { type Credentials, HOST_FILES, type KubeletCredentialFiles, readCredentials } from './credentials.ts';
+import { HOST_FILES, type KubeletCredentialFiles } from './credential-files.ts';
+import { type Credentials, readCredentials } from './credentials.ts';
 import {
   answerFailure,
   type KubeletPath,

@@ -7,7 +7,7 @@ import { isRemote, type PodSourceName, parseSourceName } from '#agent/observe/po
 import { readApiCredentials } from '#agent/peers/api/credentials.ts';
 import { SERVICE_ACCOUNT_FOLDER } from '#agent/peers/https.ts';
 import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
-import { hasKubeletCredentials, kubeletCredentialFiles } from '#agent/peers/kubelet/credentials.ts';
+import { hasKubeletCredentials, kubeletCredentialFiles } from '#agent/peers/kubelet/credential-files.ts';
 import { PODS_API_REMEDY } from '#agent/peers/pods-api/failures.ts';
 import { PODS_API_SOCKET } from '#agent/peers/pods-api/pods-api.ts';
 import { rootRelative } from '#cgroup/tree/file-tree.ts';

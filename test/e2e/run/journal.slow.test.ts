@@ -127,14 +127,14 @@ describe.concurrent('run with pending evictions', () => {
       const { node } = run;
       const hog = node.causeShortage();
       const file = join(node.state, 'pending.json');
-      const pending = () => new PendingFile(node.state, BOOT_ID).read().pending.map(({ name }) => name);
+      const stored = () => new PendingFile(node.state, BOOT_ID).read().pending;
       run.start();
       node.deathsWaitFor = run.agent.ended;
-      // An urgent eviction does not wait for its file.
-      await run.agent.until(() => node.killed.length > 0 && pending().length > 0, 'the pod is killed');
+      // An urgent eviction does not wait for its file, and the kill is stored a tick later.
+      await run.agent.until(() => node.killed.length > 0 && stored()[0]?.isConfirmed, 'the pod is killed');
       await run.agent.kill();
       const left = readFileSync(file, 'utf8');
-      expect(pending()).toEqual([hog.name]);
+      expect(stored()).toMatchObject([{ name: hog.name }]);
       run.start();
       await run.agent.says(`evicted shop/${hog.name}`);
       expect([node.killed, node.isShort]).toEqual([[hog.name], false]);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Failure } from '#agent/exit.ts';
 import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
-import type { KubeletCredentialFiles } from '#agent/peers/kubelet/credentials.ts';
+import type { KubeletCredentialFiles } from '#agent/peers/kubelet/credential-files.ts';
 import { type KubeletClient, kubeletClient } from '#agent/peers/kubelet/kubelet-client.ts';
 import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { CertificateAuthority, type KeyPair } from './certificates.ts';

@@ -3,7 +3,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Failure } from '#agent/exit.ts';
 import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
 import { kubeletAddress } from '#agent/peers/kubelet/address.ts';
-import { hasKubeletCredentials, readCredentials } from '#agent/peers/kubelet/credentials.ts';
+import { hasKubeletCredentials } from '#agent/peers/kubelet/credential-files.ts';
+import { readCredentials } from '#agent/peers/kubelet/credentials.ts';
 import type { KubeletAccess } from '#config/nodeqos/settings.ts';
 import { KubeletHarness, never, refusalOf, TOKEN } from '#test/fakes/peers/kubelet-harness.ts';
 
