@@ -48,6 +48,8 @@ export interface LedgerReading {
   readonly ceilingBytes?: bigint;
   /** How fast it was adding new page cache just before `latest`. Absent if it may have been sampled again since. */
   readonly readBytesPerSecond?: number;
+  /** The time of the last sample with new `max` events, its own or its pod's. */
+  readonly limitMetAtMs?: number;
 }
 
 /** A container's request and protection at the time of one of its samples. */

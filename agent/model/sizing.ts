@@ -42,7 +42,8 @@ export interface ContainerSample {
 }
 
 /** A container with its cgroup. A restarted container counts as a new one. */
-export interface WatchedContainer extends Pick<LedgerReading, 'ceilingBytes' | 'readBytesPerSecond'> {
+export interface WatchedContainer
+  extends Pick<LedgerReading, 'ceilingBytes' | 'readBytesPerSecond' | 'limitMetAtMs'> {
   readonly pod: Pod;
   readonly container: Container;
   readonly cgroup: string;

@@ -18,6 +18,11 @@ import { likelyCause, type RecentReclaimConditions, wasLowWeakened } from './con
  * works.
  */
 const MARGIN = { divisor: 10n, maxBytes: 32n * MIB } as const;
+/**
+ * The kernel counts a `max` event at once, but a small reclaim can reach memory.stat only with the next flush of its per-CPU counters,
+ * which comes every two seconds.
+ */
+const LATE_COUNT = { withinMs: 4000, maxBytes: 8n * MIB } as const;
 /** Smaller rereads are ignored, since nearly every container rereads a few pages. */
 export const LEAST_REREAD_BYTES = MIB;
 
@@ -52,13 +57,8 @@ function reclaimByCause(
 ): CacheTurnover['reclaimed'] {
   if (!wasReclaimed(before.latest, after.latest)) return [];
   const bytes = after.latest.reclaimedBytes - before.latest.reclaimedBytes;
-  // Check the pod's events too. Its limit is the sum of its containers' but also covers the pause container, so the pod usually
-  // hits its limit first.
-  const hasMet = (events: keyof LimitEvents): boolean =>
-    hasRisen(before.latest[events], after.latest[events]) ||
-    hasRisen(before.podSample?.[events], after.podSample?.[events]);
-  if (hasMet('maxEvents')) return [{ cause: 'limit', bytes }];
-  if (hasMet('highEvents')) return [{ cause: 'throttled', bytes }];
+  if (hasMet('maxEvents', before, after) || isCountedLate(before, bytes)) return [{ cause: 'limit', bytes }];
+  if (hasMet('highEvents', before, after)) return [{ cause: 'throttled', bytes }];
   // Ignore reclaim at a limit inside the container: it is none of the four causes, and no protection could have prevented it.
   if (hasRisen(before.latest.nestedLimitEvents ?? 0n, after.latest.nestedLimitEvents)) return [];
   const withinBytes = hasStayedWithinRequest(before, after)
@@ -68,6 +68,27 @@ function reclaimByCause(
     { cause: 'beyond-request', bytes: bytes - withinBytes },
     { cause: 'within-request', bytes: withinBytes, loss: lossCircumstances(before, after, context) },
   ];
+}
+
+/**
+ * Checks the pod's events too. Its limit is the sum of its containers' but also covers the pause container, so the pod usually hits
+ * its limit first.
+ */
+function hasMet(events: keyof LimitEvents, before: LedgerReading, after: LedgerReading): boolean {
+  return (
+    hasRisen(before.latest[events], after.latest[events]) ||
+    hasRisen(before.podSample?.[events], after.podSample?.[events])
+  );
+}
+
+/** The time of the last sample that found the container or its pod to have reached memory.max. */
+export function limitMetAtMs(before: LedgerReading, after: LedgerReading): number | undefined {
+  return hasMet('maxEvents', before, after) ? after.latest.atMs : before.limitMetAtMs;
+}
+
+/** Whether this reclaim can belong to `max` events that the earlier reading had already seen. */
+function isCountedLate({ latest, limitMetAtMs: metAtMs = -Infinity }: LedgerReading, bytes: bigint): boolean {
+  return bytes <= LATE_COUNT.maxBytes && latest.atMs - metAtMs <= LATE_COUNT.withinMs;
 }
 
 /**

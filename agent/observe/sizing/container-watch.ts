@@ -1,4 +1,9 @@
-import { cacheTurnoverBetween, readRateSince, wasReclaimed } from '#agent/decide/rereads/cause.ts';
+import {
+  cacheTurnoverBetween,
+  limitMetAtMs,
+  readRateSince,
+  wasReclaimed,
+} from '#agent/decide/rereads/cause.ts';
 import type { RecentReclaimConditions } from '#agent/decide/rereads/conditions.ts';
 import { nextRereads, onlyTotals } from '#agent/decide/rereads/ledger.ts';
 import { protectionTerms } from '#agent/decide/rereads/outcome.ts';
@@ -298,7 +303,8 @@ export class ContainerWatch {
     const withTerms = this.#withLedgerFacts(node, next, next.minute.at(-2));
     const readsEvents = isNewlyProtected(before, withTerms) || wasReclaimed(before.latest, next.latest);
     const after = { ...withTerms, podSample: this.#podSample(node, before, readsEvents) };
-    return { ...after, rereads: this.#nextRereads(node, before, after) };
+    const rereads = this.#nextRereads(node, before, after);
+    return { ...after, rereads, limitMetAtMs: limitMetAtMs(before, after) };
   }
 
   #nextRereads(

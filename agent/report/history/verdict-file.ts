@@ -47,6 +47,7 @@ const container = z.object({
   terms: z.object({ requestBytes: count, isProtected: z.boolean() }).optional(),
   ceilingBytes: count.optional(),
   readBytesPerSecond: z.number().nonnegative().optional(),
+  limitMetAtMs: z.number().optional(),
   // The totals are left out. They are Prometheus counters, which begin at 0 in each process.
   rereads: z
     .object({

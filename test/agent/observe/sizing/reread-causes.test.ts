@@ -234,6 +234,17 @@ describe('a container that cannot have been beyond its request', () => {
     expect(pod.add('db', { ...LOSS, ...events }).tick().rereadMi).toEqual(expected);
   });
 
+  it.each([
+    ['limit', 2, 0],
+    ['within-request', 12, 0],
+    ['within-request', 2, 1],
+  ])('has the cause %s for a reclaim of %iMi after a max event and %i more samples', (cause, mi, samples) => {
+    const pod = new WatchedPod(390).withLows().withFiles({ 'db/memory.max': 400 });
+    pod.add('db', { max: 1, used: 3 }).tick();
+    for (let sample = 0; sample < samples; sample += 1) pod.add('db', { used: 3 }).tick();
+    expect(pod.add('db', { reclaimed: mi, reread: mi }).tick().rereadMi).toEqual({ [cause]: mi });
+  });
+
   it('is not one whose limit was higher at the earlier sample, even if its request was too', () => {
     const pod = new WatchedPod(700).resize('800Mi').withLows({ db: 800 }).withFiles({ 'db/memory.max': 800 });
     pod
