@@ -1,14 +1,12 @@
 import { compareBytewise } from '../byte-order.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
-import { parseLimit } from '../tree/memory-files.ts';
+import { PROTECTION_FILES, parseLimit } from '../tree/memory-files.ts';
 import type { DesiredValue } from './model.ts';
-
-const FILES = ['memory.min', 'memory.low'] as const;
 
 /** A memory.min or memory.low of kubepods or a reserved cgroup, which the cgroup's ancestors have to cover. */
 export interface RequiredProtection {
   readonly cgroup: string;
-  readonly file: (typeof FILES)[number];
+  readonly file: (typeof PROTECTION_FILES)[number];
   readonly bytes: bigint;
 }
 
@@ -50,7 +48,7 @@ export function ancestorShortfalls(
 ): readonly AncestorShortfall[] {
   const ancestors = new Set(claims.flatMap(({ cgroup }) => ancestorsOf(cgroup)));
   return [...ancestors].sort(compareBytewise).flatMap((cgroup) =>
-    FILES.flatMap((file) => {
+    PROTECTION_FILES.flatMap((file) => {
       const ofFile = claims.filter((claim) => claim.file === file);
       const below = ofFile.filter((claim) => claim.bytes > 0n && isBelow(claim.cgroup, cgroup));
       const outermost = below.filter((claim) => !below.some((other) => isBelow(claim.cgroup, other.cgroup)));
@@ -69,7 +67,11 @@ export function currentProtections(
   cgroup: string,
   tree: Pick<FileTree, 'readFile'>,
 ): readonly RequiredProtection[] {
-  return FILES.map((file) => ({ cgroup, file, bytes: finiteLimit(tree, `${cgroup}/${file}`) ?? 0n }));
+  return PROTECTION_FILES.map((file) => ({
+    cgroup,
+    file,
+    bytes: finiteLimit(tree, `${cgroup}/${file}`) ?? 0n,
+  }));
 }
 
 function finiteLimit(tree: Pick<FileTree, 'readFile'>, path: string): bigint | undefined {

@@ -19,6 +19,8 @@ export function isProtectionFile(file: MemoryFile): file is 'memory.min' | 'memo
   return file === 'memory.min' || file === 'memory.low';
 }
 
+export const PROTECTION_FILES = ['memory.min', 'memory.low'] as const;
+
 /** The content of a limit file: bytes (0 or 1 in memory.oom.group), or no limit. There is no -1 and no 0 that means unset. */
 export type Limit = bigint | 'max';
 

@@ -1,6 +1,6 @@
 import { entryKey, type PlanEntry } from '../plan/diff.ts';
 import { type LimitTarget, targetKey } from '../tree/limit-port.ts';
-import { formatLimit, kernelDefault, limitText, type MemoryFile } from '../tree/memory-files.ts';
+import { formatLimit, kernelDefault, type MemoryFile } from '../tree/memory-files.ts';
 import type { WriteResult } from './apply.ts';
 import {
   activeTally,
@@ -9,7 +9,7 @@ import {
   tallyExternalReset,
 } from './external-resets.ts';
 import { type Journal } from './journal.ts';
-import { type JournalRecord } from './journal-record.ts';
+import { isValueBeforeWrite, type JournalRecord } from './journal-record.ts';
 
 /** Drift after this many repairs within the window is a conflict with another writer. */
 const MAX_REPAIRS = 3;
@@ -152,7 +152,7 @@ function changedByOther(
   if (record === undefined || found === null || observation.inFlight.has(key)) return undefined;
   const { cgroup, file, inode, written: wrote } = record;
   const isChanged = isExternalReset ? wrote !== found : wrote === desired;
-  const isUnwritten = isUnconfirmed && found === limitText(record.previous ?? record.before);
+  const isUnwritten = isUnconfirmed && isValueBeforeWrite(record, found);
   if (!isChanged || isUnwritten || observation.inodeOf(cgroup) !== inode) return undefined;
   if (observation.isExpected?.(record, found) === true) return undefined;
   const likelyWriter = (): string =>

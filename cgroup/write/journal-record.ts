@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { digits, lenient } from '#config/text/json-schemas.ts';
 import { isCgroupPath, type PinnedLimitTarget } from '../tree/limit-port.ts';
-import { WRITABLE_FILES } from '../tree/memory-files.ts';
+import { limitText, WRITABLE_FILES } from '../tree/memory-files.ts';
 
 /**
  * A limit file that nodeqos wrote, or was about to write when it died. `before` is the exact content before the first
@@ -58,4 +58,9 @@ export function ownerField(
 /** Whether a file with this content holds a value of nodeqos. That is `previous` if the last write never happened. */
 export function isOwnValue({ written, previous }: JournalRecord, text: string): boolean {
   return [written, previous?.trimEnd()].includes(text.trimEnd());
+}
+
+/** Whether a file with this value, in canonical form, is as it was before the record's last write. */
+export function isValueBeforeWrite({ previous, before }: JournalRecord, value: string | null): boolean {
+  return value === limitText(previous ?? before);
 }

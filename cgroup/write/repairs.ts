@@ -3,14 +3,14 @@
 
 import type { PlanEntry } from '../plan/diff.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { isBelow, limitText } from '../tree/memory-files.ts';
+import { isBelow } from '../tree/memory-files.ts';
 import type { WriteBackoff } from './backoff.ts';
 import type { DriftState } from './drift.ts';
 import { isExternallyReset, isUnprotected } from './external-resets.ts';
-import type { JournalRecord } from './journal-record.ts';
+import { isValueBeforeWrite, type JournalRecord } from './journal-record.ts';
 
 /** A file that has less protection than planned. */
-export interface LowValue extends Pick<PlanEntry, 'file' | 'current'> {
+export interface UnderprotectedFile extends Pick<PlanEntry, 'file' | 'current'> {
   readonly cgroup: string;
 }
 
@@ -27,7 +27,7 @@ export interface RepairState {
 }
 
 /** Whether the agent leaves the value to another writer. A reset is repaired even during such a pause. */
-export function isLeftToOtherWriter(value: LowValue, { paused, records }: RepairState): boolean {
+export function isLeftToOtherWriter(value: UnderprotectedFile, { paused, records }: RepairState): boolean {
   const key = targetKey(value);
   return paused.has(key) && !isExternallyReset(value, records?.get(key));
 }
@@ -37,7 +37,7 @@ export function isLeftToOtherWriter(value: LowValue, { paused, records }: Repair
  * in force, except for the files in `foundInForce`, which had their planned value without a write.
  */
 export function isAboutToBeRepaired(
-  value: LowValue,
+  value: UnderprotectedFile,
   state: RepairState,
   foundInForce: ReadonlySet<string>,
 ): boolean {
@@ -48,7 +48,7 @@ export function isAboutToBeRepaired(
   return wasLowered(value, state) && !isLeftToOtherWriter(value, state);
 }
 
-function wasLowered(value: LowValue, state: RepairState): boolean {
+function wasLowered(value: UnderprotectedFile, state: RepairState): boolean {
   const { records, drift, inFlight } = state;
   const key = targetKey(value);
   const record = records?.get(key);
@@ -56,7 +56,6 @@ function wasLowered(value: LowValue, state: RepairState): boolean {
   if (state.inodeOf(value.cgroup) !== record.inode) return false;
   // A write is journalled before it happens. Until then the file has its previous value, which is only drift if it was reported.
   const isUnwritten =
-    (inFlight.has(key) || drift.unconfirmed.has(key)) &&
-    value.current === limitText(record.previous ?? record.before);
+    (inFlight.has(key) || drift.unconfirmed.has(key)) && isValueBeforeWrite(record, value.current);
   return !isUnwritten || drift.histories.get(key)?.found !== undefined;
 }

@@ -1,17 +1,23 @@
+import { parentPath } from '#agent/text/paths.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { desiredLookup } from '#cgroup/plan/diff.ts';
 import { type FileRead, type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
-import { formatLimit, isBelow, isProtectionFile, limitText, parseLimit } from '#cgroup/tree/memory-files.ts';
+import {
+  formatLimit,
+  isBelow,
+  isProtectionFile,
+  limitText,
+  PROTECTION_FILES,
+  parseLimit,
+} from '#cgroup/tree/memory-files.ts';
 import {
   isAboutToBeRepaired,
   isLeftToOtherWriter,
-  type LowValue,
   type RepairState,
+  type UnderprotectedFile,
 } from '#cgroup/write/repairs.ts';
 import type { LimitCache } from './limit-cache.ts';
-
-const PROTECTION_FILES = ['memory.min', 'memory.low'] as const;
 
 /**
  * The protection that keeping memory free has to respect. The kubelet and systemd reset memory.min and memory.low at any time, and
@@ -62,7 +68,7 @@ export class PlannedProtection {
     this.#foundInForce = new Set(keys);
   }
 
-  isAboutToBeRepaired(value: LowValue): boolean {
+  isAboutToBeRepaired(value: UnderprotectedFile): boolean {
     return isAboutToBeRepaired(value, this.#repairs(), this.#foundInForce);
   }
 
@@ -85,7 +91,7 @@ export class PlannedProtection {
     const planned = file && this.#plannedAt(path);
     if (read.kind !== 'read' || file === undefined || planned === undefined || !isBelow(read.text, planned))
       return read;
-    const value = { cgroup: path.slice(0, path.lastIndexOf('/')), file, current: limitText(read.text) };
+    const value = { cgroup: parentPath(path), file, current: limitText(read.text) };
     return isLeftToOtherWriter(value, this.#repairs()) ? read : { kind: 'read', text: `${planned}\n` };
   }
 }

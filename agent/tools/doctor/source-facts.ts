@@ -1,6 +1,7 @@
 import { Failure } from '#agent/exit.ts';
 import { hostPath, kubeconfigPaths } from '#agent/inputs/root.ts';
 import { statsSource } from '#agent/inputs/stats-source.ts';
+import { isRuntimeSource } from '#agent/model/pod.ts';
 import { PODS_FILE } from '#agent/observe/node/root.ts';
 import { isSocket, runtimeSocket, socketPath } from '#agent/observe/node/runtime-socket.ts';
 import { isRemote, type PodSourceName, parseSourceName } from '#agent/observe/pods/source-name.ts';
@@ -56,7 +57,7 @@ export function probeStatsSource(context: DoctorContext): SourceFacts {
 export function whyRuntimeUnavailable({ root, nodeqos, kubelet }: DoctorContext): string | undefined {
   if (root.kind !== 'folder' || root.capture !== undefined) return undefined;
   const { source } = nodeqos.pods;
-  const isNamed = nodeqos.runtime.endpoint === undefined && source.startsWith('cri:');
+  const isNamed = nodeqos.runtime.endpoint === undefined && isRuntimeSource(source);
   const socket = isNamed
     ? socketPath(source.slice('cri:'.length))
     : runtimeSocket(nodeqos.runtime, kubelet, root);
@@ -194,7 +195,7 @@ function probeAuto(context: DoctorContext, listedFrom: string | undefined): Sour
   const chosen = listedFrom !== undefined && isRemote(parseSourceName(listedFrom)) ? listedFrom : undefined;
   const peer = chosen ?? (isHost ? localPeer(context) : undefined) ?? podsApi;
   const better =
-    podsApi !== undefined && peer?.startsWith('cri:') === true
+    podsApi !== undefined && peer !== undefined && isRuntimeSource(peer)
       ? `; pods.source: ${podsApi} would add requests and priorities`
       : '';
   if (peer !== undefined) return available(`auto: ${peer}${better}`, peer);
@@ -226,8 +227,7 @@ export function socketsOf({
 }: DoctorContext): readonly SocketFacts[] | undefined {
   if (root.kind !== 'host') return undefined;
   const { source } = nodeqos.pods;
-  const own =
-    nodeqos.runtime.endpoint ?? (source.startsWith('cri:') ? source.slice('cri:'.length) : undefined);
+  const own = nodeqos.runtime.endpoint ?? (isRuntimeSource(source) ? source.slice('cri:'.length) : undefined);
   const configured = [
     ...named(own, 'nodeqos.yaml'),
     ...named(kubelet.containerRuntimeEndpoint, 'KubeletConfiguration'),

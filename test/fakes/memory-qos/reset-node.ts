@@ -4,6 +4,7 @@
 import { freeMemoryKeeper } from '#agent/assembly/agent/memory-qos/keep-free.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
+import { withParents } from '#agent/text/paths.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { emptyJournal } from '#cgroup/write/journal.ts';
 import { FakeClock, settled } from '../clocks/fake-clock.ts';
@@ -17,7 +18,6 @@ const KEPT_FREE = 256;
 
 const bytes = (mib) => BigInt(Math.round(mib * MIB));
 const isIn = (cgroup, ancestor) => `${cgroup}/`.startsWith(`${ancestor}/`);
-const withAncestors = (cgroup) => cgroup.split('/').map((_, at, parts) => parts.slice(0, at + 1).join('/'));
 
 export class ResetNode {
   tree = new FakeTree();
@@ -66,7 +66,7 @@ export class ResetNode {
   }
 
   add(leaf, mib) {
-    for (const cgroup of withAncestors(leaf).filter((one) => !this.cache.has(one))) {
+    for (const cgroup of withParents(leaf).filter((one) => !this.cache.has(one))) {
       this.cache.set(cgroup, 0);
       this.tree.write(`${cgroup}/memory.min`, '0\n');
       this.setLow(cgroup, 0);
@@ -153,7 +153,7 @@ export class ResetNode {
     let left = mib;
     const victims = [...this.cache.keys()].filter((one) => isIn(one, asked));
     for (const victim of victims.sort((a, b) => (this.plan[b] ?? 0) - (this.plan[a] ?? 0))) {
-      const lows = withAncestors(victim).flatMap((one) => (isIn(asked, one) ? [] : this.low(one)));
+      const lows = withParents(victim).flatMap((one) => (isIn(asked, one) ? [] : this.low(one)));
       const isLeftover = victims.some((one) => one.startsWith(`${victim}/`));
       const protection = isLeftover || lows.length === 0 ? 0 : Math.min(...lows);
       const taken = Math.max(Math.min(left, this.cache.get(victim) - protection), 0);

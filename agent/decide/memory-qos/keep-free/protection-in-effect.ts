@@ -4,7 +4,7 @@
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
-import type { LowValue } from '#cgroup/write/repairs.ts';
+import type { UnderprotectedFile } from '#cgroup/write/repairs.ts';
 
 export interface ProtectionInEffect {
   /** Whether the pods' protection has had its first write, apart from any minority of values that cannot be written for now. */
@@ -18,7 +18,7 @@ export const NO_PROTECTION: ProtectionInEffect = { isPlanWritten: false, exposed
 interface WriteProspects {
   /** Whether the value cannot be written for now. */
   isStuck(entry: PlanEntry): boolean;
-  isAboutToBeRepaired(value: LowValue): boolean;
+  isAboutToBeRepaired(value: UnderprotectedFile): boolean;
 }
 
 /**
