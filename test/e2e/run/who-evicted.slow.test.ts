@@ -1,5 +1,5 @@
 // nodeqos says that it evicted a pod only if the API server accepted its request.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -169,8 +169,9 @@ it.each([undefined, 'SIGTERM', 'SIGKILL'] as const)(
       await shortage.begin('kubelet');
       await on.recorded(shortage.agent, 'evicting');
       await shortage.agent.until(() => evictions.told.length > 0, 'the request');
-      const pending = (): string => readFileSync(join(on.node.state, 'pending.json'), 'utf8');
-      await shortage.agent.until(() => pending().includes('"isConfirmed":true'), 'the saved answer');
+      const file = join(on.node.state, 'pending.json');
+      const isSaved = () => existsSync(file) && readFileSync(file, 'utf8').includes('"isConfirmed":true');
+      await shortage.agent.until(isSaved, 'the saved answer');
       if (signal !== undefined) await shortage.agent.kill(signal);
       shortage.endPod();
       if (signal !== undefined) await shortage.startAgent();
