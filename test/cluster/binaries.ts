@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { parseMinor } from '#config/kubelet/version.ts';
 
 const NAMES = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'] as const;
 export type BinaryName = (typeof NAMES)[number] | 'kubelet';
@@ -25,4 +27,15 @@ export function binary(name: BinaryName): string {
   const path = find(name);
   if (path === undefined) throw new Error(missingBinaries([name]));
   return path;
+}
+
+let minor: number | undefined;
+
+/** The release of the binaries: 34 for v1.34.3. Throws where they are missing, so call it inside a test. */
+export function kubernetesMinor(): number {
+  if (minor !== undefined) return minor;
+  const said = execFileSync(binary('kube-apiserver'), ['--version'], { encoding: 'utf8' }).trim();
+  minor = parseMinor(said.replace('Kubernetes ', ''));
+  if (minor === undefined) throw new Error(`kube-apiserver --version names no release: ${said}`);
+  return minor;
 }
