@@ -5,7 +5,7 @@ import { defined } from '../text/defined.ts';
 import { asInteger, asList, asRecord, asString, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { readEviction } from './eviction.ts';
 import { addedAfter, withoutLaterFields } from './fields.ts';
-import { configuredGate } from './gates.ts';
+import { configuredGate, isGateOn } from './gates.ts';
 import { checkRules, enforcedKeys, readReserved } from './rules/node.ts';
 import type { KubeletSettings, UnmodelledFiles } from './settings.ts';
 import { asQuantity, entriesAt, listAt, numberAt, textAt } from './values.ts';
@@ -41,6 +41,7 @@ export function deriveSettings(
       memoryThrottlingFactor: number('memoryThrottlingFactor') ?? null,
       ...reservationAndSwap(configuration, minor),
       ...gateSettings(configuration, minor),
+      ...podLimitGates(configuration, minor),
       ...(configuration['localStorageCapacityIsolation'] === false ? { isStorageIsolationOff: true } : {}),
       cgroupDriver: text('cgroupDriver') === 'systemd' ? 'systemd' : 'cgroupfs',
       isCgroupDriverExplicit: explicit.some((record) => textAt(record, 'cgroupDriver') !== ''),
@@ -102,6 +103,16 @@ function shutdownGrace(configuration: PlainRecord): Pick<KubeletSettings, 'shutd
     seconds: Number(asInteger(valueAt(range, 'shutdownGracePeriodSeconds')) ?? 0n),
   }));
   return ranges.length === 0 ? {} : { shutdownGraceByPriority: ranges };
+}
+
+function podLimitGates(
+  configuration: PlainRecord,
+  minor: number,
+): Pick<KubeletSettings, 'appliesSwapLimits' | 'appliesPidLimits'> {
+  return {
+    ...(isGateOn(configuration, 'WorkloadControlledSwap', minor) && { appliesSwapLimits: true }),
+    ...(isGateOn(configuration, 'PerPodPIDLimit', minor) && { appliesPidLimits: true }),
+  };
 }
 
 function gateSettings(

@@ -38,6 +38,10 @@ export interface KubeletSettings {
   readonly isMemoryQosExplicitlyOn?: true;
   /** HugepageAwareEviction is explicitly disabled: memory.available counts huge pages as available, as before 1.37. */
   readonly isHugepageGateExplicitlyOff?: true;
+  /** WorkloadControlledSwap is on: the kubelet applies a pod's limits.swap. */
+  readonly appliesSwapLimits?: true;
+  /** PerPodPIDLimit is on: the kubelet admits a pod with limits.pids. */
+  readonly appliesPidLimits?: true;
   /** localStorageCapacityIsolation is false: no limit on local storage is enforced. */
   readonly isStorageIsolationOff?: true;
   readonly cgroupDriver: CgroupDriver;
