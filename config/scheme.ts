@@ -38,6 +38,8 @@ export interface Scheme {
   readonly protectsServices: boolean;
   /** How much memory the agent keeps free on kernels whose LRU would otherwise ignore memory.low; absent if it never does. */
   readonly keepFree?: Amount | 'default';
+  /** The kubelet has Soft too. Both give pods the same values, and the kubelet keeps the sums of kubepods and the Burstable tier. */
+  readonly kubeletSetsSums?: true;
   readonly throttleEnd: ThrottleEnd;
   /** The name of the policy or release behind `min` and `low`, for the reasons that users read. */
   readonly name: string;
@@ -75,10 +77,9 @@ export function resolveScheme(settings: SchemeSettings, surroundings: SchemeCont
   const { profile = 'kubelet', protectServices = true, keepFree = 'default', kubeletsRootLow } = surroundings;
   const base = kubeletLayout(settings);
   const isWanted = settings.protection === 'safe' && protectsRequests(base);
-  // `safe` is off beside a kubelet with Soft: that kubelet writes its own sums every minute, and they cannot cause an OOM kill.
-  const isSafe =
-    settings.protection === 'safe' &&
-    !(settings.memoryReservationPolicy === 'Soft' && kubeletsRootLow === 'Soft');
+  const kubeletSetsSums = settings.memoryReservationPolicy === 'Soft' && kubeletsRootLow === 'Soft';
+  // That kubelet's values cannot cause an OOM kill, so `safe` changes none of them.
+  const isSafe = settings.protection === 'safe' && !kubeletSetsSums;
   // If the kubelet sets the memory.low of kubepods, give no further class a memory.low: it would dilute the Burstable pods'
   // share.
   const getsAllLows = isSafe && isWanted && (kubeletsRootLow === undefined || base.low === 'both');
@@ -91,6 +92,7 @@ export function resolveScheme(settings: SchemeSettings, surroundings: SchemeCont
     capsLow: getsAllLows,
     protectsServices: isWanted && protectServices,
     ...(isWanted && { keepFree }),
+    ...(kubeletSetsSums && { kubeletSetsSums }),
     throttleEnd: throttleEnd(profile, settings.protection),
   };
 }

@@ -78,10 +78,8 @@ function memoryQosWarnings(
     isFake: root.isFake || (isPlainDirectory(root) && !resolvedMode.node.hasKubelet),
     warnings: [],
   });
-  const toldElsewhere = [
-    ...REPORTED_AS_FAILURES,
-    ...(kubeletRewritesSums(node, resolvedMode.node) ? KUBELET_SUMS_CODES : []),
-  ];
+  const isKubeletReported = kubeletRewritesSums(node, resolvedMode.node) && !policy.scheme.kubeletSetsSums;
+  const toldElsewhere = [...REPORTED_AS_FAILURES, ...(isKubeletReported ? KUBELET_SUMS_CODES : [])];
   return [
     ...ofPlan.filter(({ code }) => !toldElsewhere.includes(code)),
     ...capacityWarning(machine.memoryCapacityBytes),

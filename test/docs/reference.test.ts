@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { KERNEL_FIXES } from '#cgroup/kernel-fixes.ts';
 import { auditTables } from './audit-tables.ts';
 import { captures } from './markdown.ts';
 import { commandTables, exitStatusTable, metricsTable, settingsTable } from './reference-tables.ts';
@@ -25,6 +26,17 @@ describe('docs/reference', () => {
       expect(readFileSync(path, 'utf8')).toBe(expected);
     },
   );
+
+  it('lists the same kernel fixes as the table that doctor uses', () => {
+    const page = readFileSync('docs/reference/memory-qos.md', 'utf8');
+    const table = /^### Kernel faults$.*?^\|---.*?\n(.*?)\n\n/ms.exec(page)?.[1] ?? '';
+    expect(captures(table, /^\|.*?\| (.*) \|$/gm)).toEqual(
+      Object.values(KERNEL_FIXES).map(
+        (fix) =>
+          `${fix.fixedIn.map((release) => release.join('.')).join(', ') || 'none'} | ${'commit' in fix ? fix.commit : 'none'}`,
+      ),
+    );
+  });
 
   it('calls an argument required only if its command refuses to run without it', () => {
     const usages = captures(commandTables(), /^\| `(.*?)`/gm);

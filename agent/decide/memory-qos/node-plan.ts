@@ -55,6 +55,7 @@ interface PlannedPolicy
   > {
   /** The release whose rules apply, such as `1.34`; absent for the default one. */
   readonly kubeletVersion?: string;
+  readonly kubeletSetsSums?: true;
 }
 
 /** The document of `nodeqos plan` (kind MemoryQosPlan). */
@@ -133,7 +134,11 @@ function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
     memoryReservationPolicy,
     protection,
     ...(kubeletMinor === undefined ? {} : { kubeletVersion: `1.${kubeletMinor}` }),
-    ...defined({ protectsByDefault, leftToKubelet: policy.leftToKubelet }),
+    ...defined({
+      protectsByDefault,
+      leftToKubelet: policy.leftToKubelet,
+      kubeletSetsSums: policy.scheme.kubeletSetsSums,
+    }),
   };
 }
 

@@ -1,5 +1,6 @@
 import { humanBytes } from '#agent/text/human.ts';
 import { baseName } from '#agent/text/paths.ts';
+import { hasKernelFault } from '#cgroup/kernel-fixes.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
@@ -7,6 +8,7 @@ import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
+import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { protectsRequests, type Scheme } from '#config/scheme.ts';
 import { hostReclaimWarnings } from '../node/exposed-node.ts';
@@ -17,8 +19,6 @@ import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import { missingServicesWarnings } from './protected-services.ts';
 import { unknownRequestWarnings } from './unknown-requests.ts';
-
-const FIRST_SAFE_KERNEL = { major: 5, minor: 9 } as const;
 
 /** Warnings about the plan as a whole, in a fixed order. `plan`, `apply` and the agent take them from here. */
 export function planWarnings(
@@ -46,20 +46,16 @@ export function planWarnings(
   ];
 }
 
-/** Before 5.9 a process above memory.high could be throttled forever (kernel b3ff92916af3). */
-function kernelWarning(release: string | undefined): readonly Warning[] {
-  const [, major, minor] = /^([0-9]+)\.([0-9]+)/.exec(release ?? '') ?? [];
-  if (release === undefined || major === undefined || minor === undefined) {
-    return [];
-  }
-  const isOld =
-    Number(major) < FIRST_SAFE_KERNEL.major ||
-    (Number(major) === FIRST_SAFE_KERNEL.major && Number(minor) < FIRST_SAFE_KERNEL.minor);
+function kernelWarning(release = ''): readonly Warning[] {
   const message = `kernel ${release} is older than 5.9: a process above memory.high can be stuck there forever`;
-  return isOld ? [warning('kernel-too-old', message)] : [];
+  return hasKernelFault(release, 'endlessThrottling') === true ? [warning('kernel-too-old', message)] : [];
 }
 
-function gateWarning({ kubelet, layout, isFake }: PlanInputs): readonly Warning[] {
+function gateWarning({ kubelet: configured, policy, layout, isFake }: PlanInputs): readonly Warning[] {
+  // A kubelet's Soft does not compete with that of nodeqos, but its throttling factor still does.
+  const kubelet: KubeletSettings = policy.scheme.kubeletSetsSums
+    ? { ...configured, memoryReservationPolicy: 'None' }
+    : configured;
   if (isFake === true || !writesMemoryQos(kubelet)) return [];
   const name = kubelet.version === undefined ? 'the kubelet' : `kubelet 1.${kubelet.version.minor}`;
   const rest = mayLeaveSliceProperties(kubelet, layout.driver)

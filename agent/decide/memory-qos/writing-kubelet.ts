@@ -1,5 +1,6 @@
 // How the agent shares the files with a running kubelet that has Memory QoS on. That kubelet rewrites the sums of kubepods and the
 // Burstable tier every minute, so they are left to it. It writes a pod's files only when it creates or resizes the pod.
+import { listed } from '#agent/text/sentences.ts';
 import { podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
@@ -11,6 +12,8 @@ import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
+import type { Scheme } from '#config/scheme.ts';
+import { keepFreeSetting } from '../node/configuration-summary.ts';
 import { handOverSteps } from './likely-writer.ts';
 
 export interface WritingKubelet {
@@ -26,10 +29,12 @@ interface ConfiguredNode {
   readonly kubelet: KubeletSettings;
   readonly nodeqos: NodeQosSettings;
   readonly layout: CgroupLayout;
+  readonly policy: MemoryQosPolicy;
 }
 
 /** The files that a kubelet with these settings writes itself; undefined if it writes none. */
-export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): WritingKubelet | undefined {
+export function writingKubelet(node: ConfiguredNode): WritingKubelet | undefined {
+  const { kubelet, nodeqos, layout } = node;
   if (!writesMemoryQos(kubelet)) return undefined;
   const unset = { reservationPolicy: undefined, throttlingFactor: undefined, swap: undefined };
   const memoryQos = { ...nodeqos.memoryQos, ...unset, protection: 'kubelet' } as const;
@@ -41,7 +46,23 @@ export function writingKubelet({ kubelet, nodeqos, layout }: ConfiguredNode): Wr
       : 'its memory.min can pin page cache and get healthy pods OOM-killed';
   const steps = handOverSteps(kubelet, layout.driver, nodeqos.profile);
   const message = `the kubelet protects requests itself, so nodeqos leaves ${sums.join(' and ')} to it; ${risk}; to hand over to nodeqos, ${steps}`;
-  return { policy, sums: new Set(sums), warnings: sums.length === 0 ? [] : [message] };
+  const isInTheWay = sums.length > 0 && node.policy.scheme.kubeletSetsSums !== true;
+  return { policy, sums: new Set(sums), warnings: isInTheWay ? [message] : [] };
+}
+
+/** What the kubelet does if both have the policy Soft, and what nodeqos adds; undefined on any other node. */
+export function softPairingText(scheme: Scheme): string | undefined {
+  if (scheme.kubeletSetsSums !== true) return undefined;
+  const added = [
+    'protects the pods that started earlier',
+    ...(scheme.protectsServices ? ['protects system services'] : []),
+    ...(keepFreeSetting(scheme) === null ? [] : ['keeps memory free where the LRU needs it']),
+  ];
+  const hint =
+    scheme.keepFree === undefined
+      ? '; with protection: safe, it also protects system services and keeps memory free'
+      : '';
+  return `the kubelet's own Soft protects each new pod, and sets the sums of the parent cgroups; nodeqos ${listed(added)}${hint}`;
 }
 
 /** Removes the values of kubepods and the Burstable tier that the kubelet keeps rewriting. */

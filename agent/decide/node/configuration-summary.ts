@@ -70,7 +70,8 @@ function canOverride(
   return overrides.annotations.allow.includes(name) || overrides.rules.some(({ set }) => name in set);
 }
 
-function keepFreeSetting({ keepFree }: Scheme): string | null {
+/** How much memory is to be kept free, as the settings give it; null if none. */
+export function keepFreeSetting({ keepFree }: Scheme): string | null {
   if (keepFree === undefined) return null;
   if (keepFree === 'default') return keepFree;
   const isZero = 'quantity' in keepFree ? keepFree.quantity === 0n : keepFree.percentage === 0;

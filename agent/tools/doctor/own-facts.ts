@@ -1,4 +1,5 @@
 import { lruLeak, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
+import { softPairingText } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { memoryHeadroom } from '#agent/decide/node/memory-headroom.ts';
 import { plausibleReadings } from '#agent/decide/signals/plausibility.ts';
 import { signalReadings } from '#agent/decide/signals/signals.ts';
@@ -50,6 +51,7 @@ export async function ownFacts(
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
     policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy.scheme) },
+    softPairing: softPairingText(policy.scheme),
     lruLeak: lruLeak({
       machine,
       policy,

@@ -1,4 +1,5 @@
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { softPairingText } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { visible } from '#agent/text/visible.ts';
 import { recommendedOptions, recommendedSettings } from '#config/nodeqos/recommended.ts';
@@ -41,6 +42,8 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
           'Memory QoS is off in the kubelet (feature gate MemoryQoS); these are the values that nodeqos would write.',
         ]
       : [];
+  const pairing = softPairingText(node.policy.scheme);
+  if (pairing !== undefined) return [`Beside this kubelet: ${pairing}.`];
   if (protects) return gate;
   const subject = isAllOff ? 'Memory QoS' : 'Protection (memory.min, memory.low)';
   const isOff = `${subject} is off in this configuration${exceptionText(node.policy, isAllOff)}.`;

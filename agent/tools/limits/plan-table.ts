@@ -104,9 +104,10 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
   const capacity = size(node.memoryCapacityBytes);
   const note = node.memoryAllocatableBytes === undefined ? '' : ' before thresholds';
   const allocatable = `${size(node.memoryAllocatableBytes)}${note}`;
+  const protection = policy.kubeletSetsSums ? 'sums set by the kubelet' : `protection ${policy.protection}`;
   return [
     `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
-    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, protection ${policy.protection}`,
+    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, ${protection}`,
     ...releaseLines(policy),
     ...(node.lru === undefined || !protectsRequests(resolveScheme(policy))
       ? []

@@ -79,7 +79,6 @@ describe.concurrent('an agent with Soft protects the pods, leaves the sums alone
     ],
     ['1.37', 'memoryReservationPolicy: TieredReservation', [ROOT_MIN, ROOT_LOW, TIER_LOW]],
     ['1.38', `${GATE}, memoryReservationPolicy: Hard`, [ROOT_MIN, TIER_MIN]],
-    ['1.38', `${GATE}, memoryReservationPolicy: Soft`, [ROOT_LOW, TIER_LOW]],
   ] as const;
   const SUM = String(777 * 2 ** 20);
 
@@ -108,4 +107,74 @@ describe.concurrent('an agent with Soft protects the pods, leaves the sums alone
         );
       }),
     );
+});
+
+describe.concurrent('beside kubelet 1.38 with Soft', () => {
+  const SUMS = [`${KUBEPODS}/memory.low`, `${BURSTABLE}/memory.low`];
+  const SUM = String(555 * 2 ** 20);
+  const V38 = ['--kubelet-version', '1.38'];
+
+  function runSoftKubelet(on: AgentOnNode): void {
+    configureKubelet(on, `featureGates: {NodeMemoryReservationPolicy: true}, memoryReservationPolicy: Soft`);
+    on.node.write('proc/4321/comm', 'kubelet\n');
+    on.node.write('proc/4321/status', 'Uid:\t0\t0\t0\t0\n');
+    for (const sum of SUMS) on.node.write(`sys/fs/cgroup/${sum}`, `${SUM}\n`);
+  }
+
+  async function logOf(on: AgentOnNode): Promise<string> {
+    const agent = await on.started(['--enforce', ...V38]);
+    await on.written(agent);
+    await agent.kill('SIGTERM');
+    return agent.stdout + agent.stderr;
+  }
+
+  it(
+    'the recommended setup protects the running pods, leaves the sums alone and gives no warning',
+    onCalmNode(async (on) => {
+      runSoftKubelet(on);
+      on.configure(recommendedSettings());
+      expect(await logOf(on)).not.toMatch(/hand over|memory\.min/);
+      expect(limitsOf(on)).toMatchObject(Object.fromEntries(SUMS.map((sum) => [sum, SUM])));
+      expect(protectedBy(on, 'memory.low')).toEqual(expect.arrayContaining([ORDERS.leaf, ...GUARANTEED]));
+      expect(protectedBy(on, 'memory.min')).toEqual([]);
+    }),
+  );
+
+  it(
+    'an agent with another policy still names the hand-over',
+    onCalmNode(async (on) => {
+      runSoftKubelet(on);
+      on.configure('memoryQos: {reservationPolicy: TieredReservation, protection: safe}');
+      expect(await logOf(on)).toMatch(/the kubelet protects requests itself.*to hand over to nodeqos/);
+    }),
+  );
+
+  it.each([
+    [
+      '{reservationPolicy: Soft, protection: safe}',
+      /earlier, protects system services and keeps memory free where/,
+    ],
+    [
+      '{protection: safe, protectServices: false, keepFree: 0}',
+      /nodeqos protects the pods that started earlier\.?$/m,
+    ],
+    ['{}', /earlier; with protection: safe, it also/],
+  ])('plan and doctor say what nodeqos adds with memoryQos: %s', (settings, added) =>
+    onCalmNode(async (on) => {
+      runSoftKubelet(on);
+      on.configure(`memoryQos: ${settings}`);
+      const plan = await beside(['plan', '--root', on.node.root, ...V38]);
+      expect(plan.stdout).toContain('reservation policy Soft, sums set by the kubelet');
+      expect(plan.stdout).toMatch(added);
+
+      const doctor = await beside(['doctor', '--root', on.node.root, ...V38, '-o', 'json']);
+      const { checks } = JSON.parse(doctor.stdout) as { checks: { id: string }[] };
+      expect(
+        checks.filter(({ id }) => ['kubelet-memory-qos', 'values-of-others'].includes(id)),
+      ).toMatchObject([
+        { state: 'ok', found: expect.stringMatching(added) },
+        { state: 'ok', found: "none but the kubelet's memory.low" },
+      ]);
+    })(),
+  );
 });

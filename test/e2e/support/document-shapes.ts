@@ -208,6 +208,7 @@ const MEMORY_QOS_PLAN = fields({
     protection: z.enum(['kubelet', 'safe']),
     kubeletVersion: text.optional(),
     protectsByDefault: z.literal(true).optional(),
+    kubeletSetsSums: z.literal(true).optional(),
   }),
   entries: z.array(fields(planEntry)),
   summary: fields({ write: z.int(), keep: z.int(), missing: z.int() }),

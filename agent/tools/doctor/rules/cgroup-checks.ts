@@ -2,9 +2,9 @@ import { ancestorAdvice } from '#agent/decide/memory-qos/ancestor-warnings.ts';
 import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { baseName, parentPath } from '#agent/text/paths.ts';
+import { isAtLeast, type KernelVersion, kernelVersion } from '#cgroup/kernel-fixes.ts';
 import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
 import type { CgroupFacts, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
-import { isAtLeast, type KernelVersion, kernelVersion } from './kernel-checks.ts';
 
 const group = 'cgroup' as const;
 const MOUNT: Subject = { id: 'cgroup-mount', group, title: 'cgroup v2' };

@@ -255,6 +255,8 @@ export interface NodeqosFacts {
   readonly kubeconfigError?: string;
   /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
   readonly policy: { readonly throttles: boolean; readonly protects: boolean };
+  /** What the kubelet and nodeqos each do, if both have the policy Soft. */
+  readonly softPairing?: string;
   /** Why no memory is kept free, on a node where memory.low does not hold without that. */
   readonly lruLeak?: KeepFreeObstacle;
   /** Whether every top-level cgroup of system services has a memory.low. */

@@ -1,11 +1,15 @@
 import { lruConsequence, lruRemedy } from '#agent/decide/memory-qos/lru-leak.ts';
 import { HOST_RECLAIM_WARNING, isExposedToHostReclaim } from '#agent/decide/node/exposed-node.ts';
 import { humanBytes } from '#agent/text/human.ts';
+import {
+  firstFixedRelease,
+  hasKernelFault,
+  isAtLeast,
+  type KernelVersion,
+  kernelVersion,
+} from '#cgroup/kernel-fixes.ts';
 import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
-
-/** Major and minor number of a kernel. */
-export type KernelVersion = readonly [major: number, minor: number];
 
 const group = 'kernel' as const;
 const RELEASE: Subject = { id: 'kernel-release', group, title: 'Kernel' };
@@ -18,15 +22,8 @@ const REFAULTS: Subject = { id: 'refault-counts', group, title: 'Refault counts'
 const SWAP: Subject = { id: 'swap', group, title: 'Swap' };
 const PIDFD: Subject = { id: 'pidfd', group, title: 'pidfd' };
 
-/** From this version memory.high no longer stalls a process indefinitely (kernel b3ff92916af3; required by KEP-2570). */
-export const WITHOUT_LIVELOCK: KernelVersion = [5, 9];
 /** The first version with the cgroup v2 features that nodeqos needs: oom_kill in memory.events, and the freezer. */
 const OLDEST: KernelVersion = [5, 2];
-/** In these versions, the multi-generational LRU drops its shadow entries early (kernel 7404bd37cfbe), and so misses refaults. */
-const MISSES_REFAULTS: Readonly<Record<'from' | 'fixedIn', KernelVersion>> = {
-  from: [7, 1],
-  fixedIn: [7, 4],
-};
 /** The kernels every nodeqos version is tested on. */
 const TESTED: readonly KernelVersion[] = [
   [6, 1],
@@ -64,7 +61,7 @@ function releaseCheck({ release }: KernelFacts): DoctorCheck {
       remedy: 'use kernel 5.9 or newer; 6.1 or newer is better',
     });
   }
-  if (!isAtLeast(version, WITHOUT_LIVELOCK)) {
+  if (hasKernelFault(release, 'endlessThrottling') === true) {
     return problem(RELEASE, 'warning', `${release} is older than 5.9`, {
       consequence: 'a process over memory.high can be throttled forever without being killed',
       remedy:
@@ -152,16 +149,13 @@ function minTtlChecks({ lru, lruMinTtlMs = 0n }: KernelFacts): readonly DoctorCh
 }
 
 function refaultChecks({ lru, release }: KernelFacts): readonly DoctorCheck[] {
-  const version = kernelVersion(release);
-  if (lru !== 'multi-generational' || version === undefined) return [];
-  if (!isAtLeast(version, MISSES_REFAULTS.from) || isAtLeast(version, MISSES_REFAULTS.fixedIn)) return [];
-  const found = `the multi-generational LRU of Linux ${version.join('.')} counts far too few refaults`;
+  if (lru !== 'multi-generational' || hasKernelFault(release, 'missedRefaults') !== true) return [];
+  const found = `the multi-generational LRU of Linux ${release ?? ''} counts far too few refaults`;
   return [
     problem(REFAULTS, 'warning', found, {
       consequence:
         'nodeqos misses most rereads, so the verdict on protection and a dry run understate losses, and the agent may reclaim page cache that is in use beyond a request',
-      remedy:
-        'use Linux 7.4 or newer, or a kernel before 7.1; until then, do not rely on a report of no rereads',
+      remedy: `use Linux ${firstFixedRelease('missedRefaults')} or newer; until then, do not rely on a report of no rereads`,
     }),
   ];
 }
@@ -209,15 +203,4 @@ function pidfdCheck({ pidfd }: KernelFacts, hasNoNative: boolean, isHost: boolea
         remedy: 'install the nodeqos package, or install the koffi library next to nodeqos',
       })
     : onlyOnNode(PIDFD, consequence);
-}
-
-/** Parses a release such as `6.1.0-25-cloud-amd64`; undefined if it is malformed. */
-export function kernelVersion(release: string | undefined): KernelVersion | undefined {
-  const [, major, minor] = /^(\d{1,4})\.(\d{1,4})(?:\D|$)/.exec(release ?? '') ?? [];
-  return major === undefined || minor === undefined ? undefined : [Number(major), Number(minor)];
-}
-
-/** Whether a kernel has at least the given version. */
-export function isAtLeast([major, minor]: KernelVersion, [wantedMajor, wantedMinor]: KernelVersion): boolean {
-  return major > wantedMajor || (major === wantedMajor && minor >= wantedMinor);
 }

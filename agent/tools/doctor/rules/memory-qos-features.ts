@@ -5,14 +5,14 @@ import { PROTECTION_STATES, type ProtectionOutcome } from '#agent/model/rereads.
 import { burstableText } from '#agent/text/configuration-summary.ts';
 import { protectionText } from '#agent/text/rereads.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
+import { hasKernelFault } from '#cgroup/kernel-fixes.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { cgroupWriteError, isTrialMount, unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
-import { isAtLeast, kernelVersion, WITHOUT_LIVELOCK } from './kernel-checks.ts';
-import { kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
+import { foreignUnits, kubeletMayWrite, kubeletRewrites } from './writer-checks.ts';
 
 const PLAN: Feature = { id: 'memory-qos-plan', title: 'Memory QoS: plan' };
 const WRITES: Feature = { id: 'memory-qos-writes', title: 'Memory QoS: writes' };
@@ -89,8 +89,7 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
   if (!own.policy.throttles)
     return no(THROTTLING, 'it is optional, and off because memoryQos.throttlingFactor is not set');
   if (writes.works === 'no') return no(THROTTLING, writes.because);
-  const version = kernelVersion(kernel.release);
-  if (version !== undefined && !isAtLeast(version, WITHOUT_LIVELOCK)) {
+  if (hasKernelFault(kernel.release, 'endlessThrottling') === true) {
     return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
   }
   return kernel.swapTotalBytes === 0n || own.podsMaySwap !== true
@@ -170,11 +169,15 @@ function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFe
 
 function driftFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature {
   if (writes.works === 'no') return no(DRIFT, writes.because);
+  const { kubelet, own } = facts;
+  const isKubeletRival =
+    kubeletMayWrite(facts) &&
+    kubeletRewrites(kubelet) &&
+    kubelet.alive !== undefined &&
+    own.softPairing === undefined;
   const others = [
-    ...(kubeletMayWrite(facts) && kubeletRewrites(facts.kubelet) && facts.kubelet.alive !== undefined
-      ? ['the kubelet']
-      : []),
-    ...((facts.writers.units ?? []).length > 0 ? ['systemd'] : []),
+    ...(isKubeletRival ? ['the kubelet'] : []),
+    ...((foreignUnits(facts) ?? []).length > 0 ? ['systemd'] : []),
     ...(facts.writers.agents ?? []).filter(({ does }) => does === 'limits').map(({ name }) => name),
   ];
   return others.length === 0

@@ -19,7 +19,7 @@ export function writerChecks(facts: DoctorFacts): readonly DoctorCheck[] {
   const isHost = root.kind === 'host';
   return [
     kubeletCheck(facts),
-    unitsCheck(writers),
+    unitsCheck(facts),
     oomdCheck(writers, isHost),
     agentsCheck(writers, isHost),
     otherNodeqosCheck(writers, isHost),
@@ -71,6 +71,7 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
   }
   if (!own.settings.memoryQos.enabled)
     return ok(KUBELET, 'Memory QoS is left to it (memoryQos.enabled is false)');
+  if (own.softPairing !== undefined) return ok(KUBELET, own.softPairing);
   const found =
     gate === true
       ? 'its MemoryQoS feature gate is enabled in the KubeletConfiguration'
@@ -82,20 +83,31 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
   });
 }
 
-function unitsCheck({ units, hiddenUnits }: WriterFacts): DoctorCheck {
+/** A unit's runtime properties, which is where systemd keeps what the kubelet and the container runtime set. */
+const RUNTIME_PROPERTIES = /^\/run\/systemd\/(?:transient|system\.control)\//;
+
+/** The drop-ins that compete with nodeqos. If the kubelet has Soft too, its MemoryLow does not. */
+export function foreignUnits({ writers, own }: DoctorFacts): WriterFacts['units'] {
+  if (own.softPairing === undefined) return writers.units;
+  return writers.units?.filter(
+    ({ file, keys }) => !RUNTIME_PROPERTIES.test(file) || keys.some((key) => key !== 'MemoryLow'),
+  );
+}
+
+function unitsCheck(facts: DoctorFacts): DoctorCheck {
+  const units = foreignUnits(facts);
+  const { units: all = [], hiddenUnits } = facts.writers;
   const remedy = 'remove them (systemctl revert UNIT), or leave those limits to systemd';
   const consequence = 'a limit in a drop-in overwrites the value from nodeqos at every daemon-reload';
   if (units === undefined) return onlyOnNode(UNITS, consequence);
   if (units.length > 0) {
     const list = shortList(units.map(({ file, keys }) => `${file} (${keys.join(', ')})`));
-    const isKubelets = units.some(({ file }) =>
-      /^\/run\/systemd\/(?:transient|system\.control)\/.*\.slice/.test(file),
-    );
+    const isKubelets = units.some(({ file }) => RUNTIME_PROPERTIES.test(file) && file.includes('.slice'));
     const clear = `if a kubelet has left them and its Memory QoS is off now, run \`${CLEAR_SLICES}\``;
     return problem(UNITS, 'warning', list, { consequence, remedy: isKubelets ? clear : remedy });
   }
   return hiddenUnits.length === 0
-    ? ok(UNITS, 'none sets a memory limit')
+    ? ok(UNITS, all.length === 0 ? 'none sets a memory limit' : "none but the kubelet's MemoryLow")
     : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
         consequence,
         remedy:
@@ -156,7 +168,9 @@ function otherNodeqosCheck({ otherNodeqos }: WriterFacts, isHost: boolean): Doct
 }
 
 function valuesCheck(facts: DoctorFacts): DoctorCheck {
-  const { found, own, journalError } = facts.writers.values;
+  const { found: all, own, journalError } = facts.writers.values;
+  const found =
+    facts.own.softPairing === undefined ? all : all?.filter((one) => !one.includes('/memory.low '));
   const consequence =
     'another program set them; nodeqos apply and nodeqos run overwrite them, and nodeqos reset restores them';
   if (found === undefined) {
@@ -165,6 +179,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
       remedy: 'enable cgroup v2 first',
     });
   }
+  if (found.length === 0 && all?.length !== 0) return ok(VALUES, "none but the kubelet's memory.low");
   if (found.length === 0)
     return ok(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
   const list = shortList(found);

@@ -201,6 +201,18 @@ describe('Kubernetes 1.38', () => {
     expect(protection(await plan('featureGates: {MemoryQoS: true}', ...args))).toEqual(SOFT);
   });
 
+  it.each([
+    [policy('Soft'), [], undefined],
+    [policy('Soft'), ['--protection', 'safe'], undefined],
+    [policy('Soft'), TIERED, /replace memoryReservationPolicy/],
+    [policy('Hard'), [], /replace memoryReservationPolicy/],
+    [`${policy('Soft')}\nmemoryThrottlingFactor: 0.7`, [], /, move memoryThrottlingFactor to [^,]*$/],
+  ])('warns of a second writer only if it competes: %j with %j', async (kubelet, args, remedy) => {
+    const { warnings } = await plan(kubelet, ...V38, ...args);
+    const message = warnings.find(({ code }) => code === 'memory-qos-gate')?.message;
+    expect(message).toEqual(remedy && expect.stringMatching(remedy));
+  });
+
   it('keeps Hard under the protect profile, and leaves headroom for page cache', async () => {
     const values = valuesMib(await plan(policy('Hard'), ...V38, ...PROTECT));
     // The containers under a pod-level limit share their pod's value.

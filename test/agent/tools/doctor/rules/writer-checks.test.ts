@@ -17,6 +17,15 @@ describe('the checks for other writers', () => {
     );
   });
 
+  it.each([
+    ['/run/systemd/transient/kubepods.slice.d/50-MemoryLow.conf', ['MemoryLow'], 'ok'],
+    ['/run/systemd/transient/kubepods.slice.d/50-MemoryMin.conf', ['MemoryMin'], 'warning'],
+    ['/etc/systemd/system/kubepods.slice.d/own.conf', ['MemoryLow'], 'warning'],
+  ])('beside a kubelet with Soft, judge the drop-in %s with %j as %s', (file, keys, verdict) => {
+    const facts = { own: { softPairing: 'both have Soft' }, writers: { units: [{ file, keys }] } };
+    expect(toldOf('unit-drop-ins', facts)).toMatch(new RegExp(`^${verdict}:`));
+  });
+
   it.each<[string, string, FactsChange, string]>([
     ['no kubelet', 'kubelet-memory-qos', {}, 'ok: no kubelet is running'],
     [
