@@ -7,6 +7,7 @@ import { ChartOnNode } from './chart.ts';
 import type { KubeletNode } from './kubelet-node.ts';
 import { MIB, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
+import { HAS_SOFT, SOFT_KUBELET } from './release.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 import { useWholeCluster } from './whole-cluster.ts';
 
@@ -72,9 +73,17 @@ async function cacheMibAfterFlood(node: KubeletNode): Promise<number> {
   return Math.round(Number(/^file (\d+)/m.exec(stat)?.[1]) / MIB);
 }
 
-it.runIf(IS_LONG)(
-  "the DaemonSet keeps a database's page cache under the multi-generational LRU, unless keepFree is 0",
-  async () => {
+/** A kubelet with Soft counts this request in its sums, and the kernel passes what is unused on to the neighbour. */
+const IDLE = podWithData('idle', 'exec sleep 1000000', { requests: { memory: '256Mi' } });
+
+const KUBELETS = [
+  { kubelet: 'a kubelet without Memory QoS', configuration: {} },
+  ...(HAS_SOFT ? [{ kubelet: 'a kubelet with Soft', configuration: SOFT_KUBELET }] : []),
+];
+
+it.runIf(IS_LONG).each(KUBELETS)(
+  "beside $kubelet, the DaemonSet keeps a database's page cache under the multi-generational LRU, unless keepFree is 0",
+  async ({ configuration }) => {
     const plane = await ControlPlane.startWhole();
     onTestFinished(() => plane.stop());
     const act = async (node: KubeletNode): Promise<void> => {
@@ -83,7 +92,7 @@ it.runIf(IS_LONG)(
         mkdir -p /var/data
         truncate -s ${DATABASE_MIB}M /var/data/tables
         truncate -s ${ARCHIVE_MIB}M /var/data/archive`);
-      await node.startPods([DATABASE, NEIGHBOUR]);
+      await node.startPods([DATABASE, NEIGHBOUR, IDLE]);
       await untilSucceeds(node, 'test -e /var/data/warm');
 
       await install(plane, node, 'mode=enforce');
@@ -103,7 +112,7 @@ it.runIf(IS_LONG)(
       expect(reclaimedMib).toBeGreaterThan(ARCHIVE_MIB);
       expect(leftMib).toBeLessThan(0.5 * DATABASE_MIB);
     };
-    await useWholeCluster(plane, 2048, act, { linux: 'psi' });
+    await useWholeCluster(plane, 2048, act, { linux: 'psi', configuration });
   },
   NODE_TIMEOUT_MS,
 );

@@ -8,6 +8,7 @@ import { KUBELET_URL, KubeletNode } from './kubelet-node.ts';
 import { MIB, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 import { record } from './recording.ts';
+import { kubeletMemoryQos } from './release.ts';
 import { expectSameShortage, MEMORY } from './same-shortage.ts';
 import { IS_FULL, NODE_TIMEOUT_MS, SEED } from './scope.ts';
 import { createClasses } from './seeded-pods.ts';
@@ -64,7 +65,7 @@ describe.runIf(IS_FULL)('beside its kubelet', () => {
       const configuration = {
         cgroupRoot: '/kubelet',
         evictionHard: { 'memory.available': '600Mi' },
-        featureGates: { MemoryQoS: true },
+        ...kubeletMemoryQos(),
       };
       const options = { name: 'nested', memoryMib: MEMORY_MIB, driver: 'systemd', runtime: 'runc' } as const;
       await KubeletNode.use(

@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { parseMinor } from '#config/kubelet/version.ts';
 import type { Pod, Summary } from './objects.ts';
 
 const FOLDER = 'test/fixtures/kubelet';
@@ -64,7 +65,7 @@ interface Recordings {
   readonly shortages: RecordedShortage;
 }
 
-/** With UPDATE=1, stores a fixture: a line for the node, then a line for each pod. */
+/** With UPDATE=1, stores a fixture: a line for the node, then a line for each pod. Its name has the release, except for 1.34. */
 export function record<Kind extends keyof Recordings>(
   kind: Kind,
   name: string,
@@ -72,9 +73,11 @@ export function record<Kind extends keyof Recordings>(
 ): void {
   if (process.env['UPDATE'] !== '1') return;
   const { pods, ...node } = recording;
+  const minor = parseMinor(node.kubeletVersion);
+  const file = minor === 34 ? name : `1.${minor}-${name}`;
   mkdirSync(join(FOLDER, kind), { recursive: true });
   writeFileSync(
-    join(FOLDER, kind, `${name}.jsonl`),
+    join(FOLDER, kind, `${file}.jsonl`),
     [node, ...pods].map((line) => `${JSON.stringify(line)}\n`).join(''),
   );
 }

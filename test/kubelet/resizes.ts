@@ -3,6 +3,7 @@ import { type KubeletNode, PODS } from './kubelet-node.ts';
 import { MIB, type Pod, type Resources, type Workload } from './objects.ts';
 import { readValues } from './read-values.ts';
 import type { RecordedValues } from './recording.ts';
+import { MINOR } from './release.ts';
 import { specOf } from './seeded-pods.ts';
 
 export const bursting = (request: string, limit: string): Resources => ({
@@ -22,7 +23,7 @@ interface Resize {
   to(nearlyAllocatable: string): Resources;
 }
 
-const RESIZES: readonly Resize[] = [
+const ALL_RESIZES: readonly Resize[] = [
   { name: 'resize-up', from: bursting('24Mi', '64Mi'), to: () => bursting('40Mi', '96Mi') },
   { name: 'resize-down', from: bursting('40Mi', '64Mi'), to: () => bursting('20Mi', '64Mi') },
   {
@@ -38,6 +39,9 @@ const RESIZES: readonly Resize[] = [
     pending: 'Deferred',
   },
 ];
+
+/** From 1.36, the API server itself refuses a resize that can never fit on the node. */
+const RESIZES = ALL_RESIZES.filter(({ pending }) => pending !== 'Infeasible' || MINOR < 36);
 
 export const RESIZABLE_PODS: readonly Workload[] = RESIZES.map(({ name, from }) => ({
   name,

@@ -1,6 +1,7 @@
 import { beforeAll, it } from 'vitest';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { KubeletNode, type NodeOptions } from './kubelet-node.ts';
+import { kubeletMemoryQos } from './release.ts';
 import { expectSameShortage, MEMORY, type Shortage } from './same-shortage.ts';
 import { IS_FULL, NODE_TIMEOUT_MS, SEED } from './scope.ts';
 import { createClasses } from './seeded-pods.ts';
@@ -52,7 +53,7 @@ const NODES: readonly (readonly [
     MEMORY,
     { ...hard('600Mi'), evictionMinimumReclaim: { 'memory.available': '100Mi' } },
   ],
-  ['memory-qos', 2100, 'cgroupfs', MEMORY, { ...hard('650Mi'), featureGates: { MemoryQoS: true } }],
+  ['memory-qos', 2100, 'cgroupfs', MEMORY, { ...hard('650Mi'), ...kubeletMemoryQos() }],
   ['allocatable', 3072, 'cgroupfs', ALLOCATABLE, { ...hard('600Mi'), systemReserved: { memory: '1800Mi' } }],
   ['pids', 1500, 'cgroupfs', PIDS, hard('1000', 'pid.available')],
   ['merged-defaults', 1600, 'cgroupfs', MEMORY, { ...hard('6e8'), mergeDefaultEvictionSettings: true }],

@@ -1,4 +1,4 @@
-// The chart under `profile: protect` beside a kubelet whose MemoryQoS gate is on, compared with a twin node without nodeqos.
+// The chart beside a kubelet that writes Memory QoS values itself, compared with a twin node without nodeqos.
 
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -10,6 +10,7 @@ import { ChartOnNode } from './chart.ts';
 import { type KubeletNode, NODEQOS, type NodeOptions, PODS } from './kubelet-node.ts';
 import { isReady, MIB, type Pod, type Resources } from './objects.ts';
 import { readValues } from './read-values.ts';
+import { HAS_SOFT, kubeletMemoryQos, MINOR, SOFT_KUBELET } from './release.ts';
 import { bursting, guaranteed, resizePod } from './resizes.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
 import { useWholeCluster } from './whole-cluster.ts';
@@ -21,11 +22,14 @@ const KUBELET_CONFIG = '/var/lib/kubelet/config.yaml';
 const OWN_FACTOR = 'config.memoryQos.throttlingFactor=0.8';
 
 /**
- * The kubelet knows nothing of the tiers' memory.low, so systemd puts it back to 0 whenever the kubelet updates a slice. The
- * agent repairs that every time, and records it once an hour.
+ * If the kubelet knows nothing of a tier's memory.low, systemd puts it back to 0 whenever the kubelet updates a slice. The agent
+ * repairs that every time, and records it once an hour.
  */
 const EXPECTED_DRIFT = {
-  systemd: ['kubepods.slice memory.low 0', 'kubepods.slice/kubepods-burstable.slice memory.low 0'],
+  systemd: [
+    ...(MINOR < 37 ? ['kubepods.slice memory.low 0'] : []),
+    ...(MINOR < 36 ? ['kubepods.slice/kubepods-burstable.slice memory.low 0'] : []),
+  ],
   cgroupfs: [],
 };
 
@@ -55,9 +59,9 @@ interface AuditRecord {
 async function onNode<Result>(
   driver: NodeOptions['driver'],
   act: (node: KubeletNode, plane: ControlPlane) => Promise<Result>,
+  configuration = kubeletMemoryQos(),
 ): Promise<Result> {
   const cluster = await Cluster.startWhole();
-  const configuration = { featureGates: { MemoryQoS: true } };
   try {
     return await useWholeCluster(cluster.plane, 2048, (node) => act(node, cluster.plane), {
       driver,
@@ -159,7 +163,8 @@ async function expectResetLikeTwin(node: KubeletNode, plane: ControlPlane, twin:
   console.info(
     `${output}\n${differing.length} of ${Object.keys(twin).length} files differ from the twin's: ${differing.join(', ')}`,
   );
-  // Kubelet 1.34 leaves the protection of a resized pod as it was, whereas `reset` writes that of the present size.
+  // Before 1.37, the kubelet leaves the protection of a resized pod as it was, whereas `reset` writes that of the present size.
+  if (MINOR >= 37) expect.soft(differing).toEqual([]);
   for (const key of differing) {
     expect.soft(key).toMatch(/^default\/(up|down|request|database) memory\.min$/);
     expect.soft(values[key], key).toBe(twin[key.replace(' ', ' main ')]);
@@ -174,8 +179,11 @@ async function expectResetLikeTwin(node: KubeletNode, plane: ControlPlane, twin:
   );
 }
 
-/** Gives the agent's warning. */
-async function expectNoFight(node: KubeletNode, expectedDrift: readonly string[]): Promise<string> {
+/** Gives the warnings about the kubelet in the agent's log. */
+async function expectNoFight(
+  node: KubeletNode,
+  expectedDrift: readonly string[],
+): Promise<readonly string[]> {
   const endMs = performance.now() + CHURN_MS;
   let count = 0;
   for (; performance.now() < endMs; count += 1) await comeAndGo(node, count);
@@ -197,16 +205,27 @@ async function expectNoFight(node: KubeletNode, expectedDrift: readonly string[]
       .join('\n')}`,
   );
   // A line that begins with a component comes from the running agent, and not from reading the configuration.
-  expect.soft(log.match(/Z warning: [a-z-]+: .*kubelet.*/g)).toHaveLength(1);
-  return records.find(({ part }) => part === 'plan')?.sentence ?? '';
+  return log.match(/Z warning: [a-z-]+: .*kubelet.*/g) ?? [];
+}
+
+async function inAgentPod(plane: ControlPlane, ...args: readonly string[]): Promise<string> {
+  return (await plane.kubectl('exec', '-n', 'nodeqos', 'daemonset/nodeqos', '--', 'nodeqos', ...args)).stdout;
+}
+
+/** Replaces fields of the kubelet's file, which a running kubelet does not notice. */
+async function editKubeletConfig(node: KubeletNode, fields: object): Promise<void> {
+  const config = JSON.parse(await node.machine.succeed(`cat ${KUBELET_CONFIG}`)) as object;
+  await node.machine.succeed(`echo '${JSON.stringify({ ...config, ...fields })}' >${KUBELET_CONFIG}`);
+}
+
+async function restartAgent(node: KubeletNode, plane: ControlPlane): Promise<Pod> {
+  return await node.rollOut(() => plane.kubectl('rollout', 'restart', '-n', 'nodeqos', 'daemonset/nodeqos'));
 }
 
 async function expectDiagnosis(plane: ControlPlane, command: string): Promise<void> {
-  const inPod = async (...args: readonly string[]): Promise<string> =>
-    (await plane.kubectl('exec', '-n', 'nodeqos', 'daemonset/nodeqos', '--', 'nodeqos', ...args)).stdout;
-  expect.soft(await inPod('check')).toContain('checked as kubelet 1.34 (from the Node)');
-  const checks = checksIn(await inPod('doctor', '-o', 'json'));
-  expect.soft(checks.get('kubelet-version')?.['found']).toBe('v1.34');
+  expect.soft(await inAgentPod(plane, 'check')).toContain(`checked as kubelet 1.${MINOR} (from the Node)`);
+  const checks = checksIn(await inAgentPod(plane, 'doctor', '-o', 'json'));
+  expect.soft(checks.get('kubelet-version')?.['found']).toBe(`v1.${MINOR}`);
   expect.soft(checks.get('kubelet-memory-qos')?.['remedy']).toContain(command);
   expect.soft(checks.get('unit-drop-ins')?.['state']).toBe(command === '' ? 'ok' : 'not-known');
 }
@@ -217,12 +236,13 @@ function checksIn(report: string): ReadonlyMap<string | undefined, Values> {
 }
 
 async function expectHandOver(node: KubeletNode, plane: ControlPlane, command: string): Promise<void> {
-  const config = JSON.parse(await node.machine.succeed(`cat ${KUBELET_CONFIG}`)) as object;
-  await node.machine.succeed(`
-    echo '${JSON.stringify({ ...config, featureGates: { MemoryQoS: false } })}' >${KUBELET_CONFIG}
-    systemctl restart kubelet
-    ${command}`);
-  await node.rollOut(() => plane.kubectl('rollout', 'restart', '-n', 'nodeqos', 'daemonset/nodeqos'));
+  await editKubeletConfig(node, {
+    memoryReservationPolicy: undefined,
+    memoryThrottlingFactor: undefined,
+    featureGates: { MemoryQoS: MINOR >= 37 },
+  });
+  await node.machine.succeed(`systemctl restart kubelet\n${command}`);
+  await restartAgent(node, plane);
   for (let index = 0; index < 5; index += 1) await comeAndGo(node, index);
   const expected = {
     'kubepods memory.low': 'follows usage',
@@ -246,6 +266,28 @@ async function expectHandOver(node: KubeletNode, plane: ControlPlane, command: s
   ).toEqual([]);
 }
 
+/** Every check and command has to take the kubelet's values for what they are, in the agent's pod and on the node. */
+async function expectPairingExplained(node: KubeletNode, plane: ControlPlane): Promise<void> {
+  const plan = await inAgentPod(plane, 'plan');
+  expect.soft(plan).toContain('sums set by the kubelet');
+  const onHost = checksIn((await node.machine.run(`${NODEQOS} doctor -o json`)).stdout);
+  const inPod = checksIn(await inAgentPod(plane, 'doctor', '-o', 'json'));
+  console.info(plan, await inAgentPod(plane, 'doctor'), await inAgentPod(plane, 'status'));
+  expect.soft(inPod.get('kubelet-memory-qos')?.['found']).toContain('protects system services');
+  expect.soft(inPod.get('values-of-others')?.['state']).toBe('ok');
+  expect.soft(onHost.get('unit-drop-ins')?.['state']).toBe('ok');
+  const ofServices = await node.machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low');
+  expect.soft(Number(ofServices)).toBeGreaterThan(0);
+}
+
+async function expectStartDespiteRejectedFile(node: KubeletNode, plane: ControlPlane): Promise<void> {
+  await editKubeletConfig(node, { clientCertificateKeyAlgorithm: 'RSA-512' });
+  const { metadata } = await restartAgent(node, plane);
+  const { stdout } = await plane.kubectl('logs', '-n', 'nodeqos', metadata.name);
+  expect.soft(stdout).toMatch(/warning: .*clientCertificateKeyAlgorithm/);
+  expect.soft(await node.machine.run(`${NODEQOS} check`)).toMatchObject({ status: 65 });
+}
+
 describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s driver', (driver) => {
   it(
     'reset leaves created and resized pods as on a twin node',
@@ -267,7 +309,9 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         await start(node, 'web', bursting('40Mi', '120Mi'));
         await start(node, 'database', guaranteed('96Mi'));
         await new ChartOnNode(plane, node).install(ENFORCE);
-        const [, command = ''] = (await expectNoFight(node, EXPECTED_DRIFT[driver])).split('`');
+        expect.soft(await expectNoFight(node, EXPECTED_DRIFT[driver])).toHaveLength(1);
+        const warning = (await audit(node)).find(({ part }) => part === 'plan')?.sentence ?? '';
+        const [, command = ''] = warning.split('`');
         expect(command !== '').toBe(driver === 'systemd');
         expect(readFileSync('docs/guide/memory-qos.md', 'utf8')).toContain(command);
         await expectDiagnosis(plane, command);
@@ -277,6 +321,25 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         await expectHandOver(node, plane, command);
         expect((await dropIns())?.['remedy'] ?? '').not.toContain('set-property');
       });
+    },
+    NODE_TIMEOUT_MS,
+  );
+
+  it.runIf(HAS_SOFT)(
+    "the recommended setup shares the files with a kubelet that has Soft, and starts even if that kubelet's file is invalid",
+    async () => {
+      const act = async (node: KubeletNode, plane: ControlPlane): Promise<void> => {
+        await start(node, 'web', bursting('40Mi', '120Mi'));
+        await start(node, 'decimal', guaranteed('100M'));
+        await new ChartOnNode(plane, node).install('mode=enforce', '-f', 'examples/helm-values.yaml');
+        await resizePod(node, 'web', bursting('60Mi', '120Mi'));
+        expect.soft(await expectNoFight(node, [])).toEqual([]);
+        const written = (await audit(node)).filter(({ kind }) => kind === 'write');
+        console.info(written.filter(({ cgroup }) => cgroup?.includes('kubepods')));
+        await expectPairingExplained(node, plane);
+        await expectStartDespiteRejectedFile(node, plane);
+      };
+      await onNode(driver, act, SOFT_KUBELET);
     },
     NODE_TIMEOUT_MS,
   );

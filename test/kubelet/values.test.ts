@@ -4,6 +4,7 @@ import { type Answers, compare } from './compare.ts';
 import { KUBELET_URL, KubeletNode, type NodeOptions } from './kubelet-node.ts';
 import { readValues } from './read-values.ts';
 import { type RecordedValues, record } from './recording.ts';
+import { kubeletMemoryQos } from './release.ts';
 import { RESIZABLE_PODS, resizePods } from './resizes.ts';
 import { IS_FULL, NODE_TIMEOUT_MS, SEED } from './scope.ts';
 import { createClasses, seededPods } from './seeded-pods.ts';
@@ -12,7 +13,6 @@ const POD_COUNT = IS_FULL ? 15 : 10;
 
 /** Without thresholds the kubelet collects no statistics, which for many pods would take most of the machine's time. */
 const COMMON = {
-  featureGates: { MemoryQoS: true },
   evictionHard: { 'memory.available': '0%' },
   localStorageCapacityIsolation: false,
 };
@@ -23,7 +23,7 @@ const NODES: readonly NodeOptions[] = [
     memoryMib: 4096,
     driver: 'systemd',
     runtime: 'runc',
-    configuration: { ...COMMON, kubeReserved: { memory: '200Mi' } },
+    configuration: { ...COMMON, ...kubeletMemoryQos('Soft'), kubeReserved: { memory: '200Mi' } },
   },
   {
     name: 'odd-reservations',
@@ -32,6 +32,7 @@ const NODES: readonly NodeOptions[] = [
     runtime: 'crun',
     configuration: {
       ...COMMON,
+      ...kubeletMemoryQos('TieredReservation'),
       memoryThrottlingFactor: 0.7,
       kubeReserved: { memory: '0.3Gi' },
       systemReserved: { memory: '123456789' },
@@ -44,6 +45,7 @@ const NODES: readonly NodeOptions[] = [
     runtime: 'crun',
     configuration: {
       ...COMMON,
+      ...kubeletMemoryQos('None'),
       memoryThrottlingFactor: 0.5,
       systemReserved: { memory: '250M' },
       evictionHard: { 'memory.available': '7.5%' },
@@ -54,7 +56,7 @@ const NODES: readonly NodeOptions[] = [
     memoryMib: 3800,
     driver: 'cgroupfs',
     runtime: 'crun',
-    configuration: { ...COMMON, memoryThrottlingFactor: 1 },
+    configuration: { ...COMMON, ...kubeletMemoryQos('Hard'), memoryThrottlingFactor: 1 },
   },
 ];
 
