@@ -7,6 +7,7 @@ import {
   quantityToInteger,
   ZERO,
 } from '#config/numbers/quantity.ts';
+import { podRules } from './releases.ts';
 
 /** Selects nodeqos' own behaviour, or the kubelet's with its known bugs. */
 export type Compatibility = 'nodeqos' | 'kubelet';
@@ -16,6 +17,11 @@ export type ResourceKind = 'requests' | 'limits';
 /** Whether a resource may be declared for a whole pod: cpu, memory and huge pages (KEP-2837). */
 export function isPodLevelResource(resource: string): boolean {
   return resource === 'cpu' || resource === 'memory' || isHugePages(resource);
+}
+
+/** Whether a resource can only be limited, so that its limit implies no request. */
+export function isLimitOnly(resource: string): boolean {
+  return resource === 'swap' || resource === 'pids';
 }
 
 export function isHugePages(resource: string): boolean {
@@ -117,15 +123,22 @@ export function aggregateLimit(containers: readonly Container[], resource: strin
 
 /**
  * The request used in the eviction ranking. Overhead counts only if the request is above zero. For a pod with pod-level
- * resources the kubelet ignores the containers, and so misses their ephemeral-storage requests; nodeqos counts them.
+ * resources, a kubelet before 1.38 ignores the containers, and so misses their ephemeral-storage requests; nodeqos counts them.
  */
-export function rankingRequest(pod: Pod, resource: string, compatibility: Compatibility): Quantity {
+export function rankingRequest(
+  pod: Pod,
+  resource: string,
+  compatibility: Compatibility,
+  kubeletMinor?: number,
+): Quantity {
   const request =
-    compatibility === 'kubelet' ? rankedByKubelet(pod, resource) : declaredRequest(pod, resource);
+    compatibility === 'kubelet' && !podRules(kubeletMinor).fallsBackToContainers
+      ? rankedByOlderKubelet(pod, resource)
+      : declaredRequest(pod, resource);
   return isPositive(request) ? addQuantities(request, pod.overhead.get(resource) ?? ZERO) : request;
 }
 
-function rankedByKubelet(pod: Pod, resource: string): Quantity {
+function rankedByOlderKubelet(pod: Pod, resource: string): Quantity {
   if (pod.podLevel !== undefined) return pod.podLevel.requests.get(resource) ?? ZERO;
   return pod.hasUnrankedClaims === true
     ? aggregateResource(pod.containers, 'requests', resource)

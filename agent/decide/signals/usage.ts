@@ -93,22 +93,27 @@ function measuredPart(usage: PodUsage, rules: MeasureRules): bigint | undefined 
  * The request that usage is compared with, in bytes for memory and disk (kubelet eviction: podRequest). PIDs and inodes cannot be
  * requested: the result is undefined for PIDs, and 0 for inodes.
  */
-export function requestFor(pod: Pod, signal: Signal, compat: Compatibility): bigint | undefined {
+export function requestFor(
+  pod: Pod,
+  signal: Signal,
+  compat: Compatibility,
+  kubeletMinor?: number,
+): bigint | undefined {
   switch (starvedResource(signal)) {
     case 'memory':
-      return quantityToInteger(rankingRequest(pod, 'memory', compat));
+      return quantityToInteger(rankingRequest(pod, 'memory', compat, kubeletMinor));
     case 'pids':
       return undefined;
     case 'disk':
-      return storageRequest(pod, compat);
+      return storageRequest(pod, compat, kubeletMinor);
     case 'inodes':
       return 0n;
   }
 }
 
 /** The ephemeral-storage request in bytes. */
-export function storageRequest(pod: Pod, compat: Compatibility): bigint {
-  return quantityToInteger(rankingRequest(pod, 'ephemeral-storage', compat));
+export function storageRequest(pod: Pod, compat: Compatibility, kubeletMinor?: number): bigint {
+  return quantityToInteger(rankingRequest(pod, 'ephemeral-storage', compat, kubeletMinor));
 }
 
 interface StorageParts {

@@ -14,6 +14,8 @@ export interface RankingRules extends GroupRules {
   readonly layout: FilesystemLayout;
   readonly accounting?: MemoryAccounting;
   readonly overrides?: OverrideSettings;
+  /** The release that `--compat kubelet` reproduces; absent if it is unknown. */
+  readonly kubeletMinor?: number;
 }
 
 /** A pod with the values that determine its rank. */
@@ -50,7 +52,7 @@ export interface RankedCandidate {
 export function candidateOf(pod: Pod, usageByUid: UsageByUid, rules: RankingRules): RankedCandidate {
   const podUsage = pod.cgroupUid === undefined ? undefined : usageByUid.get(pod.cgroupUid);
   const usage = measuredUsage(podUsage, rules);
-  const request = requestFor(pod, rules.signal, rules.compat);
+  const request = requestFor(pod, rules.signal, rules.compat, rules.kubeletMinor);
   const group = effectiveGroup(pod, rules);
   const exceeds = usage !== undefined && request !== undefined && usage > request;
   return {
@@ -129,5 +131,5 @@ function pageCacheOf(usage: PodUsage | undefined, { signal }: RankingRules): { r
  */
 function subtracted(pod: Pod, rules: RankingRules): bigint | undefined {
   const isKubeletBug = rules.compat === 'kubelet' && starvedResource(rules.signal) === 'inodes';
-  return isKubeletBug ? storageRequest(pod, rules.compat) : undefined;
+  return isKubeletBug ? storageRequest(pod, rules.compat, rules.kubeletMinor) : undefined;
 }

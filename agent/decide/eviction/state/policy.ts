@@ -60,6 +60,8 @@ export interface EvictionPolicy {
   readonly storageLimits?: 'none' | 'without-sidecars' | 'all';
   /** Whether to follow nodeqos' own rules, or to reproduce the kubelet's, including its known bugs. */
   readonly compat: Compatibility;
+  /** The kubelet's release; absent if it is unknown. */
+  readonly kubeletMinor?: number;
 }
 
 /** Merges both configurations into a policy; nodeqos' settings override the kubelet's in either compat mode. */
@@ -101,6 +103,7 @@ export function evictionPolicy(
     maxPodListAgeMs: nodeqos.pods.maxAgeMs,
     storageLimits: enforcedStorageLimits(kubelet),
     compat,
+    kubeletMinor: kubelet.version?.minor,
   };
 }
 

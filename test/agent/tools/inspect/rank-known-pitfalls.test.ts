@@ -239,3 +239,22 @@ describe('commonly misjudged eviction rankings', () => {
     ]);
   });
 });
+
+it.each([
+  ['1.37', ['reserved', 'small']],
+  ['1.38', ['small', 'reserved']],
+])(
+  'kubelet %s ranks a pod whose pod-level resources omit its storage request: %j',
+  async (release, expected) => {
+    const more = { resources: { requests: { memory: '1Gi' } } };
+    const disk = (mebibytes: number): Fields => ({
+      containers: [{ name: 'a', rootfs: { usedBytes: mebibytes * MI } }],
+    });
+    const order = await rank(
+      [{ name: 'reserved', requests: { 'ephemeral-storage': '2Gi' }, more }, { name: 'small' }],
+      { reserved: disk(900), small: disk(50) },
+      ...['--signal', 'nodefs.available', '--compat', 'kubelet', '--kubelet-version', release],
+    );
+    expect(names(order)).toEqual(expected);
+  },
+);
