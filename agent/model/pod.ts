@@ -123,6 +123,8 @@ export interface Pod extends StatusRequests, ClaimedResources {
   readonly hasUnknownRequests?: true;
   /** Its source lists only the running containers, and no overhead, so the pod may request more than they do together. */
   readonly hasPartialRequest?: true;
+  /** A kubelet has created the pod, but its source does not report limits.swap. */
+  readonly hasUnknownSwapLimits?: true;
   /** Kind of the owner that controls it, such as DaemonSet; absent if nothing does. */
   readonly controllerKind?: string;
   readonly controllerName?: string;
@@ -146,8 +148,10 @@ export interface Pod extends StatusRequests, ClaimedResources {
   /** status.qosClass where it is one of the three. */
   readonly reportedQosClass?: QosClass;
   readonly containers: readonly Container[];
-  /** spec.resources, if set and not empty. */
+  /** The cpu, memory and huge pages in spec.resources, if there are any. */
   readonly podLevel?: ResourceRequirements;
+  /** The swap and pids in spec.resources.limits, if there are any. They affect neither the requests nor the QoS class. */
+  readonly swapAndPidLimits?: Resources;
   /** spec.resources of a manifest as it is written, even if empty: its defaults depend on the release. */
   readonly declaredPodLevel?: ResourceRequirements;
   /** Its spec.resources is empty, which before 1.37 makes it BestEffort whatever its containers ask for. */

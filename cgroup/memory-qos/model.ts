@@ -13,6 +13,8 @@ export interface QosContainer {
    * The container's spec declares a request equal to its limit, although DRA claims may add more to the limit than to the request.
    */
   readonly isEqualWithoutClaims?: true;
+  /** The container's own limits.swap, if it has one. */
+  readonly swapLimitBytes?: bigint;
   /** The cgroup that holds the container's processes, relative to the mount; null if unknown, or under gVisor or Kata. */
   readonly cgroup: string | null;
   /** The parent of `cgroup`; set only if crun runs the container in a sub-cgroup. */
@@ -52,6 +54,10 @@ export interface QosPod {
   readonly podLevel: boolean;
   /** The pod-level limit without overhead, which a container without a limit inherits. */
   readonly podLevelLimitBytes: bigint | null;
+  /** The pod-level limits.swap, if there is one. A container without its own inherits it. */
+  readonly swapLimitBytes?: bigint;
+  /** The pod source does not report limits.swap. */
+  readonly hasUnknownSwapLimits?: true;
   /** The part of `requestBytes` that is RuntimeClass overhead. */
   readonly overheadBytes?: bigint;
   readonly cgroup: string | null;

@@ -23,7 +23,9 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
     return explicitLimit(compareLimits(override.value, ceiling) > 0 ? capped : override, inputs);
   }
   const { swap } = inputs.policy;
-  if (swap === undefined) return undefined;
+  if (swap === undefined || mayHaveHiddenLimit(pod, inputs)) return undefined;
+  const askedBytes = askedSwapBytes(container, inputs) ?? askedSwapBytes(pod, inputs);
+  if (askedBytes !== undefined) return asAsked(askedBytes);
   if (swap === 'NoSwap') return NO_SWAP;
   const ofPod = hasPodSwap(pod, inputs) ? limitedSwap(pod, podLevelOf(pod), inputs) : undefined;
   if (ofPod?.limit === 0n) return ofPod;
@@ -34,15 +36,35 @@ export function swapMax(pod: QosPod, container: QosContainer, inputs: QosInputs)
 
 /** memory.swap.max of a pod's own cgroup; undefined leaves it to the kubelet. */
 export function podSwapMax(pod: QosPod, inputs: QosInputs): ExplainedLimit | undefined {
+  const { swap } = inputs.policy;
+  const askedBytes = askedSwapBytes(pod, inputs);
+  if (askedBytes !== undefined) return swap === undefined ? undefined : asAsked(askedBytes);
   if (!hasPodSwap(pod, inputs)) return undefined;
   const override = pod.overrides?.['swap-max'];
   // A swap-max override applies to each container, so lift the pod's swap limit, which would cap it. A gVisor or Kata pod has no
   // container cgroups, so it keeps its limit.
   if (override !== undefined && pod.sandbox === undefined)
     return { limit: 'max', reason: `${override.source} limits each container` };
-  const { swap } = inputs.policy;
   if (swap === undefined) return undefined;
-  return swap === 'NoSwap' ? NO_SWAP : limitedSwap(pod, podLevelOf(pod), inputs);
+  if (swap === 'LimitedSwap') return limitedSwap(pod, podLevelOf(pod), inputs);
+  // A 0 on the pod would also apply to a container that asks for swap.
+  return pod.containers.some((one) => (askedSwapBytes(one, inputs) ?? 0n) > 0n) ? undefined : NO_SWAP;
+}
+
+function askedSwapBytes(part: QosPod | QosContainer, { policy }: QosInputs): bigint | undefined {
+  return releaseRules(policy).hasWorkloadSwap ? part.swapLimitBytes : undefined;
+}
+
+/**
+ * The value for a limits.swap. The kubelet decides whether to grant an amount, and when a resize applies, so the file is left to
+ * it. Only 0 is planned: if a resize sets that and nodeqos has already written it, leaving the file would restore its earlier value.
+ */
+function asAsked(bytes: bigint): ExplainedLimit | undefined {
+  return bytes === 0n ? noSwap('limits.swap is 0') : undefined;
+}
+
+function mayHaveHiddenLimit({ hasUnknownSwapLimits }: QosPod, { policy }: QosInputs): boolean {
+  return hasUnknownSwapLimits === true && policy.appliesSwapLimits === true;
 }
 
 const NO_SWAP = noSwap('memoryQos.swap is NoSwap');

@@ -11,6 +11,8 @@ export interface ReleaseRules {
   readonly throttlesPods: boolean;
   /** A pod with pod-level resources has a swap limit of its own, which its containers without a request share. */
   readonly limitsSwapOfPods: boolean;
+  /** Whether a pod can choose its own swap limit, with limits.swap. */
+  readonly hasWorkloadSwap: boolean;
 }
 
 /** The rules of the release that the policy follows. */
@@ -20,5 +22,6 @@ export function releaseRules({ kubeletMinor = DEFAULT_MINOR }: MemoryQosPolicy):
     throttlesWithoutResources: kubeletMinor >= 37,
     throttlesPods: kubeletMinor >= 37,
     limitsSwapOfPods: kubeletMinor >= 38,
+    hasWorkloadSwap: kubeletMinor >= 38,
   };
 }

@@ -1,4 +1,4 @@
-import { type Container, isStopped, type Pod, type QosClass } from '#agent/model/pod.ts';
+import { type Container, isStopped, type Pod, type QosClass, type Resources } from '#agent/model/pod.ts';
 import type { QosContainer, QosPod } from '#cgroup/memory-qos/model.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import {
@@ -11,6 +11,7 @@ import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { podWarning, type Warning } from '#cgroup/warning.ts';
 import type { OverrideSettings } from '#config/nodeqos/overrides.ts';
+import { quantityToInteger } from '#config/numbers/quantity.ts';
 import { limitOverrides } from '../overrides/resolve.ts';
 import { comparePods, isCritical, podName } from '../pods/pod.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
@@ -87,6 +88,7 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     limitBytes: podMemoryLimitBytes(pod),
     podLevel: pod.podLevel !== undefined,
     podLevelLimitBytes: podLevelMemoryLimitBytes(pod),
+    ...swapLimit(pod.swapAndPidLimits, pod.actualLimits),
     overheadBytes: memoryOverheadBytes(pod),
     cgroup,
     containers: planned,
@@ -94,12 +96,22 @@ function qosPod(allocated: Pod, context: Context): QosPod {
     limitSharedBy: limitSharer(pod),
     ...(hasHugePages(pod) ? { hasHugePages: true } : {}),
     ...(pod.hasUnknownRequests === true ? { hasUnknownRequests: true } : {}),
+    ...(pod.hasUnknownSwapLimits === true ? { hasUnknownSwapLimits: true } : {}),
     ...(pod.hasPartialRequest === true ? { hasPartialRequest: true } : {}),
     ...(isCritical(pod) ? { isCritical: true } : {}),
     ...(pod.isResizeInProgress === true ? { isResizing: true } : {}),
     overrides: context.overrides && limitOverrides(pod, context.overrides),
     workingSetBytes: reading?.workingSetBytes,
   };
+}
+
+/** The limits.swap in a spec, or else in the status: a limit stays in force until the resize that removes it is carried out. */
+function swapLimit(
+  declared: Resources | undefined,
+  actual: Resources | undefined,
+): Pick<QosPod, 'swapLimitBytes'> {
+  const limit = declared?.get('swap') ?? actual?.get('swap');
+  return limit === undefined ? {} : { swapLimitBytes: quantityToInteger(limit) };
 }
 
 function hasHugePages({ containers, podLevel }: Pod): boolean {
@@ -133,6 +145,7 @@ function qosContainer(pod: Pod, container: Container, cgroup: string | null, con
     name: container.name,
     requestBytes: notNegative(memoryRequestBytes(container)),
     limitBytes: memoryLimitBytes(container),
+    ...swapLimit(container.limits, container.actualLimits),
     ...(isEqualWithoutClaims(container) ? { isEqualWithoutClaims: true } : {}),
     cgroup: cgroup === null ? null : containerCgroup(pod, container, cgroup, context),
   };

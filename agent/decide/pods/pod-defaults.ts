@@ -1,7 +1,7 @@
 import type { Container, Pod, ResourceRequirements, Resources } from '#agent/model/pod.ts';
 import { compareQuantities, isPositive, type Quantity, ZERO } from '#config/numbers/quantity.ts';
 import { systemClass } from './priority-class.ts';
-import { aggregateLimit, aggregateResource, isPodLevelResource } from './resources.ts';
+import { aggregateLimit, aggregateResource, isLimitOnly, isPodLevelResource } from './resources.ts';
 
 /**
  * Applies the API's defaulting, per resource and in this order (KEP-2837). Idempotent.
@@ -68,7 +68,7 @@ function awaitsAdmission({ declaredPodLevel: declaredPodLevel, isStatic }: Pod):
 function withRequests(container: Container): Container {
   let requests: Map<string, Quantity> | undefined;
   for (const [resource, limit] of container.limits) {
-    if (container.requests.has(resource) || !isPositive(limit)) continue;
+    if (container.requests.has(resource) || !isPositive(limit) || isLimitOnly(resource)) continue;
     requests ??= new Map(container.requests);
     requests.set(resource, limit);
   }

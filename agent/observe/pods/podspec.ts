@@ -1,5 +1,5 @@
 import { withDefaults } from '#agent/decide/pods/pod-defaults.ts';
-import { isPodLevelResource } from '#agent/decide/pods/resources.ts';
+import { isLimitOnly, isPodLevelResource } from '#agent/decide/pods/resources.ts';
 import type { Pod, PodVolume, QosClass, ResourceRequirements, Toleration } from '#agent/model/pod.ts';
 import { ANNOTATION_PREFIX } from '#agent/model/pod.ts';
 import { defined } from '#config/text/defined.ts';
@@ -45,7 +45,7 @@ function podOf(pod: ObjectFields): Pod {
   const status = pod.map('status');
   const priority = spec.integer('priority', 32);
   const grace = spec.integer('terminationGracePeriodSeconds', 64);
-  const { podLevel, declaredPodLevel: declaredPodLevel } = podLevelOf(spec, status);
+  const { podLevel, declaredPodLevel, swapAndPidLimits } = podLevelOf(spec, status);
   const hostPorts = readHostPorts(spec);
   const statusRequests = readStatusRequests(status);
   const resize = pendingResizeReason(status);
@@ -74,10 +74,7 @@ function podOf(pod: ObjectFields): Pod {
       disruption: readDisruption(status),
       startTime: status.text('startTime'),
       priority: priority === undefined ? undefined : Number(priority),
-      // Only in traces and captures: see report/trace/pod-document.ts.
-      mayBeCritical: pod.map('nodeqos').flag('mayBeCritical') === true || undefined,
-      hasPartialRequest: pod.map('nodeqos').flag('hasPartialRequest') === true || undefined,
-      hasUnknownRequests: pod.map('nodeqos').flag('hasUnknownRequests') === true || undefined,
+      ...sourceGaps(pod.map('nodeqos')),
       priorityClassName: spec.text('priorityClassName'),
       runtimeClassName: spec.text('runtimeClassName'),
       podGroupName: spec.map('schedulingGroup').text('podGroupName'),
@@ -89,6 +86,7 @@ function podOf(pod: ObjectFields): Pod {
       reportedQosClass: qosClassOf(status.text('qosClass')),
       podLevel,
       declaredPodLevel,
+      swapAndPidLimits,
       hostPorts: hostPorts.length === 0 ? undefined : hostPorts,
       isResizeInfeasible: resize === 'Infeasible' || undefined,
       isResizeDeferred: resize === 'Deferred' || undefined,
@@ -101,6 +99,19 @@ function podOf(pod: ObjectFields): Pod {
     }),
   };
   return withClaimedResources(read, pod);
+}
+
+/** What the pod's original source did not report. Only traces and captures have these flags: see report/trace/pod-document.ts. */
+function sourceGaps(
+  flags: ObjectFields,
+): Pick<Pod, 'mayBeCritical' | 'hasPartialRequest' | 'hasUnknownRequests' | 'hasUnknownSwapLimits'> {
+  const isSet = (key: string): true | undefined => flags.flag(key) === true || undefined;
+  return {
+    mayBeCritical: isSet('mayBeCritical'),
+    hasPartialRequest: isSet('hasPartialRequest'),
+    hasUnknownRequests: isSet('hasUnknownRequests'),
+    hasUnknownSwapLimits: isSet('hasUnknownSwapLimits'),
+  };
 }
 
 /** The UIDs, and whether the pod is a static or a mirror one: facts that the kubelet keeps in annotations. */
@@ -153,14 +164,19 @@ function qosClassOf(text: string | undefined): QosClass | undefined {
  * Reads the pod-level resources. A status with a QoS class means that an API server has already applied the defaults, so the values as
  * declared are then unknown.
  */
-function podLevelOf(spec: ObjectFields, status: ObjectFields): Pick<Pod, 'podLevel' | 'declaredPodLevel'> {
+function podLevelOf(
+  spec: ObjectFields,
+  status: ObjectFields,
+): Pick<Pod, 'podLevel' | 'declaredPodLevel' | 'swapAndPidLimits'> {
   if (!spec.has('resources')) return {};
   const resources = spec.map('resources');
   const declared = {
     requests: podLevelOnly(resources, 'requests'),
     limits: podLevelOnly(resources, 'limits'),
   };
+  const limitOnly = [...resources.quantities('limits')].filter(([resource]) => isLimitOnly(resource));
   return {
+    swapAndPidLimits: limitOnly.length > 0 ? new Map(limitOnly) : undefined,
     podLevel: declared.requests.size + declared.limits.size > 0 ? declared : undefined,
     declaredPodLevel: status.has('qosClass') ? undefined : declared,
   };

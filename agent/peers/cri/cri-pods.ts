@@ -144,6 +144,7 @@ function withUnknowns(running: RunningCriPod): Pod {
   return {
     ...pod,
     ...(mayBeCritical && { mayBeCritical }),
+    ...(isOfKubelet && { hasUnknownSwapLimits: true }),
     ...(isOfKubelet && qosClass === 'Guaranteed' && impliesRequests(running) && { hasPartialRequest: true }),
     ...(isOfKubelet && !impliesRequests(running) && { hasUnknownRequests: true }),
   };

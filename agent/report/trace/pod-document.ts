@@ -74,6 +74,7 @@ export function podDocument(pod: Pod): PlainRecord {
           mayBeCritical: pod.mayBeCritical,
           hasUnknownRequests: pod.hasUnknownRequests,
           hasPartialRequest: pod.hasPartialRequest,
+          hasUnknownSwapLimits: pod.hasUnknownSwapLimits,
           hasUnrankedClaims: pod.hasUnrankedClaims,
         }),
       ),
@@ -109,7 +110,7 @@ export function podDocument(pod: Pod): PlainRecord {
       schedulingGroup: pod.podGroupName === undefined ? undefined : { podGroupName: pod.podGroupName },
       terminationGracePeriodSeconds: pod.terminationGracePeriodSeconds,
       hostNetwork: pod.hostNetwork ? true : undefined,
-      resources: pod.podLevel === undefined ? undefined : requirements(pod.podLevel),
+      resources: podResources(pod),
       overhead: unlessEmpty(resources(pod.overhead)),
       tolerations: unlessEmpty(pod.tolerations.map((toleration) => defined({ ...toleration }))),
       volumes: unlessEmpty(pod.volumes.map(volume)),
@@ -163,6 +164,14 @@ function templateFields(pod: Pod, names: readonly string[]): PlainRecord {
       'f:spec': { 'f:initContainers': owned('init', 'sidecar'), 'f:containers': owned('regular') },
     },
   };
+}
+
+function podResources({ podLevel, swapAndPidLimits }: Pod): PlainRecord | undefined {
+  if (swapAndPidLimits === undefined) return podLevel && requirements(podLevel);
+  return requirements({
+    requests: podLevel?.requests ?? new Map(),
+    limits: new Map([...(podLevel?.limits ?? []), ...swapAndPidLimits]),
+  });
 }
 
 function portOf({ protocol, hostIp, port }: HostPort): PlainRecord {

@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { readPod } from '#agent/observe/pods/podspec.ts';
+import { podDocument } from '#agent/report/trace/pod-document.ts';
+import { deriveSettings } from '#config/kubelet/derive.ts';
 import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
@@ -17,8 +20,12 @@ const CONTAINERS = [
 ];
 
 /** memory.swap.max in MiB, with a quarter as much swap as memory. */
-function swapMib(spec: PlainRecord, policy: Partial<MemoryQosPolicy>): object {
-  const pod = podOf({ metadata: { name: 'p', uid: 'u' }, spec: { containers: CONTAINERS, ...spec } });
+function swapMib(spec: PlainRecord, policy: Partial<MemoryQosPolicy>, more: PlainRecord = {}): object {
+  const pod = podOf({
+    metadata: { name: 'p', uid: 'u' },
+    spec: { containers: CONTAINERS, ...spec },
+    ...more,
+  });
   const machine = { ...MACHINE, memoryCapacityBytes: 16n * GIB, swapTotalBytes: 4n * GIB };
   const { desired } = desiredValues(
     planInputs([pod], { machine, policy: policyWith({ swap: 'LimitedSwap', ...policy }) }),
@@ -58,6 +65,77 @@ describe('swap of a pod with pod-level resources', () => {
   ])('%s', (_, spec, policy, expected) => {
     expect(swapMib(spec, policy)).toEqual(expected);
   });
+});
+
+describe('limits.swap', () => {
+  const V38 = { kubeletMinor: 38 };
+  const asking = (swap: string): PlainRecord => ({
+    containers: [
+      ...CONTAINERS,
+      { name: 'own', resources: { requests: { memory: '2Gi' }, limits: { swap } } },
+    ],
+  });
+  const ofPod = (swap: string): PlainRecord => ({ resources: { limits: { swap } } });
+  const OTHERS = { none: 0, some: 256, fixed: 0 };
+  const NONE = { none: 0, some: 0, fixed: 0 };
+
+  it.each<[string, PlainRecord, Partial<MemoryQosPolicy>, object]>([
+    ['of 0 keeps a container out of swap', asking('0'), V38, { ...OTHERS, own: 0 }],
+    ['above 0 is left to the kubelet', asking('3Gi'), V38, OTHERS],
+    ['is left to the kubelet under NoSwap too', asking('3Gi'), { ...V38, swap: 'NoSwap' }, NONE],
+    ['of 0 on the pod applies to every container', ofPod('0'), V38, { ...NONE, pod: 0 }],
+    [
+      'above 0 on the pod leaves every file',
+      { resources: { requests: { memory: '4Gi' }, limits: { swap: '1Gi' } } },
+      V38,
+      {},
+    ],
+    ["on a container takes precedence over the pod's", { ...asking('0'), ...ofPod('1Gi') }, V38, { own: 0 }],
+    [
+      "on a container keeps NoSwap off the pod's cgroup",
+      { ...asking('3Gi'), resources: of('4Gi', '8Gi') },
+      { ...V38, swap: 'NoSwap' },
+      NONE,
+    ],
+    ['plans nothing without memoryQos.swap', ofPod('0'), { ...V38, swap: undefined }, {}],
+    ['on a container is ignored before 1.38', asking('0'), {}, { ...OTHERS, own: 512 }],
+    ['on the pod is ignored before 1.38', ofPod('0'), {}, OTHERS],
+  ])('%s', (_, spec, policy, expected) => {
+    expect(swapMib(spec, policy)).toEqual(expected);
+  });
+
+  it('applies until the resize that removes it is carried out', () => {
+    const resources = { limits: { memory: '2Gi', swap: '0' } };
+    expect(swapMib({}, V38, { status: { containerStatuses: [{ name: 'some', resources }] } })).toEqual(NONE);
+    expect(swapMib({}, V38, { status: { resources: { limits: { swap: '1Gi' } } } })).toEqual({});
+  });
+
+  it('leaves every file to a kubelet that applies it, if the pod source cannot report it', () => {
+    const hidden = { nodeqos: { hasUnknownSwapLimits: true } };
+    expect(swapMib({}, { ...V38, appliesSwapLimits: true }, hidden)).toEqual({});
+    expect(swapMib({}, { ...V38, appliesSwapLimits: true })).toEqual(OTHERS);
+    expect(swapMib({}, V38, hidden)).toEqual(OTHERS);
+  });
+
+  it('is kept in traces and captures', () => {
+    const pod = podOf({
+      metadata: { name: 'p', uid: 'u' },
+      nodeqos: { hasUnknownSwapLimits: true },
+      spec: { ...asking('0'), resources: { limits: { swap: '1Gi', pids: '512' } } },
+    });
+    expect(pod.swapAndPidLimits?.size).toBe(2);
+    expect(readPod(podDocument(pod))).toEqual({ ok: true, value: pod });
+  });
+});
+
+it.each([
+  [true, true],
+  [false, undefined],
+])('the gate WorkloadControlledSwap: %s reaches the policy', (WorkloadControlledSwap, expected) => {
+  const text = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration';
+  const own = readNodeQosConfiguration({ file: 'f', text }, []).settings;
+  const { settings } = deriveSettings({ featureGates: { WorkloadControlledSwap } }, [], 38);
+  expect(own && memoryQosPolicy(settings, own).appliesSwapLimits).toBe(expected);
 });
 
 it('memoryQos.swap gives way to a swapBehavior that nodeqos does not model', () => {

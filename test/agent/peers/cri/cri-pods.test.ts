@@ -184,6 +184,17 @@ describe('facts that a runtime does not report', () => {
     },
   );
 
+  it.each([
+    ['a kubelet', { 'kubernetes.io/config.source': 'api' }, true],
+    ['another program', {}, undefined],
+  ])(
+    'swap limits are marked as unknown only for a kubelet: a pod created by %s',
+    async (_who, annotations, expected) => {
+      server.pod({ name: 'cart', uid: 'u-1', annotations }, { name: 'app' });
+      expect((await pods())[0]?.hasUnknownSwapLimits).toBe(expected);
+    },
+  );
+
   it('are warned of once, in the same words for any number of pods', async () => {
     const feed = source();
     expect((await feed.list(never)).warnings).toEqual([]);
