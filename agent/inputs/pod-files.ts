@@ -10,8 +10,11 @@ import { readPods } from '../observe/pods/pod-files.ts';
 import type { PodOrigin, PodSetup } from './pods.ts';
 
 /** The pods of the named source, else of the capture, else undefined. Throws Failure 65, 66 and 77. */
-export function podsNamed({ namedSource, moreFiles, root, nodeName }: PodOrigin): PodSnapshot | undefined {
-  if (namedSource !== undefined) return readPods(namedSource, undefined, nodeName, moreFiles);
+export function podsNamed(
+  { namedSource, moreFiles, root, nodeName }: PodOrigin,
+  minor: number | undefined,
+): PodSnapshot | undefined {
+  if (namedSource !== undefined) return readPods(namedSource, undefined, nodeName, moreFiles, minor);
   const captured = root?.captured;
   return (
     captured?.pods &&
@@ -21,10 +24,11 @@ export function podsNamed({ namedSource, moreFiles, root, nodeName }: PodOrigin)
 
 /** The pods of `pods.source`, else those that a fake node was built with, else the static pods, else undefined. */
 function podsConfigured(setup: PodSetup): PodSnapshot | undefined {
-  const { root, nodeName, nodeqos } = setup;
-  if (nodeqos.pods.source !== 'auto') return readPods(nodeqos.pods.source, root?.files, nodeName);
+  const { root, nodeName, nodeqos, kubelet } = setup;
+  const minor = kubelet.version?.minor;
+  if (nodeqos.pods.source !== 'auto') return readPods(nodeqos.pods.source, root?.files, nodeName, [], minor);
   if (root?.isFake === true && root.files.readFile(PODS_FILE).kind === 'read')
-    return readPods(PODS_FILE, root.files, nodeName);
+    return readPods(PODS_FILE, root.files, nodeName, [], minor);
   return podsInManifests(setup);
 }
 
@@ -32,14 +36,15 @@ function podsConfigured(setup: PodSetup): PodSnapshot | undefined {
 export function podsInManifests({ root, nodeName, kubelet }: PodSetup): PodSnapshot | undefined {
   const directory = kubelet.staticPodPath;
   return directory !== null && root?.files.readDirectory(rootRelative(directory)).kind === 'read'
-    ? readPods(`dir:${directory}`, root.files, nodeName)
+    ? readPods(`dir:${directory}`, root.files, nodeName, [], kubelet.version?.minor)
     : undefined;
 }
 
 /** The pods of the named files, else of the configured ones; undefined if there is no source. */
 export function podsInFiles(setup: PodSetup): PodSnapshot | undefined {
-  const read = podsNamed(setup) ?? podsConfigured(setup);
-  return read && admittedByRelease(read, setup.kubelet.version?.minor);
+  const minor = setup.kubelet.version?.minor;
+  const read = podsNamed(setup, minor) ?? podsConfigured(setup);
+  return read && admittedByRelease(read, minor);
 }
 
 /** Applies the admission rules of this Kubernetes release (by default the newest) to the pods that come from manifests. */

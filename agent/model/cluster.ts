@@ -37,7 +37,7 @@ interface PendingFields {
   readonly nodeFeatures?: readonly string[];
   /** Why the effect of the pod's RuntimeClass is not known. */
   readonly runtimeClassUnknown?: string;
-  /** The fields of its manifest that nodeqos does not know, and that the cluster's release may have. */
+  /** The fields of its manifest that the cluster's release has, or may have, and whose effect nodeqos does not know. */
   readonly unknownFields?: readonly string[];
   /** It has spec.activeDeadlineSeconds. */
   readonly hasDeadline?: true;
@@ -92,6 +92,8 @@ export interface ClusterNode {
   readonly operatingSystem?: string;
   /** status.features.supplementalGroupsPolicy. */
   readonly hasSupplementalGroupsPolicy?: boolean;
+  /** status.declaredFeatures lists PerPodPIDLimit. */
+  readonly appliesPidLimits?: true;
 }
 
 /** A policy/v1 PodDisruptionBudget as the scheduler reads it. */

@@ -153,6 +153,8 @@ export interface NodeObject {
   readonly operatingSystem?: string;
   /** status.features.supplementalGroupsPolicy; false if it is not reported. */
   readonly hasSupplementalGroupsPolicy?: boolean;
+  /** status.declaredFeatures lists PerPodPIDLimit. */
+  readonly appliesPidLimits?: true;
   /** Absent unless the node runs k3s or RKE2. */
   readonly rancher?: RancherNode;
   /** It comes from a capture, not from an option. */

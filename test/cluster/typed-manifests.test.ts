@@ -4,8 +4,9 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
 import { RecordingIo } from '../fakes/program/recording-io.ts';
+import { kubernetesMinor } from './binaries.ts';
 import { ControlPlane } from './control-plane.ts';
-import { CLASSES, type Manifest, OVERHEAD, VALID, variants } from './typed-manifests.ts';
+import { CLASSES, type Manifest, OVERHEAD, SINCE_1_38, VALID, variants } from './typed-manifests.ts';
 import { until } from './until.ts';
 
 /** Every tenth variant, unless NODEQOS_ALL_MANIFESTS is set. */
@@ -26,7 +27,10 @@ const DELIBERATE: readonly RegExp[] = [
 const NODE = {
   kind: 'Node',
   metadata: { name: 'n1' },
-  status: { allocatable: { memory: '16Gi', pods: '9' } },
+  status: {
+    allocatable: { memory: '16Gi', pods: '9' },
+    nodeInfo: { kubeletVersion: `v1.${kubernetesMinor()}.0` },
+  },
 };
 const ASKED = { kind: 'Pod', metadata: { name: 'asked' }, spec: { containers: [{ name: 'main' }] } };
 const WORKLOAD = /^(?:Deployment|Replica.*|.*Set|.*Job)$/;
@@ -92,7 +96,7 @@ async function disagreement(manifest: Manifest): Promise<string | undefined> {
   if (!server.isRefused)
     return server.said !== '' && own.said === '' ? `only the server warns: ${server.said}` : undefined;
   const io = new RecordingIo();
-  await runProgram(['qos', '--pods', path], io);
+  await runProgram(['qos', '--pods', path, '--node', node], io);
   return /API (?:would|rejects)|manifest\.json:\d+/.test(io.stderr + io.warnings.join())
     ? undefined
     : `qos is silent: ${server.said}`;
@@ -113,5 +117,12 @@ it.each(Object.entries(VALID))(
         differences.push(line);
     }
     expect(differences).toEqual([]);
+  },
+);
+
+it.each(Object.entries(SINCE_1_38))(
+  'nodeqos follows the release of the API server for: %s',
+  async (_, manifest) => {
+    expect(await disagreement(manifest)).toBeUndefined();
   },
 );

@@ -173,6 +173,21 @@ export const VALID: Readonly<Record<string, Manifest>> = {
   class: { ...CLASSES[0], metadata: { name: 'low' }, preemptionPolicy: 'Never', globalDefault: false },
 };
 
+const initAbovePod = (more: Manifest = {}) => ({
+  resources: { limits: { memory: '3Gi' } },
+  initContainers: [container('setup', { ...sized('1Gi', '4Gi'), ...more })],
+});
+
+/** Manifests that only one of 1.37 and 1.38 accepts. */
+export const SINCE_1_38: Readonly<Record<string, Manifest>> = {
+  "an init container's limit above the pod's": pod(initAbovePod()),
+  "a sidecar's limit above the pod's": pod(initAbovePod({ restartPolicy: 'Always' })),
+  "such a limit in a Deployment's template": workload('Deployment', { template: template(initAbovePod()) }),
+  podNetwork: pod({ podNetwork: 'Default' }),
+  hostCgroupNamespace: pod({ containers: [container('main', { hostCgroupNamespace: false })] }),
+  "a Deployment's scheduling": workload('Deployment', { scheduling: { schedulingPolicy: { basic: {} } } }),
+};
+
 /** No answer rests on these, so nodeqos takes a sketch without them, and does not look at their values. */
 const UNCHECKED = ['apiVersion', 'kind', 'image', 'schedule', 'startupProbe', 'runtimeClassName'];
 

@@ -1,6 +1,7 @@
 import { INVALID_TOLERATION } from '#agent/decide/taints/toleration-warnings.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
+import { DEFAULT_MINOR, NEWEST_MINOR } from '#config/kubelet/version.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, type PlainRecord, valueAt } from '#config/text/plain-value.ts';
 import { withoutPositions } from '#config/text/position.ts';
@@ -21,11 +22,36 @@ export interface PlacedObject {
 /** Further mistakes are only counted, and get no line number: finding one means scanning all the text before it. */
 const MAX_WARNINGS = 20;
 
-const UNKNOWN_IN_NEWER = 'nodeqos does not know this field, which Kubernetes 1.38 or later may have';
+const UNKNOWN_IN_NEWER = `nodeqos does not know this field, which Kubernetes 1.${NEWEST_MINOR + 1} or later may have`;
 
-/** The names of an object's fields that only a newer release may have. */
-export function possiblyNewFields(placed: PlacedObject): readonly string[] {
-  return problemsOf(placed).flatMap(({ path, mayBeNew }) => (mayBeNew ? String(path.at(-1)) : []));
+/** Whether an object's mistakes depend on the release that it is meant for. */
+export function dependsOnRelease(placed: PlacedObject): boolean {
+  const usual = problemsOf(placed, DEFAULT_MINOR);
+  if (usual.some(({ mayBeNew }) => mayBeNew)) return true;
+  // Only pod-level resources can make a valid object invalid in a later release, so most objects need no second check.
+  const { object } = placed;
+  if (
+    usual.length === 0 &&
+    (isFromCluster(object) || valueAt(specOf(podOf(object)), 'resources') === undefined)
+  )
+    return false;
+  const messages = (problems: readonly ManifestProblem[]): string =>
+    problems.map(({ message }) => message).join('\n');
+  return messages(usual) !== messages(problemsOf(placed, NEWEST_MINOR));
+}
+
+/**
+ * The fields of a manifest whose effect on scheduling is not known: those that a release after the newest may have, and a
+ * Deployment's `scheduling`, which puts its pods into a group.
+ */
+export function unmodelledFields(placed: PlacedObject, minor: number): readonly string[] {
+  const { object } = placed;
+  const isGrouped = object.kind === 'Deployment' && valueAt(specOf(object), 'scheduling') !== undefined;
+  const unknown = minor > NEWEST_MINOR ? problemsOf(placed, minor).filter(({ mayBeNew }) => mayBeNew) : [];
+  return [
+    ...(isGrouped && !isFromCluster(object) ? ['scheduling'] : []),
+    ...unknown.map(({ path }) => String(path.at(-1))),
+  ];
 }
 
 /**
@@ -36,6 +62,12 @@ export class ManifestCheck {
   readonly #warnings: (readonly [Warning, ManifestProblem])[] = [];
   #count = 0;
   readonly #generatedNames = new Map<string, number>();
+  readonly #minor: number;
+
+  /** `minor` is the release that the manifests are meant for. */
+  constructor(minor = DEFAULT_MINOR) {
+    this.#minor = minor;
+  }
 
   get warnings(): readonly Warning[] {
     return this.warningsGiven(new Set());
@@ -53,14 +85,16 @@ export class ManifestCheck {
   }
 
   /**
-   * Records a warning for each mistake, and returns why the API would reject the object, if it would. `isNewer` means that the target
-   * release is newer than these schemas, and so may accept fields that they lack.
+   * Records a warning for each mistake, and returns why the API would reject the object, if it would. `minor` is the target release.
+   * One that is newer than these schemas may accept fields that they lack.
    */
-  check(placed: PlacedObject, isNewer = false): string | undefined {
+  check(placed: PlacedObject, minor = this.#minor): string | undefined {
     let refusal: string | undefined;
-    for (const found of problemsOf(placed)) {
+    for (const found of problemsOf(placed, minor)) {
       const manifestError: ManifestProblem =
-        isNewer && found.mayBeNew ? { ...found, message: UNKNOWN_IN_NEWER, isAccepted: true } : found;
+        minor > NEWEST_MINOR && found.mayBeNew
+          ? { ...found, message: UNKNOWN_IN_NEWER, isAccepted: true }
+          : found;
       const isShown = this.#warnings.length < MAX_WARNINGS;
       const message = problemText(
         isShown ? placed : { ...placed, document: withoutPositions(null) },
@@ -93,7 +127,7 @@ function warningCode({ path, isAccepted }: ManifestProblem): string {
   return isOfToleration ? INVALID_TOLERATION : 'manifest-invalid';
 }
 
-function problemsOf({ document, object }: PlacedObject): readonly ManifestProblem[] {
+function problemsOf({ document, object }: PlacedObject, minor: number): readonly ManifestProblem[] {
   const { kind, value, path } = object;
   const [apiVersion, schema] = OBJECT_SCHEMAS.get(kind) ?? [];
   if (schema === undefined) return [];
@@ -102,9 +136,9 @@ function problemsOf({ document, object }: PlacedObject): readonly ManifestProble
   // be huge.
   if (isFromCluster(object)) {
     if (!isAlone) return [];
-    const misspelt = catchingInvalidField(() => problemsIn(new ObjectFields(value, path), schema)).filter(
-      isMisspeltResource,
-    );
+    const misspelt = catchingInvalidField(() =>
+      problemsIn(new ObjectFields(value, path), schema, minor),
+    ).filter(isMisspeltResource);
     return [...misspelt, ...catchingInvalidField(() => versionIndependentErrors(podSpecOf(object)))];
   }
   if ((valueAt(asRecord(value), 'apiVersion') ?? object.apiVersion ?? apiVersion) !== apiVersion)
@@ -118,7 +152,7 @@ function problemsOf({ document, object }: PlacedObject): readonly ManifestProble
         isAccepted: true,
       }),
     );
-  return [...catchingInvalidField(() => problemsIn(new ObjectFields(value, path), schema)), ...twice];
+  return [...catchingInvalidField(() => problemsIn(new ObjectFields(value, path), schema, minor)), ...twice];
 }
 
 /** Whether an unknown field is a likely typo of `resources` or of a field in it. No newer release would add so similar a name. */
@@ -126,8 +160,16 @@ function isMisspeltResource({ path, meant }: ManifestProblem): boolean {
   return meant !== undefined && (path.includes('resources') || meant.split('.').includes('resources'));
 }
 
+function podOf(object: ManifestObject): ManifestObject | undefined {
+  return object.kind === 'Pod' ? object : templatePod(object);
+}
+
+function specOf(object: ManifestObject | undefined): PlainRecord | undefined {
+  return asRecord(valueAt(asRecord(object?.value), 'spec'));
+}
+
 function podSpecOf(object: ManifestObject): ObjectFields {
-  const pod = object.kind === 'Pod' ? object : templatePod(object);
+  const pod = podOf(object);
   return new ObjectFields(pod?.value, pod?.path).map('spec');
 }
 

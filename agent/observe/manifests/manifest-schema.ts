@@ -16,8 +16,12 @@ export interface ManifestProblem {
   readonly uncountedRuntimeClass?: string;
 }
 
-/** Checks the field `key`, which is present. May throw InvalidFieldError. */
-export type ManifestFieldCheck = (owner: ObjectFields, key: string) => readonly ManifestProblem[];
+/** Checks the field `key`, which is present, for the Kubernetes release `minor`. May throw InvalidFieldError. */
+export type ManifestFieldCheck = (
+  owner: ObjectFields,
+  key: string,
+  minor: number,
+) => readonly ManifestProblem[];
 
 /** The API server's validation rules for one map of a manifest: its fields, their values, and how they relate. */
 export interface ManifestSchema {
@@ -25,20 +29,24 @@ export interface ManifestSchema {
   readonly fields: Readonly<Record<string, ManifestFieldCheck | ManifestSchema | readonly [ManifestSchema]>>;
   /** The names of all other fields, separated by white space. Their values are not checked. */
   readonly others?: string;
+  /** Further unchecked fields, each with the first minor release that has it. */
+  readonly added?: Readonly<Record<string, number>>;
   readonly required?: readonly string[];
   /** Maps keys that people write here by mistake to the intended paths. */
   readonly meant?: Readonly<Record<string, string>>;
   /** Relates the fields to each other, once each is valid. May throw InvalidFieldError. */
-  readonly rule?: (object: ObjectFields) => readonly ManifestProblem[];
+  readonly rule?: (object: ObjectFields, minor: number) => readonly ManifestProblem[];
 }
 
-/** The mistakes in a map and below it. Throws nothing. */
+/** The mistakes in a map and below it, by the rules of the release `minor`. Throws nothing. */
 export function problemsIn(
   object: ObjectFields,
   schema: ManifestSchema,
+  minor: number,
   above?: ManifestSchema,
 ): readonly ManifestProblem[] {
   const found = object.keys().flatMap((key) => {
+    if (minor >= (own(schema.added ?? {}, key) ?? Infinity)) return [];
     if (!isKnown(key, schema)) {
       const meant = pathBelow(key, schema) ?? likely(key, namesOf(schema));
       const mayBeNew = (meant === undefined && !(above && isKnown(key, above))) || undefined;
@@ -46,26 +54,27 @@ export function problemsIn(
         { path: [...object.path, key], message: unknownField(key, meant, schema, above), meant, mayBeNew },
       ];
     }
-    return object.has(key) ? catchingInvalidField(() => problemsOfField(object, key, schema)) : [];
+    return object.has(key) ? catchingInvalidField(() => problemsOfField(object, key, schema, minor)) : [];
   });
   // Report no missing field after another error: a misspelt field is also missing, and one message is enough.
   if (found.some(({ isAccepted }) => isAccepted !== true)) return found;
   const missing = schema.required?.find((key) => isBlank(object, key));
   if (missing !== undefined)
     return [...manifestError(object, missing, 'this field is required; add it'), ...found];
-  return [...catchingInvalidField(() => schema.rule?.(object) ?? []), ...found];
+  return [...catchingInvalidField(() => schema.rule?.(object, minor) ?? []), ...found];
 }
 
 function problemsOfField(
   object: ObjectFields,
   key: string,
   schema: ManifestSchema,
+  minor: number,
 ): readonly ManifestProblem[] {
   const field = own(schema.fields, key);
   if (field === undefined) return [];
-  if (typeof field === 'function') return field(object, key);
-  if ('fields' in field) return problemsIn(object.map(key), field, schema);
-  return object.maps(key).flatMap((item) => problemsIn(item, field[0], schema));
+  if (typeof field === 'function') return field(object, key, minor);
+  if ('fields' in field) return problemsIn(object.map(key), field, minor, schema);
+  return object.maps(key).flatMap((item) => problemsIn(item, field[0], minor, schema));
 }
 
 /** Runs a check, and converts an InvalidFieldError into a problem. */

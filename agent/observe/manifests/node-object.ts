@@ -136,8 +136,13 @@ function nodeOf(value: PlainValue): NodeObject {
     ...(status.map('features').flag('supplementalGroupsPolicy') === true
       ? { hasSupplementalGroupsPolicy: true }
       : {}),
+    ...declaredFeatures(status),
     ...defined({ rancher: rancherNodeOf(annotations ?? {}) }),
   };
+}
+
+function declaredFeatures(status: ObjectFields): Pick<NodeObject, 'appliesPidLimits'> {
+  return status.items('declaredFeatures').includes('PerPodPIDLimit') ? { appliesPidLimits: true } : {};
 }
 
 function hugepages(capacity: ReadonlyMap<string, Quantity>): bigint {
@@ -216,6 +221,7 @@ export function readClusterNode(node: ObjectFields): ClusterNode {
     kubeletVersion: status.map('nodeInfo').text('kubeletVersion'),
     operatingSystem: status.map('nodeInfo').text('operatingSystem'),
     hasSupplementalGroupsPolicy: status.map('features').flag('supplementalGroupsPolicy'),
+    ...declaredFeatures(status),
     allocatable,
     conditions: status
       .maps('conditions')

@@ -61,22 +61,22 @@ const CRON_JOB_SPEC: ManifestSchema = {
 
 const ROLLOUT = 'minReadySeconds revisionHistoryLimit';
 
-const COUNT_OR_PERCENT: ManifestFieldCheck = (owner, key) => {
+const COUNT_OR_PERCENT: ManifestFieldCheck = (owner, key, minor) => {
   const value = owner.plain(key);
-  if (typeof value !== 'string') return integer(0)(owner, key);
+  if (typeof value !== 'string') return integer(0)(owner, key, minor);
   const isPercent = /^\d+%$/.test(value) && Number.parseInt(value, 10) <= 100;
   return manifestError(owner, key, !isPercent && 'write a number without quotes, or a percentage up to 100%');
 };
 
 /** A Deployment's surge may exceed 100%. */
-const SURGE: ManifestFieldCheck = (owner, key) =>
+const SURGE: ManifestFieldCheck = (owner, key, minor) =>
   typeof owner.plain(key) === 'string'
     ? manifestError(
         owner,
         key,
         !/^\d+%$/.test(owner.text(key) ?? '') && 'write a number without quotes, or a percentage',
       )
-    : integer(0)(owner, key);
+    : integer(0)(owner, key, minor);
 
 const BOUNDS: ManifestSchema = { fields: { maxSurge: SURGE, maxUnavailable: COUNT_OR_PERCENT } };
 const NO_STEP = 'maxSurge and maxUnavailable cannot both be 0; raise one';
@@ -94,6 +94,11 @@ const DEPLOYMENT_STRATEGY: ManifestSchema = {
     const isStuck = ['maxSurge', 'maxUnavailable'].every((key) => isZero(bounds.plain(key)) === true);
     return manifestError(bounds, 'maxUnavailable', isStuck && NO_STEP);
   },
+};
+
+const DEPLOYMENT_SPEC: ManifestSchema = {
+  ...workloadSpec(`${ROLLOUT} replicas paused progressDeadlineSeconds`, { strategy: DEPLOYMENT_STRATEGY }),
+  added: { scheduling: 38 },
 };
 
 /** By default, maxSurge is 0 and maxUnavailable is 1. */
@@ -143,17 +148,7 @@ export const OBJECT_SCHEMAS: ReadonlyMap<string, readonly [apiVersion: string, s
   new Map([
     // `nodeqos` is in the pods of captures and fake nodes.
     ['Pod', ['v1', { ...object(POD_SPEC), others: 'apiVersion kind status nodeqos' }]],
-    [
-      'Deployment',
-      [
-        'apps/v1',
-        object(
-          workloadSpec(`${ROLLOUT} replicas paused progressDeadlineSeconds`, {
-            strategy: DEPLOYMENT_STRATEGY,
-          }),
-        ),
-      ],
-    ],
+    ['Deployment', ['apps/v1', object(DEPLOYMENT_SPEC)]],
     ['ReplicaSet', ['apps/v1', object(workloadSpec('replicas minReadySeconds'))]],
     ['ReplicationController', ['v1', object(workloadSpec('replicas minReadySeconds', { selector: LABELS }))]],
     ['StatefulSet', ['apps/v1', object(STATEFUL_SET_SPEC)]],

@@ -24,7 +24,7 @@ import {
 } from './placement-schemas.ts';
 import { AMOUNTS, BYTES, CONTAINER_RESOURCES, POD_RESOURCES, podLevelProblems } from './resource-schemas.ts';
 
-// The fields are those of Kubernetes 1.37, and of the releases before it.
+// The fields are those of Kubernetes 1.37 and the releases before it. Those of later releases are listed in `added`.
 
 const SHORT_NAME = text(dnsLabelProblem);
 const NAME = text(subdomainProblem);
@@ -43,7 +43,8 @@ export const METADATA: ManifestSchema = {
   fields: {
     labels: LABELS,
     // Skip a name that ManifestCheck has copied from generateName, which may end in a dash.
-    name: (owner, key) => (owner.text(key) === owner.text('generateName') ? [] : NAME(owner, key)),
+    name: (owner, key, minor) =>
+      owner.text(key) === owner.text('generateName') ? [] : NAME(owner, key, minor),
     generateName: text((prefix) => subdomainProblem(prefix.replace(/(?<=.)-$/, 'x'))),
     namespace: SHORT_NAME,
   },
@@ -65,6 +66,7 @@ const CONTAINER: ManifestSchema = {
   others: `image imagePullPolicy command args workingDir env envFrom resizePolicy restartPolicyRules volumeMounts
     volumeDevices livenessProbe readinessProbe startupProbe lifecycle terminationMessagePath terminationMessagePolicy
     securityContext stdin stdinOnce tty`,
+  added: { hostCgroupNamespace: 38 },
   required: ['name'],
 };
 
@@ -181,8 +183,9 @@ export const POD_SPEC: ManifestSchema = {
     terminationGracePeriodSeconds activeDeadlineSeconds serviceAccountName serviceAccount automountServiceAccountToken
     hostNetwork hostPID hostIPC hostUsers shareProcessNamespace securityContext imagePullSecrets hostname subdomain
     hostnameOverride setHostnameAsFQDN hostAliases dnsPolicy dnsConfig readinessGates enableServiceLinks`,
+  added: { podNetwork: 38 },
   required: ['containers'],
-  rule: (spec) => {
+  rule: (spec, minor) => {
     const containers = [...spec.maps('containers'), ...spec.maps('initContainers')];
     const runtimeClass = spec.text('runtimeClassName');
     const hasOverhead = spec.map('overhead').keys().length > 0;
@@ -198,9 +201,9 @@ export const POD_SPEC: ManifestSchema = {
         'topologyKey',
         (one) => `${one.text('topologyKey') ?? ''} with ${one.text('whenUnsatisfiable') ?? ''}`,
       ),
-      ...podLevelProblems(spec),
+      ...podLevelProblems(spec, minor),
       ...hostPortProblems(spec),
-      ...unknownClaims(spec, containers),
+      ...unknownClaims(spec, containers, minor),
       ...manifestError(
         spec,
         'overhead',
@@ -244,7 +247,11 @@ function hostPortProblems(spec: ObjectFields): readonly ManifestProblem[] {
   ];
 }
 
-function unknownClaims(spec: ObjectFields, containers: readonly ObjectFields[]): readonly ManifestProblem[] {
+function unknownClaims(
+  spec: ObjectFields,
+  containers: readonly ObjectFields[],
+  minor: number,
+): readonly ManifestProblem[] {
   const names = spec.maps('resourceClaims').map((claim) => claim.text('name') ?? '');
   const known = text(
     names.length === 0 ? (name) => `add ${name} to the pod's resourceClaims` : oneOf(...names),
@@ -253,6 +260,6 @@ function unknownClaims(spec: ObjectFields, containers: readonly ObjectFields[]):
     container
       .map('resources')
       .maps('claims')
-      .flatMap((claim) => known(claim, 'name')),
+      .flatMap((claim) => known(claim, 'name', minor)),
   );
 }

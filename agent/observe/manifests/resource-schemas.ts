@@ -1,4 +1,10 @@
-import { aggregateResource, isExtendedResource, isPodLevelResource } from '#agent/decide/pods/resources.ts';
+import { podRules } from '#agent/decide/pods/releases.ts';
+import {
+  aggregateResource,
+  isExtendedResource,
+  isLimitOnly,
+  isPodLevelResource,
+} from '#agent/decide/pods/resources.ts';
 import {
   compareQuantities,
   formatQuantity,
@@ -22,12 +28,11 @@ import {
 } from './manifest-schema.ts';
 
 const STANDARD_RESOURCES = ['cpu', 'memory', 'ephemeral-storage'];
-const ANNOUNCED_LIMITS = ['pids', 'swap'];
 const HUGE_PAGES = 'hugepages-';
 const MEBIBYTE = 1n << 20n;
 
 /** Warns of an amount of bytes below 1Mi. If the amount has a unit, it warns only for memory. */
-export const BYTES: ManifestFieldCheck = (owner, key) => {
+export const BYTES = (owner: ObjectFields, key: string): readonly ManifestProblem[] => {
   const bytes = quantityToInteger(owner.quantity(key) ?? ZERO);
   const value = owner.plain(key);
   if (bytes === 0n || bytes >= MEBIBYTE || typeof value === 'object') return [];
@@ -44,17 +49,13 @@ export const BYTES: ManifestFieldCheck = (owner, key) => {
 };
 
 /** Requests, limits or overhead. */
-export const AMOUNTS: ManifestFieldCheck = (owner, key) => {
+export const AMOUNTS: ManifestFieldCheck = (owner, key, minor) => {
   const amounts = owner.map(key);
   return [...owner.quantities(key)].flatMap(([name, amount]) => {
     if (name === 'memory' || name === 'ephemeral-storage') return BYTES(amounts, name);
     if (name === 'cpu') return manifestWarning(amounts, name, cpuAmountWarning(amount));
-    if (key === 'limits' && ANNOUNCED_LIMITS.includes(name))
-      return manifestWarning(
-        amounts,
-        name,
-        'this limit needs Kubernetes 1.38 with an alpha feature, and earlier releases reject it',
-      );
+    if (key === 'limits' && isLimitOnly(name))
+      return manifestWarning(amounts, name, gateWarning(name, minor));
     const meant = name.includes('/') ? undefined : likely(name, STANDARD_RESOURCES);
     return manifestError(amounts, name, nameProblem(name) ?? amountProblem(name, amount)).map((one) => ({
       ...one,
@@ -62,6 +63,35 @@ export const AMOUNTS: ManifestFieldCheck = (owner, key) => {
     }));
   });
 };
+
+/** A manifest does not show which feature gates the API server has. */
+function gateWarning(name: string, minor: number): string {
+  const gate = name === 'swap' ? 'WorkloadControlledSwap' : 'PerPodPIDLimit';
+  return podRules(minor).hasSwapAndPidLimits
+    ? `the API accepts this limit only with the alpha feature gate ${gate}`
+    : 'this limit needs Kubernetes 1.38 with an alpha feature, and earlier releases reject it';
+}
+
+const FEWEST_PIDS = 128n;
+const MOST_PIDS = 16_384n;
+
+function pidLimitProblems(
+  resources: ObjectFields,
+  owner: 'pod' | 'container',
+  minor: number,
+): readonly ManifestProblem[] {
+  const limits = resources.map('limits');
+  const limit = limits.quantity('pids');
+  if (limit === undefined || !podRules(minor).hasSwapAndPidLimits) return [];
+  if (owner === 'container')
+    return manifestError(limits, 'pids', "only a pod takes this limit; move it to the pod's resources");
+  const count = quantityToInteger(limit);
+  return manifestError(
+    limits,
+    'pids',
+    (count < FEWEST_PIDS || count > MOST_PIDS) && `write a number from ${FEWEST_PIDS} to ${MOST_PIDS}`,
+  );
+}
 
 /** Hardly any machine has this many cores, so such an amount probably lacks its `m`. */
 const IMPLAUSIBLE_CORES = 450n;
@@ -142,8 +172,9 @@ export const CONTAINER_RESOURCES: ManifestSchema = {
     claims: [{ fields: {}, others: 'name request', required: ['name'] }],
   },
   meant: MEANT,
-  rule: (resources) => [
+  rule: (resources, minor) => [
     ...requestsAboveLimits(resources),
+    ...pidLimitProblems(resources, 'container', minor),
     ...overcommitted(resources),
     ...hugePagesAlone(resources),
     ...repeated(
@@ -153,13 +184,13 @@ export const CONTAINER_RESOURCES: ManifestSchema = {
   ],
 };
 
-const POD_AMOUNTS: ManifestFieldCheck = (owner, key) => {
-  const found = AMOUNTS(owner, key);
+const POD_AMOUNTS: ManifestFieldCheck = (owner, key, minor) => {
+  const found = AMOUNTS(owner, key, minor);
   if (found.some(({ isAccepted }) => isAccepted !== true)) return found;
   const misplaced = owner
     .map(key)
     .keys()
-    .find((name) => !isPodLevelResource(name) && !(key === 'limits' && ANNOUNCED_LIMITS.includes(name)));
+    .find((name) => !isPodLevelResource(name) && !(key === 'limits' && isLimitOnly(name)));
   return misplaced === undefined
     ? found
     : manifestError(
@@ -172,12 +203,16 @@ const POD_AMOUNTS: ManifestFieldCheck = (owner, key) => {
 export const POD_RESOURCES: ManifestSchema = {
   fields: { requests: POD_AMOUNTS, limits: POD_AMOUNTS },
   meant: MEANT,
-  rule: requestsAboveLimits,
+  rule: (resources, minor) => [
+    ...requestsAboveLimits(resources),
+    ...pidLimitProblems(resources, 'pod', minor),
+  ],
 };
 
 /** Pod-level resources must cover those of the containers (KEP-2837). Throws InvalidFieldError. */
-export function podLevelProblems(spec: ObjectFields): readonly ManifestProblem[] {
+export function podLevelProblems(spec: ObjectFields, minor: number): readonly ManifestProblem[] {
   if (!spec.has('resources')) return [];
+  const { checksInitLimits, hasSwapAndPidLimits } = podRules(minor);
   const resources = spec.map('resources');
   const containers = readContainers(spec, new ObjectFields(undefined)).map((container) => ({
     ...container,
@@ -196,12 +231,13 @@ export function podLevelProblems(spec: ObjectFields): readonly ManifestProblem[]
           `${formatQuantity(amount)} is less than ${what}, ${formatQuantity(needed(name))}; raise it`,
       ),
     );
-  const requested = (name: string): Quantity => aggregateResource(containers, 'requests', name);
+  const requested = (name: string): Quantity =>
+    hasSwapAndPidLimits && isLimitOnly(name) ? ZERO : aggregateResource(containers, 'requests', name);
   return [
     ...below('requests', 'what the containers request', requested),
     ...below('limits', 'what the containers request', requested),
     ...containers
-      .filter(({ type }) => type === 'regular')
+      .filter(({ type }) => type === 'regular' || checksInitLimits)
       .flatMap(({ name, limits }) =>
         below('limits', `the limit of container ${name}`, (resource) => limits.get(resource) ?? ZERO),
       ),

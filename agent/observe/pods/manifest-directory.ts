@@ -29,10 +29,11 @@ export function readManifestDirectory(
   directory: string,
   tree: InputTree,
   nodeName: string | undefined,
+  minor?: number,
 ): PodSnapshot {
   const pods: Pod[] = [];
   const warnings: Warning[] = [];
-  const check = new ManifestCheck();
+  const check = new ManifestCheck(minor);
   const fileByPod = new Map<string, string>();
   for (const name of manifestNames(directory, tree)) {
     const path = `${directory}/${name}`;

@@ -60,9 +60,14 @@ interface Collected {
  * Reads the pods of a file: objects and lists of them, in any number of documents. A workload counts as one pod, unless its
  * own pods are there. PriorityClasses resolve priorities, and PodGroups and CompositePodGroups provide those of groups. Nodes
  * are skipped. Other kinds cause a warning, or an error if there are no pods. One malformed pod invalidates the file; other
- * mistakes in a manifest cause a warning. The files in `more` are read as further documents.
+ * mistakes in a manifest cause a warning. The files in `more` are read as further documents. `minor` is the release whose
+ * API server the manifests are checked against.
  */
-export function readPodDocuments(input: ListFile, more: readonly ListFile[] = []): PodDocumentsReading {
+export function readPodDocuments(
+  input: ListFile,
+  more: readonly ListFile[] = [],
+  minor?: number,
+): PodDocumentsReading {
   const inputs = [input, ...more];
   const collected: Collected = {
     pods: [],
@@ -71,7 +76,7 @@ export function readPodDocuments(input: ListFile, more: readonly ListFile[] = []
     groups: new PodGroupCollector(),
     others: [],
     amounts: new SharedAmounts(),
-    manifests: new ManifestCheck(),
+    manifests: new ManifestCheck(minor),
     holdsEmptyList: false,
   };
   for (const one of inputs) {

@@ -16,13 +16,14 @@ import { isManifestName, parseSourceName } from './source-name.ts';
  * PATH is a path of this machine, or inside `root` where one is given (for a source that the node's own configuration
  * names). `nodeName`, if it is known, is the node of static pods. Throws a Failure: 64 for a source without a path or that
  * is not a file, 66 for one that is missing, 77 for one that may not be read, 65 for one that holds no pods or malformed
- * ones.
+ * ones. Manifests are checked by the rules of the release `minor`.
  */
 export function readPods(
   source: string,
   root?: FileTree,
   nodeName?: string,
   moreFiles: readonly string[] = [],
+  minor?: number,
 ): PodSnapshot {
   const name = parseSourceName(source === 'auto' ? 'file:auto' : source);
   if (name.kind !== 'file' && name.kind !== 'dir') {
@@ -38,11 +39,11 @@ export function readPods(
   const path = root === undefined ? name.path : name.path.replace(/^\/+/, '');
   const tree = root ?? HOST_PATHS;
   return name.kind === 'dir'
-    ? readManifestDirectory(path.replace(/(?<=.)\/+$/, ''), tree, nodeName)
-    : podsOfFiles([path, ...moreFiles], tree);
+    ? readManifestDirectory(path.replace(/(?<=.)\/+$/, ''), tree, nodeName, minor)
+    : podsOfFiles([path, ...moreFiles], tree, minor);
 }
 
-function podsOfFiles(paths: readonly string[], tree: InputTree): PodSnapshot {
+function podsOfFiles(paths: readonly string[], tree: InputTree, minor: number | undefined): PodSnapshot {
   const found = paths.map((path) => manifestsAt(path, tree));
   const [first, ...others] = [...new Set(found.flatMap(({ files }) => files))].map((path) =>
     tree === HOST_PATHS ? readListFile(path) : readInputFile(path, tree),
@@ -54,7 +55,7 @@ function podsOfFiles(paths: readonly string[], tree: InputTree): PodSnapshot {
       `${names}: this is a directory without .yaml, .yml or .json files; subdirectories are not read`,
     );
   }
-  const reading = readPodDocuments(first, others);
+  const reading = readPodDocuments(first, others, minor);
   if (!reading.ok) throw new Failure(EXIT.badData, reading.message);
   const warnings = [...found.flatMap((one) => one.warnings), ...reading.value.warnings];
   return { ...reading.value, warnings };

@@ -124,8 +124,8 @@ async function classifyPods(
   const { memoryCapacityBytes } = machineOf(params.machine, root, nodeObject, root?.captured);
   const origin = podOrigin(params.pods, root, nodeObject);
   const { text } = params.pods;
-  const read = text === undefined ? await podsOf(origin, params.files, context) : podsInText(text);
   const minor = params.files.kubeletMinor ?? parseMinor(nodeObject?.kubeletVersion ?? '');
+  const read = text === undefined ? await podsOf(origin, params.files, minor, context) : podsInText(text);
   const pods = listedPods(admittedByRelease(read, minor).pods, origin.nodeName, podSourceName(origin));
   return {
     pods: pods.map((pod) => podEntry(pod, memoryCapacityBytes)),
@@ -144,11 +144,14 @@ async function classifyPods(
 async function podsOf(
   origin: PodOrigin,
   files: ConfigurationFiles,
+  minor: number | undefined,
   context: LoadContext,
 ): Promise<PodSnapshot> {
   const { namedSource, root } = origin;
   const named =
-    namedSource !== undefined && isRemote(parseSourceName(namedSource)) ? undefined : podsNamed(origin);
+    namedSource !== undefined && isRemote(parseSourceName(namedSource))
+      ? undefined
+      : podsNamed(origin, minor);
   if (named !== undefined && (files.kubelet ?? files.kubeletDropIns ?? files.nodeqos) === undefined)
     return named;
   const configuration = loadConfiguration(files, root, context);

@@ -61,7 +61,9 @@ export async function podsOnNode(
     return (await listPodsOnce(setup, context)) ?? { pods: [], warnings: [] };
   };
   const listNamed = async (name: string): Promise<LoadedPods> =>
-    isRemote(parseSourceName(name)) ? await listRemote(name) : readPods(name, undefined, nodeName, moreFiles);
+    isRemote(parseSourceName(name))
+      ? await listRemote(name)
+      : readPods(name, undefined, nodeName, moreFiles, files.kubeletMinor ?? parseMinor(kubeletVersion));
   const [name, read] =
     typeof source === 'string' ? [source, await listNamed(source)] : [source.file, podsInText(source)];
   const counted = podsOfNode(admittedByRelease(read, parseMinor(kubeletVersion)).pods, nodeName);

@@ -4,29 +4,34 @@ import { configurationFiles } from '#agent/cli/parse-params.ts';
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { asAdmittedByRelease } from '#agent/decide/pods/pod-defaults.ts';
 import { whyCreationIsRefused } from '#agent/decide/pods/priority.ts';
+import { podRules } from '#agent/decide/pods/releases.ts';
 import { isReplicaOf, workloadLabel } from '#agent/decide/pods/templates.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import type { LoadContext } from '#agent/inputs/params.ts';
+import { loadConfiguration } from '#agent/inputs/configuration.ts';
+import type { ConfigurationFiles, LoadContext } from '#agent/inputs/params.ts';
 import { reportWarnings, type Screen } from '#agent/io.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
-import type { Taint } from '#agent/model/node.ts';
+import type { NodeObject, Taint } from '#agent/model/node.ts';
 import { readNodeFile } from '#agent/observe/manifests/node-object.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { podsOnNode } from '#agent/tools/shared/list-pods.ts';
 import { CLIENT_CONFIGURATION_OPTIONS, OUTPUT_OPTIONS, singleValue } from '#agent/tools/shared/options.ts';
 import { drawTable, paragraph, printDocument } from '#agent/tools/shared/print.ts';
 import { API_VERSION } from '#config/api-version.ts';
-import { parseMinor } from '#config/kubelet/version.ts';
 import { problemClause, problemSentences } from '../problem-text.ts';
 import { readSnapshotTexts, snapshotFiles } from '../read/read-snapshot.ts';
 import { nodeWarnings } from '../rules/fit/node-fit.ts';
 import { affinityWarnings } from '../rules/fit/selectors.ts';
-import { type AdmissionAnswer, allocatableOf, kubeletAdmission } from '../rules/kubelet/admission.ts';
+import {
+  type AdmissionAnswer,
+  allocatableOf,
+  kubeletAdmission,
+  minorOf,
+} from '../rules/kubelet/admission.ts';
 import { placementProblems } from '../rules/kubelet/placement-problems.ts';
 import { asRemark, type Notice, noticeFields, problemsIn, remarksIn } from '../rules/notice.ts';
-import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import { ONE_REPLICA } from '../rules/preempt/replicas.ts';
 import { type TaintMatch, taintMatch } from '../rules/taints/taint-match.ts';
 import { matchText } from '../rules/taints/taint-report.ts';
@@ -59,6 +64,11 @@ const OPTIONS = {
   },
   'node-name': POD_OPTIONS['node-name'],
   ...CLIENT_CONFIGURATION_OPTIONS,
+  'kubelet-config': {
+    ...CLIENT_CONFIGURATION_OPTIONS['kubelet-config'],
+    describe:
+      'KubeletConfiguration file, for the gate PerPodPIDLimit or a remote pod source [default for that source: /var/lib/kubelet/config.yaml if present]',
+  },
   ...OUTPUT_OPTIONS,
 } as const;
 
@@ -138,10 +148,12 @@ interface AdmissionReport extends AdmissionAnswer {
 
 /** `nodeqos admit`: whether the node's kubelet would admit the pod. Throws Failure 64, 65, 66, 69 and 77. */
 async function simulateAdmission(args: AdmitArguments, context: LoadContext): Promise<AdmissionReport> {
-  const node = readNodeFile(args.node, args.nodeName);
-  const incoming = incomingPod(args, isNewerRelease(parseMinor(node.kubeletVersion ?? '')));
-  const read = await podsOnNode(args.pods, configurationFiles(args), node, context, args.morePods);
-  const pod = asAdmittedByRelease(incoming.pod, parseMinor(node.kubeletVersion ?? ''));
+  const files = configurationFiles(args);
+  const reported = readNodeFile(args.node, args.nodeName);
+  const incoming = incomingPod(args, files.kubeletMinor ?? minorOf(reported));
+  const read = await podsOnNode(args.pods, files, reported, context, args.morePods);
+  const pod = asAdmittedByRelease(incoming.pod, minorOf(reported));
+  const node = asConfigured(reported, pod, files, context);
   const answer = kubeletAdmission(pod, node, read.pods);
   const allocatable = allocatableOf(node);
   const warnings = [
@@ -165,6 +177,27 @@ async function simulateAdmission(args: AdmitArguments, context: LoadContext): Pr
   };
 }
 
+/** The node with the release and the feature gate that the options give it. The configuration is read only if the pod needs that gate. */
+function asConfigured(
+  node: NodeObject,
+  pod: SchedulingPod,
+  files: ConfigurationFiles,
+  context: LoadContext,
+): NodeObject {
+  const { kubeletMinor = minorOf(node) } = files;
+  if (kubeletMinor === undefined) return node;
+  const needsGate = podRules(kubeletMinor).hasSwapAndPidLimits && pod.swapAndPidLimits?.has('pids') === true;
+  const configured =
+    needsGate && (files.kubelet ?? files.kubeletDropIns) !== undefined
+      ? loadConfiguration({ ...files, kubeletMinor }, undefined, context).kubelet
+      : undefined;
+  return {
+    ...node,
+    kubeletVersion: `v1.${kubeletMinor}`,
+    appliesPidLimits: node.appliesPidLimits ?? configured?.appliesPidLimits,
+  };
+}
+
 function untolerated({ tolerations }: SchedulingPod, taints: readonly Taint[]): readonly TaintMatch[] {
   return taints
     .filter(({ effect }) => effect === 'NoExecute')
@@ -176,13 +209,13 @@ const POD_HINT = 'get the pod with: kubectl get pod NAME -o json';
 
 function incomingPod(
   args: AdmitArguments,
-  isForNewer: boolean,
+  minor: number | undefined,
 ): {
   readonly pod: SchedulingPod;
   readonly warnings: readonly Notice[];
 } {
   const { snapshot, workloads, customWorkloads, warnings } = readSnapshotTexts(
-    snapshotFiles([args.pod]).map((file) => ({ ...file, isForNewer })),
+    snapshotFiles([args.pod]).map((file) => ({ ...file, minor })),
     POD_HINT,
   );
   const templates = workloads.map(({ template }) => template);
@@ -241,5 +274,6 @@ function notModelled(pod: SchedulingPod): readonly string[] {
   return [
     ...((pod.volumeClaims ?? pod.inlineStorage) === undefined ? [] : ['volumes']),
     ...(pod.resourceClaims === undefined ? [] : ['resource claims']),
+    ...['podNetwork', 'hostCgroupNamespace'].filter((feature) => pod.nodeFeatures?.includes(feature)),
   ];
 }

@@ -11,6 +11,7 @@ import { OUTPUT_OPTIONS, singleValue, WHOLE_CLUSTER_OPTIONS } from '#agent/tools
 import { printDocument } from '#agent/tools/shared/print.ts';
 import { withProgress } from '#agent/tools/shared/progress.ts';
 import { API_VERSION } from '#config/api-version.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import {
   readSnapshotTexts,
   type SnapshotFile,
@@ -97,7 +98,7 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
   rejectConflicts(args);
   const subject = args.pod ?? args.group ?? '';
   const manifest = isManifest(subject)
-    ? { ...readListFile(subject), namespace: args.namespace, isForNewer: args.compat === '1.38' }
+    ? { ...readListFile(subject), namespace: args.namespace, minor: parseMinor(args.compat ?? '') }
     : undefined;
   const asked = preemptionParams(args, manifest);
   const read = await snapshotOf(args, asked, manifest === undefined ? [] : [manifest], io);

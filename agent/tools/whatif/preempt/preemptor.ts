@@ -14,6 +14,7 @@ import {
 import { ManifestCheck } from '#agent/observe/manifests/manifest-check.ts';
 import { hasPodTemplate, ownersOf } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
+import { NEWEST_MINOR } from '#config/kubelet/version.ts';
 import type { SnapshotWorkload } from '../read/collector.ts';
 import { type HelmHook, helmHookOf, isNeverCreated } from '../read/helm-hooks.ts';
 import { inNamespace } from '../read/precedence.ts';
@@ -83,7 +84,7 @@ export function workloadsIn(manifest: SnapshotFile): readonly ListedWorkload[] {
 
 /** Lets the manifest parse despite unknown fields. They are checked later, once the cluster's release is known. */
 function allowingUnknownFields(manifest: SnapshotFile): SnapshotFile {
-  return { ...manifest, isForNewer: true };
+  return { ...manifest, minor: NEWEST_MINOR + 1 };
 }
 
 /** Reads an object's label, identity, Helm hook and owners. Throws InvalidFieldError. */

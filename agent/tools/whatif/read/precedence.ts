@@ -11,8 +11,8 @@ export interface Origin {
   readonly isManifest?: boolean;
   /** The default namespace for the file's objects. */
   readonly namespace?: string;
-  /** Whether the file is for Kubernetes 1.38 or later, regardless of the nodes' versions. */
-  readonly isForNewer?: boolean;
+  /** The minor release of Kubernetes that the file is for, unless a node has a later one. */
+  readonly minor?: number;
 }
 
 /** Whether an object is about to be applied, as opposed to already stored in a cluster. */

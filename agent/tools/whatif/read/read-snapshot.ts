@@ -23,12 +23,12 @@ import { leftOutLabel } from '#agent/observe/pods/workloads.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { progressOfFiles } from '#agent/tools/shared/progress.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
+import { DEFAULT_MINOR, parseMinor } from '#config/kubelet/version.ts';
 import { scaledUp } from '#config/numbers/quantity.ts';
 import type { StructuredDocument } from '#config/text/document.ts';
 import { asRecord, asString, valueAt } from '#config/text/plain-value.ts';
 import { matchesLabelSelector } from '../rules/fit/selectors.ts';
 import { asRemark, type Notice, remark } from '../rules/notice.ts';
-import { hasNewerScheduler } from '../rules/preempt/newer-scheduler.ts';
 import type { Quotas } from '../rules/quota.ts';
 import { SnapshotCollector, type SnapshotWorkload } from './collector.ts';
 import { type CustomWorkload, customWorkloadOf } from './custom-resources.ts';
@@ -89,12 +89,21 @@ interface Reading {
   readonly wanted: string;
 }
 
+/** The latest release that an input or a node names, since a control plane is upgraded before its nodes. */
+function apiServerMinor(inputs: readonly SnapshotFile[], nodes: readonly ClusterNode[]): number {
+  const named = [
+    ...inputs.map(({ minor }) => minor),
+    ...nodes.map(({ kubeletVersion = '' }) => parseMinor(kubeletVersion)),
+  ];
+  return named.reduce<number>((latest, minor = latest) => Math.max(latest, minor), DEFAULT_MINOR);
+}
+
 function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRead {
   const collected = new SnapshotCollector();
   const refused = new RefusedPods();
   const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
   const nodes = [...collected.nodes.values()];
-  refused.checkUnknownFields(inputs.some(({ isForNewer }) => isForNewer) || hasNewerScheduler({ nodes }));
+  refused.checkForRelease(apiServerMinor(inputs, nodes));
   const declared = [...collected.pods.values()];
   const priorityClasses = [...collected.priorityClasses.values()];
   const classes = knownClasses(priorityClasses);

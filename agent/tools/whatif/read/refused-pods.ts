@@ -3,11 +3,12 @@ import { SYSTEM_CLASSES } from '#agent/decide/pods/priority-class.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { PriorityClass, SchedulingPod } from '#agent/model/cluster.ts';
 import {
+  dependsOnRelease,
   isFromCluster,
   ManifestCheck,
   type PlacedObject,
-  possiblyNewFields,
   problemText,
+  unmodelledFields,
 } from '#agent/observe/manifests/manifest-check.ts';
 import { templatePod } from '#agent/observe/pods/workloads.ts';
 
@@ -23,23 +24,26 @@ export class RefusedPods {
   /** Manifests that name a PriorityClass, which may be read later. */
   readonly #withClass = new Map<SchedulingPod, PlacedObject>();
   /** Checks that are postponed until the nodes have been read, since they depend on the cluster's release. */
-  readonly #awaitingRelease: ((isNewer: boolean) => void)[] = [];
+  readonly #awaitingRelease: ((minor: number) => void)[] = [];
   readonly #unknownFields = new Map<SchedulingPod, readonly string[]>();
 
   /** `pod` is the object itself, or the pod that it creates. Throws Failure 65 for an invalid object that has no pod. */
   check(placed: PlacedObject, pod: SchedulingPod | undefined, isManifest: boolean): void {
-    const fields = possiblyNewFields(placed);
-    const check = (isNewer: boolean): void => {
-      if (isNewer && pod !== undefined) this.#unknownFields.set(pod, fields);
-      this.#note(this.manifests.check(placed, isNewer), placed, pod, isManifest);
-    };
-    if (fields.length === 0) check(false);
-    else this.#awaitingRelease.push(check);
+    if (!dependsOnRelease(placed)) {
+      this.#note(this.manifests.check(placed), placed, pod, isManifest);
+      return;
+    }
+    this.#awaitingRelease.push((minor) => {
+      const refusal = this.manifests.check(placed, minor);
+      const fields = refusal === undefined ? unmodelledFields(placed, minor) : [];
+      if (pod !== undefined && fields.length > 0) this.#unknownFields.set(pod, fields);
+      this.#note(refusal, placed, pod, isManifest);
+    });
   }
 
-  /** Runs the postponed checks of objects whose unknown fields may belong to a newer release. Throws Failure 65 like `check`. */
-  checkUnknownFields(isNewer: boolean): void {
-    for (const check of this.#awaitingRelease.splice(0)) check(isNewer);
+  /** Runs the postponed checks of objects whose mistakes depend on the release. Throws Failure 65 like `check`. */
+  checkForRelease(minor: number): void {
+    for (const check of this.#awaitingRelease.splice(0)) check(minor);
   }
 
   #note(

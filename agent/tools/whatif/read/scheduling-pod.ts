@@ -121,6 +121,8 @@ function readNodeFeatures(spec: ObjectFields): readonly string[] {
     ),
     bindMountOptions: all('volumeMounts').some((mount) => mount.items('bindMountOptions').length > 0),
     cgroupOptions: containers.some((container) => container.map('securityContext').has('cgroupOptions')),
+    hostCgroupNamespace: containers.some((container) => container.has('hostCgroupNamespace')),
+    podNetwork: spec.plain('podNetwork') === 'Isolated',
     'hostNetwork in a user namespace': spec.flag('hostNetwork') === true && spec.flag('hostUsers') === false,
   };
   return Object.entries(uses).flatMap(([feature, isUsed]) => (isUsed ? feature : []));

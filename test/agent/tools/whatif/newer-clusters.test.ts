@@ -11,8 +11,9 @@ function nodeOf(minor: number) {
 
 it.each([
   [37, 'podNetwork', 65, 'the API would reject'],
-  [38, 'podNetwork', 1, 'may have'],
-  [38, 'nodeSelecter', 65, 'did you mean nodeSelector?'],
+  [38, 'powerProfile', 65, 'the API would reject'],
+  [39, 'powerProfile', 1, 'Kubernetes 1.39 or later may have'],
+  [39, 'nodeSelecter', 65, 'did you mean nodeSelector?'],
 ])('on 1.%i, the field %s gives status %i', async (minor, field, status, message) => {
   const [cluster, podSpec] = [file([nodeOf(minor)]), spec('1Gi', { [field]: 'x' })];
   const stderr = expect.stringContaining(message);

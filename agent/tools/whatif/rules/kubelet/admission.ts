@@ -1,11 +1,13 @@
 import { isCritical, isFinished, isStaticOrMirror } from '#agent/decide/pods/pod.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import { podRules } from '#agent/decide/pods/releases.ts';
 import { tolerates } from '#agent/decide/taints/tolerations.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { NodeObject, Taint } from '#agent/model/node.ts';
 import type { Pod, QosClass, Resources } from '#agent/model/pod.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
+import { parseMinor } from '#config/kubelet/version.ts';
 import { ZERO } from '#config/numbers/quantity.ts';
 import { NODE_CONDITIONS } from '#config/signal.ts';
 import { matchesNodeAffinity } from '../fit/node-fit.ts';
@@ -34,7 +36,14 @@ interface NodeRejection extends Rejection {
 export type AdmittedPod = Pod & Pick<SchedulingPod, 'osName' | 'supplementalGroupsPolicy'>;
 export type AdmittingNode = Pick<
   NodeObject,
-  'name' | 'labels' | 'taints' | 'conditions' | 'operatingSystem' | 'hasSupplementalGroupsPolicy'
+  | 'name'
+  | 'labels'
+  | 'taints'
+  | 'conditions'
+  | 'operatingSystem'
+  | 'hasSupplementalGroupsPolicy'
+  | 'kubeletVersion'
+  | 'appliesPidLimits'
 >;
 
 /** A pod that the kubelet would preempt. */
@@ -60,10 +69,10 @@ const ADMITTED: AdmissionAnswer = { admit: true, reason: null, message: null, pr
 const MEMORY_PRESSURE: Taint = { key: 'node.kubernetes.io/memory-pressure', value: '', effect: 'NoSchedule' };
 
 /**
- * Whether a node's kubelet would admit a pod now (kubelet: the eviction and predicate admit handlers). Checks pressure,
- * operating system, resources by name, node affinity and name, host ports, then NoExecute taints. A critical pod that is
- * short only of resources preempts others. `pods` are the node's pods. A node without allocatable admits no pod, since
- * the kubelet treats it as having no resources.
+ * Whether a node's kubelet would admit a pod now (kubelet: the eviction, predicate and pod feature admit handlers). Checks
+ * pressure, operating system, resources by name and the other predicates, then limits.pids. A critical pod that is short
+ * only of resources preempts others. `pods` are the node's pods. A node without allocatable admits no pod, since the
+ * kubelet treats it as having no resources.
  */
 export function kubeletAdmission(
   pod: SchedulingPod,
@@ -73,13 +82,34 @@ export function kubeletAdmission(
   const first = nodeRejection(pod, node);
   if (first !== undefined) return rejectedFor(first);
   const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
-  const preemption = kubeletPreemption(pod, others, allocatableOf(node) ?? NOTHING);
+  const preemption = kubeletPreemption(pod, others, allocatableOf(node) ?? NOTHING, minorOf(node));
   const [predicateFailure] = predicateRejections(pod, node, others);
-  if (preemption.outcome === 'not-eligible')
-    return rejectedFor(firstByName(preemption.shortages) ?? predicateFailure);
+  if (preemption.outcome === 'not-eligible') {
+    const lasting = podRules(minorOf(node)).reportsLastingRejection ? predicateFailure : undefined;
+    return rejectedFor(lasting ?? firstByName(preemption.shortages));
+  }
   // A failure that preemption cannot fix rejects even a critical pod, and nothing is preempted.
   if (predicateFailure !== undefined) return rejectedFor(predicateFailure);
-  return answerOf(preemption);
+  const answer = answerOf(preemption);
+  const last = answer.admit ? pidLimitRejection(pod, node) : undefined;
+  // The kubelet has already preempted the victims when it makes this check.
+  return last === undefined ? answer : { ...rejectedFor(last), preempts: answer.preempts };
+}
+
+/** The minor release of a node's kubelet; undefined if it is unknown. */
+export function minorOf({ kubeletVersion = '' }: Pick<AdmittingNode, 'kubeletVersion'>): number | undefined {
+  return parseMinor(kubeletVersion);
+}
+
+/** The kubelet does not run a pod without the PID limit that it asks for. */
+export function pidLimitRejection(pod: Pod, node: AdmittingNode): NodeRejection | undefined {
+  const hasLimit = podRules(minorOf(node)).hasSwapAndPidLimits && pod.swapAndPidLimits?.has('pids') === true;
+  if (!hasLimit || node.appliesPidLimits === true) return undefined;
+  return {
+    reason: 'PerPodPIDLimitNotSupported',
+    message: `pod ${pod.name} specifies spec.resources.limits.pids, but the PerPodPIDLimit feature gate is disabled on this node`,
+    cause: 'the pod has limits.pids and the feature gate PerPodPIDLimit is off on the node',
+  };
 }
 
 /** The kubelet's first checks, none of which the scheduler makes. */
@@ -197,7 +227,7 @@ function operatingSystemOf({ operatingSystem, labels }: AdmittingNode): string {
 
 /**
  * The predicates other than resources, in the kubelet's order: node affinity, the node's name, host ports, NoExecute
- * taints.
+ * taints. From 1.38 on the name comes first, since it can never change.
  */
 export function predicateRejections(
   pod: SchedulingPod,
@@ -209,7 +239,9 @@ export function predicateRejections(
     rejections.push(predicate('NodeAffinity', "node(s) didn't match Pod's node affinity/selector"));
   }
   if (pod.nodeName !== undefined && pod.nodeName !== node.name) {
-    rejections.push(predicate('NodeName', "node(s) didn't match the requested node name"));
+    const ofName = predicate('NodeName', "node(s) didn't match the requested node name");
+    if (podRules(minorOf(node)).reportsLastingRejection) rejections.unshift(ofName);
+    else rejections.push(ofName);
   }
   const taken = others.flatMap(({ hostPorts = [] }) => hostPorts);
   if ((pod.hostPorts ?? []).some((port) => isPortTaken(port, taken))) {

@@ -35,9 +35,12 @@ export function preemptForCritical<P extends Pod>(
   pod: Pod,
   others: readonly P[],
   requirements: readonly Requirement[],
+  kubeletMinor?: number,
 ): CriticalPreemption<P> {
   const candidates = others.filter((other) => isPreemptable(pod, other));
-  const byResource = memoized((resource: string) => memoized((other: Pod) => freedBy(other, resource)));
+  const byResource = memoized((resource: string) =>
+    memoized((other: Pod) => freedBy(other, resource, kubeletMinor)),
+  );
   const freed: Freed = (other, resource) => byResource(resource)(other);
   const unmet = remainingAfter(requirements, candidates, freed);
   if (unmet.length > 0) return { kind: 'not-enough', unmet };
@@ -171,12 +174,13 @@ export function kubeletPreemption<P extends Pod>(
   pod: Pod,
   pods: readonly P[],
   allocatable: Resources,
+  kubeletMinor?: number,
 ): KubeletPreemption<P> {
   const others = pods.filter((other) => !isFinished(other) && !isSamePod(other, pod));
   const short = insufficientResources(pod, others, allocatable);
   if (short.length === 0) return { outcome: 'not-needed' };
   if (!isCritical(pod)) return { outcome: 'not-eligible', shortages: short };
-  const preemption = preemptForCritical(pod, others, requirementsOf(short));
+  const preemption = preemptForCritical(pod, others, requirementsOf(short), kubeletMinor);
   return preemption.kind === 'found'
     ? { outcome: 'planned', shortages: short, victims: preemption.victims }
     : { outcome: 'no-candidate', shortages: short, unmet: preemption.unmet };

@@ -43,10 +43,13 @@ export function insufficientResources(
 
 /**
  * The amount that the kubelet's preemption expects a victim to free. As in the eviction ranking, overhead is added only to a
- * request above zero, and a pod with pod-level resources counts only the resources that they name (kubelet: GetResourceRequest).
+ * request above zero, and before 1.38 a pod with pod-level resources counts only the resources that they name (kubelet:
+ * GetResourceRequest).
  */
-export function freedBy(pod: Pod, resource: string): bigint {
-  return resource === 'pods' ? 1n : toAmount(resource, rankingRequest(asAllocated(pod), resource, 'kubelet'));
+export function freedBy(pod: Pod, resource: string, kubeletMinor: number | undefined): bigint {
+  return resource === 'pods'
+    ? 1n
+    : toAmount(resource, rankingRequest(asAllocated(pod), resource, 'kubelet', kubeletMinor));
 }
 
 /** A pod's request at admission: 1 for `pods`, millicores for cpu, otherwise whole units, rounded up for the whole pod. */

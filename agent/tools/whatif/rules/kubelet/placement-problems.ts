@@ -7,11 +7,11 @@ import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { podWarning } from '#cgroup/warning.ts';
 import type { PlacementProblem } from '../notice.ts';
-import { type AdmittedPod, type AdmittingNode, nodeRejection } from './admission.ts';
+import { type AdmittedPod, type AdmittingNode, nodeRejection, pidLimitRejection } from './admission.ts';
 
 /** Why a pod that is bound to this node would not start or stay there. Empty if it would. */
 export function placementProblems(pod: AdmittedPod, node: AdmittingNode): readonly PlacementProblem[] {
-  const rejection = nodeRejection(pod, node);
+  const rejection = nodeRejection(pod, node) ?? pidLimitRejection(pod, node);
   if (rejection === undefined) return [...notReady(pod, node), ...taintEviction(pod, node)];
   const message = `the kubelet of ${node.name} rejects ${podName(pod)}, because ${rejection.cause}`;
   return [problem('kubelet-rejects', pod, node, message)];

@@ -3,7 +3,6 @@ import { asAdmittedByRelease } from '#agent/decide/pods/pod-defaults.ts';
 import { priorityOf, whyCreationIsRefused } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { byNumber, reversed } from '#agent/text/ordered-by.ts';
-import { parseMinor } from '#config/kubelet/version.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { amountText } from '../fit/node-resources.ts';
@@ -15,7 +14,7 @@ import { notPending, type PodReference } from '../preempt/pending-pod.ts';
 import { emptyPlan, isSuccess, type PlanCore, type PreemptionPlan } from '../preempt/preemption-plan.ts';
 import { earliestStart, type PreemptionUnit } from '../preempt/units.ts';
 import { withImpliedConditions } from '../taints/expected-taints.ts';
-import { nodeRejection, predicateRejections } from './admission.ts';
+import { minorOf, nodeRejection, pidLimitRejection, predicateRejections } from './admission.ts';
 import { isSamePod, type KubeletPreemption, kubeletPreemption } from './critical-preemption.ts';
 
 /**
@@ -39,7 +38,7 @@ export function planKubeletPreemption(
   if (rejection !== undefined) return refused(rejection);
   const why = notPending(pod, nodeName);
   return why === undefined
-    ? parsed(planFor(asAdmittedByRelease(pod, parseMinor(node.kubeletVersion ?? '')), node, snapshot))
+    ? parsed(planFor(asAdmittedByRelease(pod, minorOf(node)), node, snapshot))
     : refused(`pod ${label} is not awaiting admission on node ${nodeName}: ${why}; choose a pod that is`);
 }
 
@@ -50,7 +49,7 @@ function planFor(pod: SchedulingPod, node: ClusterNode, snapshot: ClusterSnapsho
     return { ...emptyPlan('no-candidate', reason), candidates: [infeasible(node.name, reason)], ...base };
   }
   const there = snapshot.pods.filter(({ nodeName }) => nodeName === node.name);
-  const preemption = kubeletPreemption(pod, there, node.allocatable);
+  const preemption = kubeletPreemption(pod, there, node.allocatable, minorOf(node));
   const plan = planOf(preemption, node.name, new Budgets(snapshot.budgets));
   return {
     ...plan,
@@ -67,7 +66,10 @@ function rejections(
 ): readonly Blocker[] {
   const others = there.filter((other) => !isFinished(other) && !isSamePod(other, pod));
   const [predicate] = predicateRejections(pod, node, others);
-  const cause = nodeRejection(pod, node)?.cause ?? (predicate && `it fails the check ${predicate.reason}`);
+  const cause =
+    nodeRejection(pod, node)?.cause ??
+    (predicate && `it fails the check ${predicate.reason}`) ??
+    pidLimitRejection(pod, node)?.cause;
   if (cause === undefined) return [];
   return [
     blocker('kubelet-rejects', 'not-eligible', `the kubelet of ${node.name} rejects it, because ${cause}`),
