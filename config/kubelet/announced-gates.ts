@@ -43,7 +43,6 @@ export const EXPECTED_GATES: readonly string[] = [
   'ConsistentGetFromCache',
   'DynamicNodeLocalEphemeralVolumes',
   'KubeAPIServerWorkloadsTrust',
-  'LegacyCgroupDriverFallback',
   'ManagedFieldsOptOut',
   'OpenAPIV2LazyBuild',
   'PodCertificateMLDSA',
@@ -53,28 +52,4 @@ export const EXPECTED_GATES: readonly string[] = [
   'ServiceAccountTokenMLDSA',
   'WatchCacheStallResume',
   'WatchFromStorageWithoutPrevKV',
-];
-
-/** Gates that were removed from the source during the 1.38 cycle. The release may still differ, so setting one is only a warning. */
-export const EXPECTED_REMOVALS: readonly string[] = [
-  'AllowOverwriteTerminationGracePeriodSeconds',
-  'DisableAllocatorDualWrite',
-  'ExecProbeTimeout',
-  'InPlacePodVerticalScaling',
-  'JobManagedBy',
-  'MultiCIDRServiceAllocator',
-  'NFTablesProxyMode',
-  'NodeSwap',
-  'PodGroupPreemptionPolicy',
-  'PodSchedulingReadiness',
-  'PreferSameTrafficDistribution',
-  'RecoverVolumeExpansionFailure',
-  'RecursiveReadOnlyMounts',
-  'ServiceAccountTokenJTI',
-  'ServiceAccountTokenNodeBinding',
-  'ServiceAccountTokenNodeBindingValidation',
-  'SupplementalGroupsPolicy',
-  'SystemdWatchdog',
-  'WinDSR',
-  'WinOverlay',
 ];

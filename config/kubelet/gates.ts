@@ -1,14 +1,9 @@
 import { type ConfigProblem, problemIf } from '../diagnostic.ts';
 import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
-import {
-  ANNOUNCED_DEPENDENCIES,
-  ANNOUNCED_STAGES,
-  EXPECTED_GATES,
-  EXPECTED_REMOVALS,
-} from './announced-gates.ts';
+import { ANNOUNCED_DEPENDENCIES, ANNOUNCED_STAGES, EXPECTED_GATES } from './announced-gates.ts';
 import GENERATED_DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
 import GENERATED_STAGES from './gate-stages.json' with { type: 'json' };
-import { entriesAt, textAt } from './values.ts';
+import { entriesAt } from './values.ts';
 import { NEWEST_MINOR } from './version.ts';
 
 /** For each gate, the minor releases in which its entry changes. test/tools/kubelet-gates.js generates both tables. */
@@ -85,29 +80,6 @@ export function unknownGates(configuration: PlainRecord, minor: number): readonl
       const message = `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`;
       return { path, message };
     });
-}
-
-/**
- * Settings in the `explicit` files and flags that 1.38 is expected to reject. These are warnings, since 1.38 is not released yet.
- */
-export function expectedRefusals(explicit: readonly PlainRecord[], minor: number): readonly ConfigProblem[] {
-  if (minor < NEWEST_MINOR) return [];
-  const expected = `kubelet 1.${NEWEST_MINOR} is expected not to start with`;
-  const removed = EXPECTED_REMOVALS.filter((gate) =>
-    explicit.some((one) => explicitGate(one, gate) !== undefined),
-  );
-  const hasFallback = explicit.some((one) => explicitGate(one, 'LegacyCgroupDriverFallback') === true);
-  return [
-    ...removed.map((gate) => ({
-      path: ['featureGates', gate],
-      message: `${expected} this feature gate, which is being removed; remove it`,
-    })),
-    ...problemIf(
-      !hasFallback && explicit.some((one) => textAt(one, 'cgroupDriver') !== ''),
-      'cgroupDriver',
-      `${expected} this field, and to take the driver from the container runtime; remove it, or turn on the feature gate LegacyCgroupDriverFallback`,
-    ),
-  ];
 }
 
 function gateInAnyCase(gate: string): string | undefined {

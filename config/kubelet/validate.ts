@@ -1,7 +1,6 @@
 import { type ConfigProblem, type ConfigProblems, problemIf } from '../diagnostic.ts';
-import type { PlainRecord } from '../text/plain-value.ts';
 import { addedAfter, withoutLaterFields } from './fields.ts';
-import { expectedRefusals, gateConflicts, unknownGates } from './gates.ts';
+import { gateConflicts, unknownGates } from './gates.ts';
 import { type Layers, mergeLayers } from './merge.ts';
 import { featureProblems } from './rules/features.ts';
 import { managerProblems } from './rules/managers.ts';
@@ -27,15 +26,11 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
   const { version, isLenient, isRunning, isRedacted } = circumstances;
   const minor = rulesMinor(version);
   const { unknown, broken } = problemsIn(layers, minor, isRedacted);
-  const ofLogs = problemIf(
+  const warnings = problemIf(
     !isRedacted && /^[^/]/.test(textAt(layers.main, 'podLogsDir')),
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  const warnings = [
-    ...ofLogs,
-    ...(isLenient || isRedacted ? [] : expectedRefusals(explicitLayers(layers), minor)),
-  ];
   if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
@@ -52,10 +47,6 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
   return isLenient || accepting.some((other) => other.unknown.length < unknown.length)
     ? { errors: [], warnings: [...warnings, ...unknown, ...hinted] }
     : { errors: hinted, warnings: [...warnings, ...unknown] };
-}
-
-function explicitLayers({ main = {}, dropIns = [], flags }: Layers): readonly PlainRecord[] {
-  return [main, ...dropIns, flags];
 }
 
 /**

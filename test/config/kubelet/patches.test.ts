@@ -52,18 +52,6 @@ it("an EKS patch adds to the platform's hard thresholds", () => {
   ]);
 });
 
-describe('settings that 1.38 is expected to reject', () => {
-  it.each([
-    [{ cgroupDriver: 'systemd' }, ['cgroupDriver']],
-    [{ cgroupDriver: 'systemd', featureGates: { LegacyCgroupDriverFallback: true } }, []],
-    [{ featureGates: { NodeSwap: true, ConditionalAuthorization: false } }, ['featureGates.NodeSwap']],
-  ])('%j gets warnings at %j', (fields, paths) => {
-    const { errors, warnings } = read({ ...KUBELET, ...fields }, 38);
-    expect([errors, warnings.map(({ path }) => path)]).toEqual([[], paths]);
-  });
-
-  it('get no warning in 1.37', () => {
-    const fields = { cgroupDriver: 'systemd', featureGates: { NodeSwap: true } };
-    expect(read({ ...KUBELET, ...fields })).toMatchObject({ errors: [], warnings: [] });
-  });
+it('cgroupDriver gets no warning in 1.38', () => {
+  expect(read({ ...KUBELET, cgroupDriver: 'cgroupfs' }, 38)).toMatchObject({ errors: [], warnings: [] });
 });
