@@ -41,8 +41,8 @@ export interface ConfigProblem {
   readonly cause?: KeyPath;
   /** Other fields that could fix the problem, by their dotted names. A platform may set those that a patch leaves out. */
   readonly needs?: readonly string[];
-  /** The first kubelet release for which our tables cannot confirm the problem, 39 for 1.39. */
-  readonly unverifiedFromMinor?: number;
+  /** A release after the modelled ones may accept the value, for example as a new choice or with a gate that is on by then. */
+  readonly mayBeValidLater?: boolean;
 }
 
 /** Validation results: errors reject the file, warnings flag evident mistakes. */

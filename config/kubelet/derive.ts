@@ -24,8 +24,8 @@ export function deriveSettings(
   minor: number,
 ): Derived {
   const eviction = readEviction(configuration);
-  const kubeReserved = readReserved(configuration, 'kubeReserved');
-  const systemReserved = readReserved(configuration, 'systemReserved');
+  const kubeReserved = readReserved(configuration, 'kubeReserved', minor);
+  const systemReserved = readReserved(configuration, 'systemReserved', minor);
   const rules = checkRules(withoutLaterFields(configuration, minor));
   const text = (field: string): string => asString(configuration[field]) ?? '';
   const number = (field: string): number | undefined =>

@@ -75,7 +75,7 @@ const LOGGING = struct({
   options: struct({ text: LOG_OPTIONS, json: LOG_OPTIONS }),
 });
 
-/** Every field of KubeletConfiguration v1beta1 up to Kubernetes 1.37, in the order of its types file, and those known of 1.38. */
+/** Every field of KubeletConfiguration v1beta1 up to Kubernetes 1.38, in the order of its types file. */
 export const KUBELET_FIELDS: KubeletFieldTypes = {
   kind: STRING,
   apiVersion: STRING,
@@ -97,6 +97,8 @@ export const KUBELET_FIELDS: KubeletFieldTypes = {
   tlsMinVersion: STRING,
   rotateCertificates: BOOLEAN,
   serverTLSBootstrap: BOOLEAN,
+  clientCertificateKeyAlgorithm: STRING,
+  serverCertificateKeyAlgorithm: STRING,
   authentication: AUTHENTICATION,
   authorization: AUTHORIZATION,
   registryPullQPS: INT32,
@@ -205,8 +207,6 @@ export const KUBELET_FIELDS: KubeletFieldTypes = {
   imageServiceEndpoint: STRING,
   failCgroupV1: BOOLEAN,
   userNamespaces: struct({ idsPerPod: INT64 }),
-  clientCertificateKeyAlgorithm: STRING,
-  serverCertificateKeyAlgorithm: STRING,
 };
 
 const ADDED_IN_MINOR = new Map([

@@ -1,8 +1,7 @@
 import { type ConfigProblem, problemIf } from '../diagnostic.ts';
 import { asBoolean, asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
-import { ANNOUNCED_DEPENDENCIES, ANNOUNCED_STAGES, EXPECTED_GATES } from './announced-gates.ts';
-import GENERATED_DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
-import GENERATED_STAGES from './gate-stages.json' with { type: 'json' };
+import DEPENDENCIES from './gate-dependencies.json' with { type: 'json' };
+import STAGES from './gate-stages.json' with { type: 'json' };
 import { entriesAt } from './values.ts';
 import { NEWEST_MINOR } from './version.ts';
 
@@ -16,22 +15,8 @@ interface GateSpec {
   readonly isLocked: boolean;
 }
 
-const STAGES = withAnnounced(GENERATED_STAGES, ANNOUNCED_STAGES);
-const DEPENDENCIES = withAnnounced(GENERATED_DEPENDENCIES, ANNOUNCED_DEPENDENCIES);
 const REMOVED = 'removed';
 const STAGE_SWITCHES: Readonly<Record<string, string>> = { alpha: 'AllAlpha', beta: 'AllBeta' };
-
-function withAnnounced(table: Table, announced: Readonly<Record<string, string>>): Table {
-  const changed = Object.entries(announced).map(
-    ([gate, entry]) => [gate, { ...table[gate], [NEWEST_MINOR]: entry }] as const,
-  );
-  return { ...table, ...Object.fromEntries(changed) };
-}
-
-/** The first release for which the tables cannot confirm a gate's default. */
-export function gateUnverifiedFrom(gate: string): number {
-  return Object.hasOwn(ANNOUNCED_STAGES, gate) ? NEWEST_MINOR + 1 : NEWEST_MINOR;
-}
 
 function history(table: Table, gate: string): readonly (readonly [string, string])[] {
   return Object.hasOwn(table, gate) ? Object.entries(table[gate] ?? {}) : [];
@@ -70,16 +55,13 @@ export function isGateOn(configuration: PlainRecord, gate: string, minor: number
 export function unknownGates(configuration: PlainRecord, minor: number): readonly ConfigProblem[] {
   return entriesAt(configuration, 'featureGates')
     .filter(([gate]) => gateSpec(gate, minor) === undefined)
-    .filter(([gate]) => minor < NEWEST_MINOR || !EXPECTED_GATES.includes(gate))
-    .map(([gate]) => {
-      const path = ['featureGates', gate];
-      if (minor === NEWEST_MINOR && gateInAnyCase(gate) === undefined) {
-        const message = 'nodeqos does not know this feature gate; check its name';
-        return { path, message, unverifiedFromMinor: NEWEST_MINOR };
-      }
-      const message = `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`;
-      return { path, message };
-    });
+    .map(([gate]) => ({
+      path: ['featureGates', gate],
+      message:
+        minor > NEWEST_MINOR && gateInAnyCase(gate) === undefined
+          ? 'nodeqos does not know this feature gate; check its name'
+          : `unknown feature gate, so kubelet 1.${minor} will not start; ${unknownGateRemedy(gate, minor)}`,
+    }));
 }
 
 function gateInAnyCase(gate: string): string | undefined {
@@ -118,7 +100,7 @@ function unmetDependencies(configuration: PlainRecord, minor: number): readonly 
         .map((needed) => ({
           path: ['featureGates', explicitGate(configuration, needed) === undefined ? gate : needed],
           message: `${gate} is on and depends on ${needed} in kubelet 1.${minor}; set both to true or both to false`,
-          unverifiedFromMinor: Math.min(gateUnverifiedFrom(gate), gateUnverifiedFrom(needed)),
+          mayBeValidLater: true,
         })),
     );
 }

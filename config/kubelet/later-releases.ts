@@ -1,8 +1,9 @@
-// A kubelet may be newer than nodeqos' tables, and accept settings that they reject. That must not keep the agent from running.
+// A kubelet may be a vendor's build or newer than nodeqos' tables, and accept settings that they reject.
+// That must not keep the agent from running.
 import type { ConfigProblem, Diagnostic, TextFile } from '../diagnostic.ts';
 import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
-import { DEFAULT_MINOR, type KubeletVersion, NEWEST_MINOR } from './version.ts';
+import { type KubeletVersion, NEWEST_MINOR } from './version.ts';
 
 export interface KubeletReadContext {
   readonly version: KubeletVersion | undefined;
@@ -12,27 +13,34 @@ export interface KubeletReadContext {
   readonly hasKubelet: boolean;
 }
 
-/** Whether the kubelet may be newer than the tables, so that any invalid value could be valid in its release. */
-export function isNewerThanTables({ version, isLenient, hasKubelet }: KubeletReadContext): boolean {
-  return isLenient && (version === undefined ? hasKubelet : version.minor > NEWEST_MINOR);
+/** Whether no invalid value is an error, because the node's kubelet or a later release has the last word on it. */
+export function toleratesAnyValue({ version, isLenient, hasKubelet }: KubeletReadContext): boolean {
+  return isLenient && (hasKubelet || isAfterNewest(version));
 }
 
-/** Whether a problem is only a warning, because the tables cannot confirm it for this kubelet's release. */
-export function isOnlyWarning({ unverifiedFromMinor }: ConfigProblem, reader: KubeletReadContext): boolean {
-  if (isNewerThanTables(reader)) return true;
-  if (unverifiedFromMinor === undefined) return false;
-  const { version, isLenient } = reader;
-  if (version === undefined) return isLenient;
-  return isLenient ? version.minor > DEFAULT_MINOR : version.minor >= unverifiedFromMinor;
+/** Whether a problem is only a warning, because the tables cannot confirm it for this kubelet. */
+export function isOnlyWarning({ mayBeValidLater }: ConfigProblem, reader: KubeletReadContext): boolean {
+  const mayBeLater = reader.version === undefined ? reader.isLenient : isAfterNewest(reader.version);
+  return toleratesAnyValue(reader) || (mayBeValidLater === true && mayBeLater);
 }
 
-/** Rewords an error as a warning, by adding that the kubelet may accept the value. */
+/** Rewords an error as a warning, by adding why nodeqos continues. */
 export function asWarning<T extends ConfigProblem | Diagnostic>(
   problem: T,
   { version }: KubeletReadContext,
 ): T {
-  const kubelet = version === undefined ? 'a newer kubelet' : `kubelet 1.${version.minor}`;
-  return { ...problem, message: `${problem.message} (${kubelet} may accept it, so nodeqos continues)` };
+  return { ...problem, message: `${problem.message} (${doubtAbout(version)}, so nodeqos continues)` };
+}
+
+function doubtAbout(version: KubeletVersion | undefined): string {
+  if (version === undefined) return 'a newer kubelet may accept it';
+  return isAfterNewest(version)
+    ? `kubelet 1.${version.minor} may accept it`
+    : "the node's kubelet may be a vendor's build or may not have read this yet";
+}
+
+function isAfterNewest(version: KubeletVersion | undefined): boolean {
+  return version !== undefined && version.minor > NEWEST_MINOR;
 }
 
 /** Rewrites a file's apiVersion to v1beta1, so that it can be read. Returns the same object if nothing changes. */

@@ -10,9 +10,9 @@ import type { KubeletFlags } from './flags.ts';
 import {
   asKnownApiVersion,
   asWarning,
-  isNewerThanTables,
   isOnlyWarning,
   type KubeletReadContext,
+  toleratesAnyValue,
   withoutPaths,
 } from './later-releases.ts';
 import { lostDefaults } from './lost-defaults.ts';
@@ -57,7 +57,7 @@ export interface KubeletReadOptions {
 
 /**
  * Reads a KubeletConfiguration, its drop-ins and flags like a kubelet of the given version. What that kubelet would reject
- * is an error; an evident mistake that it accepts is a warning, and so is what a release may have changed
+ * is an error; an evident mistake that it accepts is a warning, and so is what this particular kubelet may accept
  * (later-releases.ts). Without any input the kubelet's defaults apply.
  */
 export function readKubeletConfiguration(
@@ -68,9 +68,9 @@ export function readKubeletConfiguration(
   const { version, flags, isLenient = false, isRedacted = false } = options;
   const minor = rulesMinor(version);
   const hasKubelet = options.hasKubelet === true || flags !== undefined;
-  const takesAnyApiVersion = isNewerThanTables({ version, isLenient, hasKubelet });
+  const takesAnyApiVersion = toleratesAnyValue({ version, isLenient, hasKubelet });
   const checked = (file: TextFile, role: 'main' | 'drop-in'): CheckedFile =>
-    takesAnyApiVersion ? checkInAnyApiVersion(file, role, minor) : checkFile(file, role, minor);
+    (takesAnyApiVersion ? checkInAnyApiVersion : checkFile)(file, role, version?.minor ?? minor);
   const mainFile: CheckedFile = main === undefined ? { errors: [], warnings: [] } : checked(main, 'main');
   const dropInFiles = dropIns.map((file) => checked(file, 'drop-in'));
   const files = [mainFile, ...dropInFiles];
@@ -78,16 +78,11 @@ export function readKubeletConfiguration(
 
   const layers = layersOf(mainFile, dropInFiles, options);
   const isConfigz = mainFile.wrapper?.kind === 'running';
-  // For `check`, a running kubelet does not prove the files valid, since they may have been edited after it started.
-  const isRunning = isLenient && (flags !== undefined || isConfigz);
-  const reader: KubeletReadContext = { version, isLenient, hasKubelet: hasKubelet || isRunning };
+  const reader: KubeletReadContext = { version, isLenient, hasKubelet: hasKubelet || isConfigz };
   const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
   const warnings = [...lostDefaults(layers, minor, isConfigz), ...whole.warnings];
   const derived = { ...whole, ...adjustedForPatch({ ...whole, warnings }, mainFile) };
-  const startup = adjustedForPatch(
-    startupProblems(layers, { version, isLenient, isRunning, isRedacted }),
-    mainFile,
-  );
+  const startup = adjustedForPatch(startupProblems(layers, { version, isLenient, isRedacted }), mainFile);
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
   const diagnostics = (
@@ -106,8 +101,8 @@ export function readKubeletConfiguration(
     ...broken,
   ];
   const downgraded = problems.filter((problem) => isOnlyWarning(problem, reader));
-  // A newer kubelet may accept other types, but a file that cannot be parsed stays an error: no release starts with it.
-  const downgradedTypes = isNewerThanTables(reader)
+  // Another kubelet may accept other types, but a file that cannot be parsed stays an error: no release starts with it.
+  const downgradedTypes = toleratesAnyValue(reader)
     ? files.flatMap((file) => (file.source ? file.errors : []))
     : [];
   const errors = diagnostics(

@@ -5,6 +5,7 @@ import { formatPath, type KeyPath } from '../text/position.ts';
 import { addedAfter, KUBELET_FIELDS, withoutLaterFields } from './fields.ts';
 import { checkTypes } from './type-check.ts';
 import { fieldAt } from './values.ts';
+import { NEWEST_MINOR } from './version.ts';
 import { openKubeletFile, type Wrapper } from './wrappers.ts';
 
 /** One file and what is wrong with it on its own. */
@@ -54,10 +55,10 @@ export function checkFile(input: TextFile, role: 'main' | 'drop-in', minor: numb
   };
 }
 
-/** Softens the warning about an unknown field for the newest release, whose kubelet may have fields that the table lacks. */
+/** Softens the warning about an unknown field for a later release, whose kubelet may have fields that the table lacks. */
 function unknownField(problem: ConfigProblem, minor: number): ConfigProblem {
   const message = 'nodeqos does not know this field and ignores it; check its name and indentation';
-  return minor >= (problem.unverifiedFromMinor ?? Infinity) ? { ...problem, message } : problem;
+  return minor > NEWEST_MINOR && problem.mayBeValidLater === true ? { ...problem, message } : problem;
 }
 
 function laterFields(record: PlainRecord, minor: number): readonly ConfigProblem[] {

@@ -8,7 +8,6 @@ import { isList, isRecord, type PlainValue, shownValue } from '../text/plain-val
 import { formatPath, type KeyPath } from '../text/position.ts';
 import { type FieldType, fieldInAnyCase, type KubeletFieldTypes } from './fields.ts';
 import { fieldOfFlag, flagPairs } from './flags.ts';
-import { NEWEST_MINOR } from './version.ts';
 
 export interface TypeProblems {
   readonly errors: readonly ConfigProblem[];
@@ -98,11 +97,7 @@ function fieldOf(fields: KubeletFieldTypes, key: string, parent: KeyPath, sink: 
     const spelling = spellingRemedy(key, fields, parent);
     const place = `${parent.length === 0 ? 'KubeletConfiguration' : formatPath(parent)} has no such key: remove it or move it to where it belongs`;
     const message = `unknown field, which the kubelet ignores; ${spelling ?? typoRemedy(key, fields) ?? place}`;
-    sink.unknown.push({
-      path,
-      message,
-      unverifiedFromMinor: spelling === undefined ? NEWEST_MINOR : undefined,
-    });
+    sink.unknown.push({ path, message, mayBeValidLater: spelling === undefined });
     return undefined;
   }
   const message = `has the wrong letter case, so the main file or a default may override it; write ${field.name}`;

@@ -13,8 +13,6 @@ interface Circumstances {
   readonly version: KubeletVersion | undefined;
   /** Without a known version, accept what any modelled release accepts. */
   readonly isLenient: boolean;
-  /** A kubelet is running with this configuration, which overrules the tables: vendors add gates and change defaults. */
-  readonly isRunning: boolean;
   /** The files come from a capture, which redacts the strings that nodeqos does not use. */
   readonly isRedacted: boolean;
 }
@@ -23,7 +21,7 @@ const MINORS = Array.from({ length: NEWEST_MINOR - OLDEST_MINOR + 1 }, (_, index
 
 /** The problems that would keep a kubelet from starting, except in the settings that nodeqos itself uses, which derive.ts checks. */
 export function startupProblems(layers: Layers, circumstances: Circumstances): ConfigProblems {
-  const { version, isLenient, isRunning, isRedacted } = circumstances;
+  const { version, isLenient, isRedacted } = circumstances;
   const minor = rulesMinor(version);
   const { unknown, broken } = problemsIn(layers, minor, isRedacted);
   const warnings = problemIf(
@@ -31,11 +29,12 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  if ((isRunning || isRedacted) && version?.source !== 'option')
+  if (isRedacted && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
   // For a kubelet newer than the tables, do not try other releases: what they accept says nothing about it.
-  if ((version?.minor ?? minor) > minor) return { errors: broken, warnings: [...warnings, ...unknown] };
+  if (version !== undefined && version.minor > minor)
+    return { errors: broken, warnings: [...warnings, ...unknownGatesIn(layers, version.minor)] };
 
   const accepting = (broken.length === 0 ? [] : MINORS)
     .map((other) => ({ minor: other, ...problemsIn(layers, other, isRedacted) }))
@@ -73,12 +72,16 @@ function problemsIn(
     ? [featureProblems]
     : [featureProblems, serverProblems, podProblems, managerProblems];
   return {
-    unknown: distinct(steps.flatMap((step) => unknownGates(step, minor))),
+    unknown: unknownGatesIn(layers, minor),
     broken: [
       ...distinct(steps.flatMap((step) => gateConflicts(step, minor))),
       ...rules.flatMap((rule) => rule(known, minor)),
     ],
   };
+}
+
+function unknownGatesIn(layers: Layers, minor: number): readonly ConfigProblem[] {
+  return distinct(mergeLayers(layers, minor).steps.flatMap((step) => unknownGates(step, minor)));
 }
 
 function distinct(problems: readonly ConfigProblem[]): readonly ConfigProblem[] {

@@ -1,7 +1,7 @@
 /** The minor releases of Kubernetes 1 whose rules are modelled. */
 export const OLDEST_MINOR = 33;
 export const NEWEST_MINOR = 38;
-/** The newest release whose tables are complete. Its rules apply where the release is not known. */
+/** The release that is assumed if none is known. It does not follow NEWEST_MINOR, so that results do not change with an upgrade. */
 export const DEFAULT_MINOR = 37;
 
 /** The release of the kubelet that a configuration is for. */

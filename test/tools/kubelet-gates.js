@@ -1,12 +1,15 @@
-// Rewrites the feature gate tables in config/kubelet/ from Kubernetes' Go modules. Needs `go`.
-// Give one tag for each modelled release, oldest first: node test/tools/kubelet-gates.js 1.33.13 1.34.3 ...
+// Rewrites the feature gate tables in config/kubelet/ from a git clone of Kubernetes.
+// Give one revision for each modelled release, oldest first: node test/tools/kubelet-gates.js CLONE v1.33.13 v1.34.3 ...
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { parse } from 'yaml';
 
-function moduleReader(name, tag) {
-  const { Dir } = JSON.parse(execFileSync('go', ['mod', 'download', '-json', `k8s.io/${name}@v${tag}`]));
-  return (path) => readFileSync(`${Dir}/${path}`, 'utf8').replace(/\/\/.*/g, '');
+const [clone, ...revisions] = process.argv.slice(2);
+
+/** A file at a revision, without its Go comments. */
+function sourceAt(revision, path) {
+  const text = execFileSync('git', ['-C', clone, 'show', `${revision}:${path}`], { encoding: 'utf8' });
+  return text.replace(/\/\/.*/g, '');
 }
 
 /** The entries of the Go map whose name ends in `suffix`, as [constant, source text]. */
@@ -22,19 +25,21 @@ function stageText({ preRelease, default: isOn, lockToDefault }) {
   return `${preRelease.toLowerCase()} ${isOn ? 'on' : 'off'}${lockToDefault ? ' locked' : ''}`;
 }
 
-function readRelease(tag) {
-  const minor = Number(tag.split('.')[1]);
-  const kubernetes = moduleReader('kubernetes', tag);
-  const base = moduleReader('component-base', tag.replace(/^1/, '0'));
-  const client = moduleReader('client-go', tag.replace(/^1/, '0'));
-  const controllers = moduleReader('controller-manager', tag.replace(/^1/, '0'));
+function readRelease(revision) {
+  const kubernetes = (path) => sourceAt(revision, path);
+  const staging = (path) => kubernetes(`staging/src/k8s.io/${path}`);
+  const minor = Number(
+    /DefaultKubeBinaryVersion = "1\.(\d+)"/.exec(staging('component-base/version/base.go'))[1],
+  );
   const features = kubernetes('pkg/features/kube_features.go');
   // The list also has gates that only other components register, and names some by their Go constant.
   const registered = [
     features,
-    // The kubelet links this package, which registers its gates.
-    controllers('pkg/features/kube_features.go'),
-    ...['logs/api/v1', 'metrics/features'].map((path) => base(`${path}/kube_features.go`)),
+    // Until 1.37, this import makes the kubelet register the gates of the controller managers.
+    kubernetes('pkg/cluster/ports/ports.go').includes('"k8s.io/cloud-provider/options"')
+      ? staging('controller-manager/pkg/features/kube_features.go')
+      : '',
+    ...['logs/api/v1', 'metrics/features'].map((path) => staging(`component-base/${path}/kube_features.go`)),
   ].join();
   const gateName = (constant) =>
     new RegExp(`\\b${constant} +featuregate.Feature = "(\\w+)"`).exec(features)?.[1] ?? constant;
@@ -49,7 +54,7 @@ function readRelease(tag) {
     if (spec !== undefined && new RegExp(`\\b${name}\\b`).test(registered))
       stages[gateName(name)] = stageText(spec);
   }
-  for (const [name, text] of mapEntries(client('features/known_features.go'), 'FeatureGates')) {
+  for (const [name, text] of mapEntries(staging('client-go/features/known_features.go'), 'FeatureGates')) {
     const last = text.slice(text.lastIndexOf('{'));
     stages[name] = stageText({
       preRelease: /PreRelease: (\w+)/.exec(last)[1],
@@ -61,7 +66,8 @@ function readRelease(tag) {
   for (const [name, text] of mapEntries(features, 'Dependencies')) {
     const needed = (text.match(/\b[A-Z]\w+\b(?!\()/g) ?? []).map(gateName);
     const unknown = needed.find((gate) => !(gate in stages));
-    if (unknown !== undefined) throw new Error(`${tag}: ${name} depends on ${unknown}, which was not found`);
+    if (unknown !== undefined)
+      throw new Error(`${revision}: ${name} depends on ${unknown}, which was not found`);
     if (needed.length > 0) dependencies[gateName(name)] = needed.sort().join(' ');
   }
   return { minor, stages, dependencies };
@@ -79,7 +85,7 @@ function writeTable(releases, table, absent) {
   writeFileSync(`config/kubelet/gate-${table}.json`, `{\n${lines.join(',\n')}\n}\n`);
 }
 
-const releases = process.argv.slice(2).map(readRelease);
-if (releases.length === 0) throw new Error('give one tag for each release, such as 1.33.13 1.34.3');
+if (revisions.length === 0) throw new Error('give a clone of Kubernetes, and a revision for each release');
+const releases = revisions.map(readRelease);
 writeTable(releases, 'stages', 'removed');
 writeTable(releases, 'dependencies', '');

@@ -1,9 +1,9 @@
 import { type ConfigProblem, type ConfigProblems, problemIf } from '#config/diagnostic.ts';
 import { sizeWarnings } from '#config/numbers/missing-unit.ts';
-import { parseQuantity, type Quantity } from '#config/numbers/quantity.ts';
+import { isPositive, parseQuantity, type Quantity, quantityToInteger } from '#config/numbers/quantity.ts';
+import { type Parsed, refused } from '#config/result.ts';
 import { asList, asRecord, type PlainRecord, type PlainValue } from '#config/text/plain-value.ts';
 import { textAt } from '../values.ts';
-import { NEWEST_MINOR } from '../version.ts';
 import { numberProblems } from './numbers.ts';
 import { choiceProblems } from './rule.ts';
 
@@ -158,6 +158,8 @@ function cpuSetProblems(configuration: PlainRecord): readonly ConfigProblem[] {
     }));
 }
 
+/** The prefix of a resource such as hugepages-2Mi. */
+export const HUGE_PAGES = 'hugepages-';
 const RESERVABLE = ['cpu', 'memory', 'ephemeral-storage', 'pid'];
 
 export interface ReservedReading {
@@ -165,33 +167,43 @@ export interface ReservedReading {
   readonly errors: readonly ConfigProblem[];
 }
 
-/** Reads kubeReserved or systemReserved: four resources, exact amounts that are not negative (kubelet: parseResourceList). */
+/** Reads kubeReserved or systemReserved: exact amounts that are not negative (kubelet: parseResourceList). */
 export function readReserved(
   configuration: PlainRecord,
   field: 'kubeReserved' | 'systemReserved',
+  minor: number,
 ): ReservedReading {
   const amounts = new Map<string, Quantity>();
   const errors: ConfigProblem[] = [];
+  const supported = minor < 38 ? RESERVABLE : [...RESERVABLE, `${HUGE_PAGES}SIZE`];
   for (const [resource, value] of Object.entries(asRecord(configuration[field]) ?? {})) {
     const path = [field, resource];
-    if (!RESERVABLE.includes(resource)) {
-      const message = `cannot reserve ${JSON.stringify(resource)}; the supported resources are ${RESERVABLE.join(', ')}`;
-      // KEP-6252 adds huge pages, behind a gate that the tables lack.
-      errors.push({
-        path,
-        message,
-        unverifiedFromMinor: resource.startsWith('hugepages-') ? NEWEST_MINOR : undefined,
-      });
+    const isHugePages = resource.startsWith(HUGE_PAGES);
+    if (isHugePages && minor < 38) {
+      const message = 'huge pages can only be reserved from 1.38; remove it or upgrade the kubelet';
+      errors.push({ path, message, mayBeValidLater: true });
+    } else if (!isHugePages && !RESERVABLE.includes(resource)) {
+      const message = `cannot reserve ${JSON.stringify(resource)}; the supported resources are ${supported.join(', ')}`;
+      errors.push({ path, message });
     } else if (typeof value === 'string' || value === null) {
-      const quantity = parseQuantity(value ?? '');
-      if (!quantity.ok) {
-        errors.push({ path, message: quantity.message });
-      } else if (quantity.value.unscaled < 0n) {
-        errors.push({ path, message: `${value ?? ''} is negative; reserve 0 or more` });
-      } else {
-        amounts.set(resource, quantity.value);
-      }
+      const amount = reservedAmount(resource, value ?? '');
+      if (amount.ok) amounts.set(resource, amount.value);
+      else errors.push({ path, message: amount.message });
     }
   }
   return { amounts, errors };
+}
+
+function reservedAmount(resource: string, text: string): Parsed<Quantity> {
+  const amount = parseQuantity(text);
+  if (!amount.ok) return amount;
+  if (amount.value.unscaled < 0n) return refused(`${text} is negative; reserve 0 or more`);
+  if (!resource.startsWith(HUGE_PAGES)) return amount;
+  const size = resource.slice(HUGE_PAGES.length);
+  const page = parseQuantity(size);
+  if (!page.ok || !isPositive(page.value))
+    return refused(`${JSON.stringify(size)} is not a page size; write a name such as hugepages-2Mi`);
+  return quantityToInteger(amount.value) % quantityToInteger(page.value) === 0n
+    ? amount
+    : refused(`${text} is not a whole number of pages; reserve a multiple of ${size}`);
 }

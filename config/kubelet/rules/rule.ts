@@ -1,9 +1,8 @@
 import type { ConfigProblem } from '#config/diagnostic.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { likelyWord } from '../../text/likely-word.ts';
-import { gateUnverifiedFrom, isGateOn } from '../gates.ts';
+import { isGateOn } from '../gates.ts';
 import { textAt } from '../values.ts';
-import { NEWEST_MINOR } from '../version.ts';
 
 /** Checks enum fields; the empty string means the default. A later release may add a value, but none that differs only in case. */
 export function choiceProblems(
@@ -20,7 +19,7 @@ export function choiceProblems(
     return {
       path: field.split('.'),
       message: `${JSON.stringify(value)} is not supported; ${remedy}`,
-      unverifiedFromMinor: isMistyped ? undefined : NEWEST_MINOR + 1,
+      mayBeValidLater: !isMistyped,
     };
   });
 }
@@ -34,7 +33,6 @@ export function needsGate(
 ): readonly ConfigProblem[] {
   const message = `needs the feature gate ${gate}, which is off in kubelet 1.${minor} with this configuration; turn it on or remove the setting`;
   if (isGateOn(configuration, gate, minor)) return [];
-  const unverifiedFromMinor = gateUnverifiedFrom(gate);
   const needs = [`featureGates.${gate}`];
-  return [{ path: field.split('.'), message, cause: ['featureGates', gate], needs, unverifiedFromMinor }];
+  return [{ path: field.split('.'), message, cause: ['featureGates', gate], needs, mayBeValidLater: true }];
 }

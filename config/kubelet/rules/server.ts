@@ -18,6 +18,18 @@ const CIPHER_SUITES: readonly RegExp[] = [
 ];
 /** The IANA numbers of the groups in Go's crypto/tls: P-256, P-384, P-521, X25519 and the ML-KEM hybrids. */
 const CURVES: readonly unknown[] = [23, 24, 25, 29, 4587, 4588, 4589];
+/** New in Go 1.27, with which 1.38 is built. */
+const ML_KEM_1024 = 514;
+const KEY_ALGORITHMS = [
+  'ECDSA-P256',
+  'ECDSA-P384',
+  'RSA-2048',
+  'RSA-3072',
+  'RSA-4096',
+  'ML-DSA-44',
+  'ML-DSA-65',
+  'ML-DSA-87',
+];
 const MAX_VERBOSITY = 2 ** 31 - 1;
 
 /** The rules for the kubelet process itself: its server, logging, tracing and metrics. */
@@ -46,13 +58,15 @@ export function serverProblems(configuration: PlainRecord, minor: number): reado
       'showHiddenMetricsForVersion',
       `must be the release before the kubelet's; write "${previous}" or remove it`,
     ),
-    ...tlsProblems(configuration),
+    ...tlsProblems(configuration, minor),
+    ...keyAlgorithmProblems(configuration),
     ...loggingProblems(configuration),
     ...tracingProblems(configuration),
   ];
 }
 
-function tlsProblems(configuration: PlainRecord): readonly ConfigProblem[] {
+function tlsProblems(configuration: PlainRecord, minor: number): readonly ConfigProblem[] {
+  const curves = minor < 38 ? CURVES : [...CURVES, ML_KEM_1024];
   return [
     ...listAt(configuration, 'tlsCipherSuites').flatMap((name, index) =>
       problemIf(
@@ -63,10 +77,27 @@ function tlsProblems(configuration: PlainRecord): readonly ConfigProblem[] {
     ),
     ...listAt(configuration, 'tlsCurvePreferences').flatMap((curve, index, all) =>
       problemIf(
-        !CURVES.includes(curve) || all.indexOf(curve) < index,
+        !curves.includes(curve) || all.indexOf(curve) < index,
         ['tlsCurvePreferences', index],
-        `is unknown or repeated; list each of ${CURVES.join(', ')} at most once`,
+        `is unknown or repeated; list each of ${curves.join(', ')} at most once`,
       ),
+    ),
+  ];
+}
+
+function keyAlgorithmProblems(configuration: PlainRecord): readonly ConfigProblem[] {
+  const serving = textAt(configuration, 'serverCertificateKeyAlgorithm');
+  return [
+    ...['clientCertificateKeyAlgorithm', 'serverCertificateKeyAlgorithm'].flatMap((field) => [
+      ...choiceProblems(configuration, { [field]: KEY_ALGORITHMS }),
+      // These fields are pointers, so the empty string does not get the default.
+      ...problemIf(configuration[field] === '', field, 'must not be empty; remove it'),
+    ]),
+    ...problemIf(
+      serving.startsWith('ML-DSA-') && configuration['tlsMinVersion'] !== 'VersionTLS13',
+      'serverCertificateKeyAlgorithm',
+      `${serving} needs tlsMinVersion: VersionTLS13; set that or choose another algorithm`,
+      ['tlsMinVersion'],
     ),
   ];
 }

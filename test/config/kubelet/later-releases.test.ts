@@ -26,46 +26,55 @@ function verdict({ errors, warnings }: KubeletReading): string {
   return warnings.length > 0 ? 'warning' : 'ok';
 }
 
-describe('the severity of a setting for check on 1.37 and 1.38, and for the agent on 1.38, 1.39, an unknown release and without a kubelet', () => {
-  it.each([
-    [SOFT, 'error ok ok ok warning warning'],
-    [OWN_SWAP, 'error ok ok ok warning warning'],
-    ['memoryReservationPolicy: Hard', 'error error warning warning warning warning'],
+describe('the severity of a setting for check on 1.37, 1.38 and 1.39, and for other commands without a kubelet on 1.38, 1.39 and an unknown release', () => {
+  const SETTINGS = [
+    [SOFT, 'error ok ok ok ok warning'],
+    [OWN_SWAP, 'error ok ok ok ok warning'],
+    ['memoryReservationPolicy: Hard', 'error error warning error warning warning'],
     [
       'featureGates: {NodeMemoryReservationPolicy: true, MemoryQoS: false}',
-      'error error warning warning warning warning',
+      'error error warning error warning warning',
     ],
-    ['featureGates: {KubeletTracing: true}', 'ok error error warning ok ok'],
-    ['featureGates: {EnvFiles: false}', 'ok error error warning ok ok'],
-    ['featureGates: {memoryqos: true}', 'error error error warning warning warning'],
-    ['clientCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok warning warning'],
-    ['serverCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok warning warning'],
-    // Of these the tables of 1.38 know nothing.
-    ['featureGates: {New: true}', 'error warning warning warning warning warning'],
+    ['featureGates: {KubeletTracing: true}', 'ok error warning error warning ok'],
+    ['featureGates: {WatchList: false}', 'ok error error error warning ok'],
+    ['featureGates: {memoryqos: true}', 'error error warning error warning warning'],
+    ['featureGates: {New: true}', 'error error warning error warning warning'],
+    ['clientCertificateKeyAlgorithm: RSA-2048', 'warning ok ok ok ok warning'],
+    ['serverCertificateKeyAlgorithm: RSA-512', 'warning error warning error warning warning'],
     ['newField: 1', 'warning warning warning warning warning warning'],
-    ['defaultPodSysctls: {net.a: "1"}', 'error warning warning warning warning warning'],
-    ['kubeReserved: {hugepages-2Mi: 2Mi}', 'error warning warning warning warning warning'],
+    ['defaultPodSysctls: {net.a: "1"}', 'error ok ok ok ok warning'],
+    ['kubeReserved: {hugepages-2Mi: 2Mi}', 'error ok ok ok ok warning'],
+    ['kubeReserved: {hugepages-2Mi: 1Mi}', 'error error error error warning warning'],
     [
       'topologyManagerPolicy: restricted\ntopologyManagerPolicyOptions: {new: "true"}',
-      'error warning warning warning warning warning',
+      'error error warning error warning warning',
     ],
-    ['memoryReservationPolicy: New', 'error error warning warning warning warning'],
-    ['hairpinMode: new', 'error error warning warning warning warning'],
-    ['hairpinMode: None', 'error error error warning warning error'],
-    [`${MERGED}evictionHard: {swap.available: 1Gi}`, 'error error error warning warning error'],
-    ['maxPods: auto', 'error error error warning warning error'],
-    ['runOnce: true', 'error error error warning warning error'],
-    ['a: [', 'error error error error error error'],
-  ])('%j: %s', (fields, expected) => {
-    const readers = [
-      checkOf(37),
-      checkOf(38),
-      agentOf(38),
-      agentOf(39),
-      { isLenient: true, hasKubelet: true },
-      { isLenient: true },
-    ];
+    ['memoryReservationPolicy: New', 'error error warning error warning warning'],
+    ['hairpinMode: new', 'error error warning error warning warning'],
+    ['hairpinMode: None', 'error error error error warning error'],
+    [`${MERGED}evictionHard: {swap.available: 1Gi}`, 'error error error error warning error'],
+    ['maxPods: auto', 'error error error error warning error'],
+    ['runOnce: true', 'error error error error warning error'],
+  ] as const;
+
+  it.each(SETTINGS)('%j: %s', (fields, expected) => {
+    const readers = [checkOf(37), checkOf(38), checkOf(39), agentOf(38), agentOf(39), { isLenient: true }];
     expect(readers.map((reader) => verdict(read(fields, reader))).join(' ')).toBe(expected);
+  });
+
+  it.each(SETTINGS)('beside a kubelet, %j is at most a warning, except for check', (fields) => {
+    for (const minor of [34, 37, 38]) {
+      const ofCheck = verdict(read(fields, { ...checkOf(minor), hasKubelet: true }));
+      expect(ofCheck).toBe(verdict(read(fields, checkOf(minor))));
+      expect(verdict(read(fields, { ...agentOf(minor), hasKubelet: true }))).toBe(
+        ofCheck === 'ok' ? 'ok' : 'warning',
+      );
+    }
+    expect(read(fields, { isLenient: true, hasKubelet: true }).errors).toEqual([]);
+  });
+
+  it('a file that cannot be parsed is always an error', () => {
+    expect(verdict(read('a: [', { ...agentOf(39), hasKubelet: true }))).toBe('error');
   });
 });
 

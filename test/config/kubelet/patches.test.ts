@@ -51,7 +51,3 @@ it("an EKS patch adds to the platform's hard thresholds", () => {
     [],
   ]);
 });
-
-it('cgroupDriver gets no warning in 1.38', () => {
-  expect(read({ ...KUBELET, cgroupDriver: 'cgroupfs' }, 38)).toMatchObject({ errors: [], warnings: [] });
-});

@@ -5,7 +5,7 @@ import {
   type KubeletReadOptions,
   readKubeletConfiguration,
 } from '#config/kubelet/read.ts';
-import { DEFAULT_MINOR, OLDEST_MINOR, parseMinor } from '#config/kubelet/version.ts';
+import { NEWEST_MINOR, OLDEST_MINOR, parseMinor } from '#config/kubelet/version.ts';
 import { lines } from '../text/documents.ts';
 
 function read(fields: string, options: KubeletReadOptions = {}): KubeletReading {
@@ -71,7 +71,62 @@ describe('the releases that accept a configuration', () => {
 
   it('range over the same releases as the gate table', () => {
     const minors = Object.values(STAGES).flatMap((changes) => Object.keys(changes).map(Number));
-    expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, DEFAULT_MINOR]);
+    expect([Math.min(...minors), Math.max(...minors)]).toEqual([OLDEST_MINOR, NEWEST_MINOR]);
+  });
+});
+
+describe('1.38', () => {
+  const V38: KubeletReadOptions = { version: { minor: 38, source: 'option' } };
+  const TOPOLOGY =
+    'featureGates: {TopologyManagerPolicyAlphaOptions: true}\ntopologyManagerPolicy: restricted\ntopologyManagerPolicyOptions:';
+  const PAGES = `systemReserved: {hugepages-1Gi: 2Gi}\n${STATIC_MEMORY}`;
+
+  it.each([
+    'cgroupDriver: cgroupfs',
+    'featureGates: {EnvFiles: false, AllAlpha: false}',
+    'featureGates: {PerPodPIDLimit: false, CgroupOptions: true}',
+    'defaultPodSysctls: {net.core.somaxconn: "1024"}',
+    'kubeReserved: {hugepages-1Gi: 2Gi, hugepages-2Mi: "0"}',
+    `${PAGES} [{limits: {memory: 1124Mi, hugepages-1Gi: 2Gi}}]`,
+    'clientCertificateKeyAlgorithm: ML-DSA-44',
+    'serverCertificateKeyAlgorithm: ML-DSA-87\ntlsMinVersion: VersionTLS13',
+    'tlsCurvePreferences: [514]',
+    `${TOPOLOGY} {numa-allocation-strategy: least-allocated}`,
+    `${TOPOLOGY} {numa-score-weights: "cpu = 100,, hugepages-1Gi=0, a.test/gpu=7"}`,
+  ])('accepts %j without a warning', (fields) => {
+    expect(read(fields, V38)).toMatchObject({ errors: [], warnings: [] });
+  });
+
+  it.each([
+    ['featureGates: {LegacyCgroupDriverFallback: false}', 'unknown feature gate, so kubelet 1.38 will not'],
+    ['featureGates: {NodeSwap: false}', '1.37 is the last release that has it'],
+    ['featureGates: {PodLevelResources: false, MemoryQoS: true}', 'is locked to true'],
+    ['kubeReserved: {hugepages-2Mi: 3Mi}', 'reserve a multiple of 2Mi'],
+    ['kubeReserved: {hugepages-0: "0"}', 'is not a page size'],
+    [`${PAGES} [{limits: {memory: 1124Mi}}]`, 'has 0 of hugepages-1Gi'],
+    ['serverCertificateKeyAlgorithm: Ed25519', 'is not supported'],
+    ['clientCertificateKeyAlgorithm: ""', 'must not be empty'],
+    ['serverCertificateKeyAlgorithm: ML-DSA-44', 'needs tlsMinVersion: VersionTLS13'],
+    [
+      'topologyManagerPolicy: restricted\ntopologyManagerPolicyOptions: {numa-allocation-strategy: none}',
+      'needs the feature gate TopologyManagerPolicyAlphaOptions',
+    ],
+    [`${TOPOLOGY} {numa-allocation-strategy: ""}`, 'write none or most-allocated'],
+    [`${TOPOLOGY} {numa-score-weights: cpu=101}`, 'from 0 to 100'],
+    [`${TOPOLOGY} {numa-score-weights: gpu=1}`, 'cannot have a weight'],
+    [`${TOPOLOGY} {numa-score-weights: "cpu=1,cpu=2"}`, 'cpu appears twice'],
+  ])('rejects %j: %s', (fields, message) => {
+    expect(lines(read(fields, V38).errors)).toEqual([expect.stringContaining(message)]);
+  });
+
+  it('has policy options that 1.37 lacks', () => {
+    expect(lines(read(`${TOPOLOGY} {numa-score-weights: cpu=1}`).errors)).toEqual([
+      expect.stringMatching(/is new in 1\.38.*accepted by 1\.38/),
+    ]);
+  });
+
+  it('warns about an unknown field as 1.37 does', () => {
+    expect(read('newField: 1', V38).warnings).toEqual(read('newField: 1').warnings);
   });
 });
 
@@ -90,10 +145,16 @@ describe('without a version', () => {
   });
 });
 
-it('an unknown gate is a warning for a release that is not modelled', () => {
-  expect(read('featureGates: {New: true}', { version: { minor: 50, source: 'node' } })).toMatchObject({
+it('an unknown gate or field may be new in a release that is not modelled', () => {
+  const message = expect.stringContaining('nodeqos does not know this') as string;
+  expect(
+    read('featureGates: {New: true}\nnewField: 1', { version: { minor: 50, source: 'node' } }),
+  ).toMatchObject({
     errors: [],
-    warnings: [{ path: 'featureGates.New' }],
+    warnings: [
+      { path: 'featureGates.New', message },
+      { path: 'newField', message },
+    ],
   });
 });
 

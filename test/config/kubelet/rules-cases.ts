@@ -287,7 +287,7 @@ export const RULES: Readonly<Record<string, readonly [string, readonly string[],
   'what cannot be reserved': [
     'kubeReserved: {hugepages-2Mi: 1Gi, cpu: -100m, memory: 5%, pid: null, ephemeral-storage: 0}\nsystemReserved: {storage: 1Gi, memory: "-1"}',
     [
-      'f:3:16: kubeReserved.hugepages-2Mi: cannot reserve "hugepages-2Mi"; the supported resources are cpu, memory, ephemeral-storage, pid',
+      'f:3:16: kubeReserved.hugepages-2Mi: huge pages can only be reserved from 1.38; remove it or upgrade the kubelet',
       'f:3:36: kubeReserved.cpu: -100m is negative; reserve 0 or more',
       'f:3:48: kubeReserved.memory: "5%" is not a quantity: "%" is not one of the units n, u, m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei',
       'f:3:60: kubeReserved.pid: "" is not a quantity; write a number such as 512Mi, 1.5Gi, 200m or 1e9',

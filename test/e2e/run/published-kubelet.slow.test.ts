@@ -1,10 +1,11 @@
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import { AGENT, kubeconfigOf, SECRET_TOKEN } from '#test/fakes/api-server/agent-client.ts';
 import { ApiServer } from '#test/fakes/api-server/api-server.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
-import { type AgentOnNode, onCalmNode } from '../support/agent-on-node.ts';
+import { type AgentOnNode, beside, onCalmNode } from '../support/agent-on-node.ts';
 
 const MIB = 2 ** 20;
 const FILE = 'var/lib/kubelet/config.yaml';
@@ -72,6 +73,25 @@ function kubeletMibIn({ thresholds }: { thresholds: readonly object[] }) {
   const [ofPods] = thresholds as { value: { quantity: number } }[];
   return Number(ofPods?.value.quantity) / MIB - 200;
 }
+
+it(
+  'beside a running kubelet 1.38, the agent starts with a file that check rejects, and warns',
+  onCalmNode(async (on) => {
+    const rejected = 'featureGates: {NodeSwap: true}\nsystemReserved: {hugepages-2Mi: 3Mi}\nmaxPods: auto';
+    on.node.write(FILE, `${HEAD}cgroupDriver: systemd\n${rejected}`);
+    on.node.write('usr/bin/kubelet', 'v1.38.0\0v1.38.0\0');
+    runKubelet(on, `--config=/${FILE}`);
+    symlinkSync(on.node.path('usr/bin/kubelet'), on.node.path('proc/900/exe'));
+    on.configure(recommendedSettings());
+    expect(await beside(['check', '--root', on.node.root])).toMatchObject({ status: 1 });
+
+    const agent = await on.started(['--enforce']);
+    await on.written(agent);
+    await agent.says(/NodeSwap: unknown feature gate, so kubelet 1\.38 .*vendor's build.*nodeqos continues/);
+    await agent.says(/hugepages-2Mi: 3Mi is not a whole number of pages.*nodeqos continues/);
+    await agent.says(/maxPods: expected a whole number.*nodeqos continues/);
+  }),
+);
 
 describe.concurrent("the kubelet's configuration, checked against its Node", () => {
   it(
