@@ -3,6 +3,8 @@ function each(template: string, ...values: readonly (string | number)[]): readon
 }
 
 const STATIC_CPU = 'cpuManagerPolicy: static, kubeReserved: {cpu: 500m}';
+const TOPOLOGY =
+  'featureGates: {TopologyManagerPolicyAlphaOptions: true}, topologyManagerPolicy: best-effort, topologyManagerPolicyOptions';
 const VERIFY =
   'featureGates: {KubeletEnsureSecretPulledImages: true}, imagePullCredentialsVerificationPolicy';
 
@@ -89,7 +91,7 @@ export const SETTINGS: readonly string[] = [
     '/*',
   ),
   ...each('userNamespaces: {idsPerPod: $}', 0, 65536, 100000, 2 ** 32),
-  ...each('showHiddenMetricsForVersion: "$"', '1.33', '1.34'),
+  ...each('showHiddenMetricsForVersion: "$"', '1.33', '1.34', '1.37'),
   ...each(
     'logging: {$}',
     'format: xml',
@@ -187,6 +189,73 @@ export const SETTINGS: readonly string[] = [
     'KubeletCrashLoopBackOffMax: false',
     'KubeletEnsureSecretPulledImages: false',
   ),
+  ...each(
+    'featureGates: {$}',
+    'LegacyCgroupDriverFallback: true',
+    'PodLevelResources: false',
+    'EnvFiles: false',
+    'PerPodPIDLimit: true',
+    'AllAlpha: true',
+    'AllBeta: true',
+    'AllBeta: false',
+    'NodeMemoryReservationPolicy: true, MemoryQoS: false',
+  ),
+  ...each(
+    'memoryReservationPolicy: $',
+    'TieredReservation',
+    'TieredReservation, featureGates: {MemoryQoS: false}',
+    'Hard',
+    'Soft, featureGates: {NodeMemoryReservationPolicy: true}',
+  ),
+  ...each(
+    'memorySwap: {swapBehavior: WorkloadControlledSwap}$',
+    '',
+    ', featureGates: {WorkloadControlledSwap: true}',
+  ),
+  ...each(
+    'defaultPodSysctls: {$}',
+    'net.core.somaxconn: "512"',
+    'vm.swappiness: "1"',
+    'net.a: "1"}, featureGates: {DefaultPodSysctls: false',
+  ),
+  ...each('tlsCurvePreferences: [$]', '29, 4588', 514, 513),
+  ...each('clientCertificateKeyAlgorithm: $', 'ML-DSA-65', 'RSA-1024', '""', 'null'),
+  ...each(
+    'serverCertificateKeyAlgorithm: $',
+    'ECDSA-P384',
+    'rsa-2048',
+    'ML-DSA-44',
+    'ML-DSA-65, tlsMinVersion: VersionTLS12',
+    'ML-DSA-87, tlsMinVersion: VersionTLS13',
+  ),
+  ...each(
+    'systemReserved: {hugepages-$}',
+    '2Mi: 4Mi',
+    '2Mi: "0"',
+    '2Mi: 3Mi',
+    '2Mi: -2Mi',
+    'big: 2Mi',
+    '0: 2Mi',
+  ),
+  ...each(
+    'memoryManagerPolicy: Static, systemReserved: {hugepages-2Mi: 2Mi}, reservedMemory: [{limits: {memory: 100Mi$}}]',
+    '',
+    ', hugepages-2Mi: 2Mi',
+  ),
+  ...each(`${TOPOLOGY}: {numa-allocation-strategy: "$"}`, 'most-allocated', 'packed', ''),
+  ...each(
+    `${TOPOLOGY}: {numa-score-weights: "$"}`,
+    '',
+    'cpu = +100,, hugepages-x=0, a.test/gpu=7',
+    'cpu',
+    'cpu=101',
+    'memory=1.5',
+    'cpu=1,cpu=2',
+    'gpu=1',
+    'a.kubernetes.io/b=1',
+    'requests.a.test/b=1',
+  ),
+  'topologyManagerPolicy: restricted, topologyManagerPolicyOptions: {numa-allocation-strategy: none}',
   'MemoryThrottlingFactor: 0.7',
   'memorythrottlingfactor: 0.6',
   'EvictionMaxPodGracePeriod: 9',
@@ -216,6 +285,7 @@ export const FLAGS: readonly string[] = [
   '--eviction-pressure-transition-period=0s',
   '--eviction_max_pod_grace_period 45',
   '--kube-reserved=cpu=100m,memory=64Mi',
+  '--system-reserved=hugepages-1Gi=1Gi',
   '--enforce-node-allocatable= --cgroups-per-qos=false',
   '--cgroups-per-qos --cgroup-driver=systemd',
   '--feature-gates=MemoryQoS=true,NodeLogQuery=1',
@@ -246,7 +316,9 @@ export const REASONS: Readonly<Record<string, RegExp>> = {
   reservedMemory: /NUMA node|determined by Node Allocatable|\[memorymanager\]/,
   showHiddenMetricsForVersion: /--show-hidden-metrics/,
   syncFrequency: /sync frequency/,
+  systemReserved: /--system-reserved/,
   tlsCipherSuites: /Cipher suite/,
+  tlsCurvePreferences: /curve preference/,
   tlsMinVersion: /tls version/,
-  topologyManagerPolicyOptions: /topology manager policy|max-allowable-numa-nodes/i,
+  topologyManagerPolicyOptions: /topology manager policy|max-allowable-numa-nodes|numa-(?:allocation|score)/i,
 };
