@@ -285,7 +285,7 @@ async function expectStartDespiteRejectedFile(node: KubeletNode, plane: ControlP
   const { metadata } = await restartAgent(node, plane);
   const { stdout } = await plane.kubectl('logs', '-n', 'nodeqos', metadata.name);
   expect.soft(stdout).toMatch(/warning: .*clientCertificateKeyAlgorithm/);
-  expect.soft(await node.machine.run(`${NODEQOS} check`)).toMatchObject({ status: 65 });
+  expect.soft(await node.machine.run(`${NODEQOS} check`)).toMatchObject({ status: 1 });
 }
 
 describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s driver', (driver) => {
