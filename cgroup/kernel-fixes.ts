@@ -27,7 +27,10 @@ export const KERNEL_FIXES = {
       [7, 1],
     ],
   },
-  /** Under that LRU, direct reclaim uses outdated values of memory.min and memory.low. */
+  /**
+   * Under that LRU, direct reclaim uses outdated values of memory.min and memory.low. The stable series of 7.3 has the fix too, but
+   * the number of that release is not known, so no warning should rest on this entry.
+   */
   outdatedProtection: {
     commit: '15da1e4978dd',
     fixedIn: [

@@ -1,5 +1,6 @@
 // Computes the kubelet's effective settings, for the agent and every command: its files, drop-ins and flags, completed and corrected
 // by the values that it publishes on its Node.
+import { isDeepStrictEqual } from 'node:util';
 import { detectDriver } from '#cgroup/tree/driver.ts';
 import { textOf } from '#cgroup/tree/file-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -63,7 +64,9 @@ export function effectiveKubelet(
   node: NodeObject | undefined,
   mode: 'strict' | 'lenient',
 ): EffectiveKubelet {
-  const { inputs, reading } = readWithUsableFlags(sources, publishedFor(sources, node), mode);
+  const { inputs, reading: usual } = readWithUsableFlags(sources, publishedFor(sources, node), mode);
+  const mustContinue = usual.errors.length > 0 && hasNoFallback(sources, inputs);
+  const reading = mustContinue ? readKubeletInputs({ ...inputs, mustContinue }, mode) : usual;
   const { settings } = reading;
   const unread = unreadFiles(inputs);
   // The Node shows only the sum of reservations and threshold. Splitting it needs the memory.max of kubepods, or the kubelet's
@@ -85,6 +88,16 @@ export function effectiveKubelet(
 export function assumesDefaults({ inputs, nodeCheck }: EffectiveKubelet): boolean {
   const { flags } = inputs;
   return !hasFiles(inputs) && (flags === undefined || flags.config !== undefined) && !nodeCheck.warning;
+}
+
+/**
+ * Whether these are the first files that an agent reads, or those that it already runs with. Any others are an edit, which the
+ * kubelet has probably not read, so the agent is better off with its earlier settings.
+ */
+function hasNoFallback({ files }: KubeletSources, { main, dropIns }: KubeletInputs): boolean {
+  const { areForAgent = false, lastKubeletFiles: last } = files;
+  if (last === undefined || !hasFiles(last)) return areForAgent;
+  return areForAgent && isDeepStrictEqual([main, dropIns], [last.main, last.dropIns]);
 }
 
 function publishedFor({ files }: KubeletSources, node: NodeObject | undefined): PublishedKubelet | undefined {
@@ -142,7 +155,7 @@ function readWithUsableFlags(
   };
 }
 
-function hasFiles({ main, dropIns }: KubeletInputs): boolean {
+function hasFiles({ main, dropIns }: Pick<KubeletInputs, 'main' | 'dropIns'>): boolean {
   return main !== undefined || dropIns.length > 0;
 }
 

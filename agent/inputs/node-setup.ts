@@ -83,6 +83,7 @@ export function memoryQosSetupOf({ nodeqos, policy }: NodeSetup): MemoryQosSetup
     reservationPolicy: policy.memoryReservationPolicy,
     throttlingFactor: policy.memoryThrottlingFactor,
     protection: policy.protection,
+    ...(policy.scheme.kubeletSetsSums && { kubeletSetsSums: true }),
   };
 }
 

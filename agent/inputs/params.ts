@@ -81,6 +81,8 @@ export interface ConfigurationFiles {
   readonly areMounted?: boolean;
   /** The caller waits for files that nodeqos.yaml names, so a missing one is no reason to fail. */
   readonly areAwaited?: boolean;
+  /** The caller is the agent, which has to start even if the kubelet's files have an invalid value. */
+  readonly areForAgent?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;
   /** The values that the kubelet has published on its Node, or why the Node could not be fetched. Absent if it was not requested. */

@@ -27,6 +27,7 @@ const setup = z.object({
   reservationPolicy: text,
   throttlingFactor: z.number().nullable(),
   protection: text,
+  kubeletSetsSums: z.boolean().optional(),
 });
 
 /**

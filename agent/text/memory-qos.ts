@@ -38,9 +38,15 @@ function coveredTerm({ setup, protection }: MemoryQosSummary): string {
   return setup.enabled && !isIneffective ? 'Protected' : 'Values cover';
 }
 
-function setupText({ enabled, reservationPolicy, throttlingFactor, protection }: MemoryQosSetup): string {
+/** Beside a kubelet with Soft, the name of the protection would mislead: `safe` stays on, but changes no value of the pods. */
+export function protectionSettingText(setup: Pick<MemoryQosSetup, 'protection' | 'kubeletSetsSums'>): string {
+  return setup.kubeletSetsSums === true ? 'sums set by the kubelet' : `protection ${setup.protection}`;
+}
+
+function setupText(setup: MemoryQosSetup): string {
+  const { enabled, reservationPolicy, throttlingFactor } = setup;
   return enabled
-    ? `reservation policy ${reservationPolicy}, throttling factor ${throttlingFactor ?? 'none'}, protection ${protection}`
+    ? `reservation policy ${reservationPolicy}, throttling factor ${throttlingFactor ?? 'none'}, ${protectionSettingText(setup)}`
     : 'off (memoryQos.enabled is false)';
 }
 

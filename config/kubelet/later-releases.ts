@@ -3,6 +3,8 @@
 import type { ConfigProblem, Diagnostic, TextFile } from '../diagnostic.ts';
 import { isList, isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import type { KeyPath } from '../text/position.ts';
+import { gateSpec, isGateOn } from './gates.ts';
+import { textAt } from './values.ts';
 import { type KubeletVersion, NEWEST_MINOR } from './version.ts';
 
 export interface KubeletReadContext {
@@ -11,11 +13,19 @@ export interface KubeletReadContext {
   readonly isLenient: boolean;
   /** The node has a kubelet. Without one, the thresholds are meant for nodeqos, so invalid ones are errors. */
   readonly hasKubelet: boolean;
+  /** The caller has no earlier settings to fall back on, and cannot give up. */
+  readonly mustContinue?: boolean;
 }
 
-/** Whether no invalid value is an error, because the node's kubelet or a later release has the last word on it. */
-export function toleratesAnyValue({ version, isLenient, hasKubelet }: KubeletReadContext): boolean {
-  return isLenient && (hasKubelet || isAfterNewest(version));
+/** Whether no invalid value is an error: the kubelet may be newer than the tables, or the caller has to continue beside it. */
+export function toleratesAnyValue({
+  version,
+  isLenient,
+  hasKubelet,
+  mustContinue,
+}: KubeletReadContext): boolean {
+  const trustsKubelet = hasKubelet && (version === undefined || mustContinue === true);
+  return isLenient && (trustsKubelet || isAfterNewest(version));
 }
 
 /** Whether a problem is only a warning, because the tables cannot confirm it for this kubelet. */
@@ -41,6 +51,21 @@ function doubtAbout(version: KubeletVersion | undefined): string {
 
 function isAfterNewest(version: KubeletVersion | undefined): boolean {
   return version !== undefined && version.minor > NEWEST_MINOR;
+}
+
+/**
+ * The path of a reservation policy that this kubelet is known not to have. Taking it at its word would leave the sums of the parent
+ * cgroups to a kubelet that never writes them.
+ */
+export function impossiblePolicy(
+  configuration: PlainRecord,
+  version: KubeletVersion | undefined,
+): readonly KeyPath[] {
+  if (version === undefined || isAfterNewest(version)) return [];
+  const gate = 'NodeMemoryReservationPolicy';
+  const hasGate = gateSpec(gate, version.minor) !== undefined && isGateOn(configuration, gate, version.minor);
+  const needsGate = ['Soft', 'Hard'].includes(textAt(configuration, 'memoryReservationPolicy'));
+  return needsGate && !hasGate ? [['memoryReservationPolicy']] : [];
 }
 
 /** Rewrites a file's apiVersion to v1beta1, so that it can be read. Returns the same object if nothing changes. */

@@ -10,6 +10,7 @@ import type { KubeletFlags } from './flags.ts';
 import {
   asKnownApiVersion,
   asWarning,
+  impossiblePolicy,
   isOnlyWarning,
   type KubeletReadContext,
   toleratesAnyValue,
@@ -51,6 +52,8 @@ export interface KubeletReadOptions {
   readonly isLenient?: boolean;
   /** The node has a kubelet, even if it is down or its `flags` and `version` cannot be read. */
   readonly hasKubelet?: boolean;
+  /** On such a node, no invalid value is an error. */
+  readonly mustContinue?: boolean;
   /** The files come from a capture. */
   readonly isRedacted?: boolean;
 }
@@ -65,10 +68,10 @@ export function readKubeletConfiguration(
   dropIns: readonly TextFile[],
   options: KubeletReadOptions = {},
 ): KubeletReading {
-  const { version, flags, isLenient = false, isRedacted = false } = options;
+  const { version, flags, mustContinue, isLenient = false, isRedacted = false } = options;
   const minor = rulesMinor(version);
   const hasKubelet = options.hasKubelet === true || flags !== undefined;
-  const takesAnyApiVersion = toleratesAnyValue({ version, isLenient, hasKubelet });
+  const takesAnyApiVersion = toleratesAnyValue({ version, isLenient, hasKubelet, mustContinue });
   const checked = (file: TextFile, role: 'main' | 'drop-in'): CheckedFile =>
     (takesAnyApiVersion ? checkInAnyApiVersion : checkFile)(file, role, version?.minor ?? minor);
   const mainFile: CheckedFile = main === undefined ? { errors: [], warnings: [] } : checked(main, 'main');
@@ -78,11 +81,21 @@ export function readKubeletConfiguration(
 
   const layers = layersOf(mainFile, dropInFiles, options);
   const isConfigz = mainFile.wrapper?.kind === 'running';
-  const reader: KubeletReadContext = { version, isLenient, hasKubelet: hasKubelet || isConfigz };
+  // For `check`, a running kubelet does not prove the files valid, since they may have been edited after it started.
+  const isRunning = isLenient && (flags !== undefined || isConfigz);
+  const reader: KubeletReadContext = {
+    version,
+    isLenient,
+    hasKubelet: hasKubelet || isRunning,
+    mustContinue,
+  };
   const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
   const warnings = [...lostDefaults(layers, minor, isConfigz), ...whole.warnings];
   const derived = { ...whole, ...adjustedForPatch({ ...whole, warnings }, mainFile) };
-  const startup = adjustedForPatch(startupProblems(layers, { version, isLenient, isRedacted }), mainFile);
+  const startup = adjustedForPatch(
+    startupProblems(layers, { version, isLenient, isRunning, isRedacted }),
+    mainFile,
+  );
 
   const order = [main, ...dropIns, flags].flatMap((input) => input?.file ?? []);
   const diagnostics = (
@@ -109,12 +122,6 @@ export function readKubeletConfiguration(
     typeErrors.filter((error) => !downgradedTypes.includes(error)),
     problems.filter((problem) => !downgraded.includes(problem)),
   );
-  const mayBeDefault = isConfigz && derived.settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
-  const settings: KubeletSettings = {
-    ...derived.settings,
-    ...defined({ version }),
-    ...(mayBeDefault && { memoryThrottlingFactorMayBeDefault: true }),
-  };
   return {
     errors,
     warnings: diagnostics(
@@ -125,7 +132,21 @@ export function readKubeletConfiguration(
       [...derived.warnings, ...startup.warnings, ...downgraded.map((problem) => asWarning(problem, reader))],
     ),
     notes: [...wrapperNotes(mainFile), ...flagNotes(flags).map((message) => ({ message }))],
-    ...(errors.length === 0 ? { settings } : {}),
+    ...(errors.length === 0 ? { settings: withOrigin(derived.settings, version, isConfigz) } : {}),
+  };
+}
+
+/** Adds the kubelet's release, and marks a throttling factor that /configz shows even if nobody has set it. */
+function withOrigin(
+  settings: KubeletSettings,
+  version: KubeletVersion | undefined,
+  isConfigz: boolean,
+): KubeletSettings {
+  const mayBeDefault = isConfigz && settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
+  return {
+    ...settings,
+    ...defined({ version }),
+    ...(mayBeDefault && { memoryThrottlingFactorMayBeDefault: true }),
   };
 }
 
@@ -164,7 +185,8 @@ function derivedFor(reader: KubeletReadContext, layers: Layers, explicit: readon
   const derived = deriveSettings(configuration, explicit, minor);
   const paths = [...derived.errors, ...checkTypes(configuration, KUBELET_FIELDS, 'exact').errors]
     .filter((problem) => isOnlyWarning(problem, reader))
-    .map(({ path }) => path);
+    .map(({ path }) => path)
+    .concat(impossiblePolicy(configuration, reader.version));
   if (paths.length === 0) return derived;
   const { settings } = deriveSettings(
     withDefaults(withoutPaths(configuration, paths), () => false),

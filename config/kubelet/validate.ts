@@ -13,6 +13,8 @@ interface Circumstances {
   readonly version: KubeletVersion | undefined;
   /** Without a known version, accept what any modelled release accepts. */
   readonly isLenient: boolean;
+  /** A kubelet is running with this configuration, which overrules the tables: vendors add gates and change defaults. */
+  readonly isRunning: boolean;
   /** The files come from a capture, which redacts the strings that nodeqos does not use. */
   readonly isRedacted: boolean;
 }
@@ -21,7 +23,7 @@ const MINORS = Array.from({ length: NEWEST_MINOR - OLDEST_MINOR + 1 }, (_, index
 
 /** The problems that would keep a kubelet from starting, except in the settings that nodeqos itself uses, which derive.ts checks. */
 export function startupProblems(layers: Layers, circumstances: Circumstances): ConfigProblems {
-  const { version, isLenient, isRedacted } = circumstances;
+  const { version, isLenient, isRunning, isRedacted } = circumstances;
   const minor = rulesMinor(version);
   const { unknown, broken } = problemsIn(layers, minor, isRedacted);
   const warnings = problemIf(
@@ -29,7 +31,7 @@ export function startupProblems(layers: Layers, circumstances: Circumstances): C
     'podLogsDir',
     "is relative, so pod logs are written under this file's directory (in a drop-in, the kubelet would fail to start); write an absolute path",
   );
-  if (isRedacted && version?.source !== 'option')
+  if ((isRunning || isRedacted) && version?.source !== 'option')
     return { errors: [], warnings: [...warnings, ...unknown, ...broken] };
   if (version?.minor === minor) return { errors: [...unknown, ...broken], warnings };
   // For a kubelet newer than the tables, do not try other releases: what they accept says nothing about it.

@@ -43,7 +43,7 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
         ]
       : [];
   const pairing = softPairingText(node.policy.scheme);
-  if (pairing !== undefined) return [`Beside this kubelet: ${pairing}.`];
+  if (pairing !== undefined && node.nodeqos.memoryQos.enabled) return [`Beside this kubelet: ${pairing}.`];
   if (protects) return gate;
   const subject = isAllOff ? 'Memory QoS' : 'Protection (memory.min, memory.low)';
   const isOff = `${subject} is off in this configuration${exceptionText(node.policy, isAllOff)}.`;

@@ -4,6 +4,7 @@ import { isThrottledAtOnce, outlookLookup } from '#agent/decide/memory-qos/outlo
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
+import { protectionSettingText } from '#agent/text/memory-qos.ts';
 import { orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import { visible } from '#agent/text/visible.ts';
 import { compareBytewise } from '#cgroup/byte-order.ts';
@@ -104,10 +105,9 @@ function headLines({ node, policy }: MemoryQosPlan): readonly string[] {
   const capacity = size(node.memoryCapacityBytes);
   const note = node.memoryAllocatableBytes === undefined ? '' : ' before thresholds';
   const allocatable = `${size(node.memoryAllocatableBytes)}${note}`;
-  const protection = policy.kubeletSetsSums ? 'sums set by the kubelet' : `protection ${policy.protection}`;
   return [
     `memory capacity ${capacity}, allocatable ${allocatable}, page size ${size(BigInt(node.pageSizeBytes))}, cgroup driver ${node.cgroupDriver}`,
-    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, ${protection}`,
+    `throttling factor ${factor}, reservation policy ${policy.memoryReservationPolicy}, ${protectionSettingText(policy)}`,
     ...releaseLines(policy),
     ...(node.lru === undefined || !protectsRequests(resolveScheme(policy))
       ? []

@@ -62,15 +62,37 @@ describe('the severity of a setting for check on 1.37, 1.38 and 1.39, and for ot
     expect(readers.map((reader) => verdict(read(fields, reader))).join(' ')).toBe(expected);
   });
 
-  it.each(SETTINGS)('beside a kubelet, %j is at most a warning, except for check', (fields) => {
+  it.each(SETTINGS)('beside a kubelet, %j is at most a warning for a starting agent', (fields) => {
     for (const minor of [34, 37, 38]) {
       const ofCheck = verdict(read(fields, { ...checkOf(minor), hasKubelet: true }));
       expect(ofCheck).toBe(verdict(read(fields, checkOf(minor))));
-      expect(verdict(read(fields, { ...agentOf(minor), hasKubelet: true }))).toBe(
+      expect(verdict(read(fields, { ...agentOf(minor), hasKubelet: true, mustContinue: true }))).toBe(
         ofCheck === 'ok' ? 'ok' : 'warning',
       );
     }
     expect(read(fields, { isLenient: true, hasKubelet: true }).errors).toEqual([]);
+  });
+
+  it.each([34, 37, 38])(
+    'beside kubelet 1.%d, a mistyped threshold is an error for other commands',
+    (minor) => {
+      const reading = read(`${MERGED}evictionHard: {memory.available: 500MB}`, {
+        ...agentOf(minor),
+        hasKubelet: true,
+      });
+      expect(verdict(reading)).toBe('error');
+    },
+  );
+
+  it.each([
+    [SOFT, 37, 'None'],
+    ['memoryReservationPolicy: Soft', 38, 'None'],
+    ['memoryReservationPolicy: Hard', 38, 'None'],
+    [SOFT, 38, 'Soft'],
+    ['memoryReservationPolicy: Soft', 39, 'Soft'],
+  ])('with %j, the policy of kubelet 1.%d counts as %s', (fields, minor, policy) => {
+    const { settings } = read(fields, { ...agentOf(minor), hasKubelet: true, mustContinue: true });
+    expect(settings?.memoryReservationPolicy).toBe(policy);
   });
 
   it('a file that cannot be parsed is always an error', () => {

@@ -74,22 +74,49 @@ function kubeletMibIn({ thresholds }: { thresholds: readonly object[] }) {
   return Number(ofPods?.value.quantity) / MIB - 200;
 }
 
+function runKubelet138(on: AgentOnNode): void {
+  on.node.write('usr/bin/kubelet', 'v1.38.0\0v1.38.0\0');
+  runKubelet(on, `--config=/${FILE}`);
+  symlinkSync(on.node.path('usr/bin/kubelet'), on.node.path('proc/900/exe'));
+}
+
+it(
+  "the agent keeps its settings if a later edit of the kubelet's file is invalid, and doctor reports that file",
+  onCalmNode(async (on) => {
+    const file = (period: string): string =>
+      `${HEAD}cgroupDriver: systemd\nevictionMaxPodGracePeriod: ${period}`;
+    on.node.write(FILE, file('60'));
+    runKubelet138(on);
+    on.configure(recommendedSettings());
+    const agent = await on.started(['--enforce']);
+    await on.written(agent);
+
+    on.node.write(FILE, file('120s'));
+    await agent.says(/configuration rejected.*evictionMaxPodGracePeriod/);
+    expect(agent.stdout + agent.stderr).not.toContain('nodeqos continues');
+    expect(await beside(['doctor', '--root', on.node.root])).toMatchObject({ status: 69 });
+  }),
+);
+
 it(
   'beside a running kubelet 1.38, the agent starts with a file that check rejects, and warns',
   onCalmNode(async (on) => {
     const rejected = 'featureGates: {NodeSwap: true}\nsystemReserved: {hugepages-2Mi: 3Mi}\nmaxPods: auto';
     on.node.write(FILE, `${HEAD}cgroupDriver: systemd\n${rejected}`);
-    on.node.write('usr/bin/kubelet', 'v1.38.0\0v1.38.0\0');
-    runKubelet(on, `--config=/${FILE}`);
-    symlinkSync(on.node.path('usr/bin/kubelet'), on.node.path('proc/900/exe'));
+    runKubelet138(on);
     on.configure(recommendedSettings());
     expect(await beside(['check', '--root', on.node.root])).toMatchObject({ status: 1 });
 
     const agent = await on.started(['--enforce']);
     await on.written(agent);
-    await agent.says(/NodeSwap: unknown feature gate, so kubelet 1\.38 .*vendor's build.*nodeqos continues/);
-    await agent.says(/hugepages-2Mi: 3Mi is not a whole number of pages.*nodeqos continues/);
+    await agent.says(/NodeSwap: unknown feature gate, so kubelet 1\.38 /);
+    await agent.says(/hugepages-2Mi: 3Mi is not a whole number of pages.*vendor's build.*nodeqos continues/);
     await agent.says(/maxPods: expected a whole number.*nodeqos continues/);
+
+    // That file is no reason to reject a later reload.
+    on.configure('memoryQos: {reservationPolicy: Soft}');
+    await on.recorded(agent, 'reload');
+    expect(agent.stdout + agent.stderr).not.toContain('configuration rejected');
   }),
 );
 

@@ -166,6 +166,8 @@ describe.concurrent('beside kubelet 1.38 with Soft', () => {
       const plan = await beside(['plan', '--root', on.node.root, ...V38]);
       expect(plan.stdout).toContain('reservation policy Soft, sums set by the kubelet');
       expect(plan.stdout).toMatch(added);
+      const status = await beside(['status', '--root', on.node.root, ...V38]);
+      expect(status.stdout).toContain('sums set by the kubelet');
 
       const doctor = await beside(['doctor', '--root', on.node.root, ...V38, '-o', 'json']);
       const { checks } = JSON.parse(doctor.stdout) as { checks: { id: string }[] };

@@ -335,6 +335,7 @@ const NODE_STATUS = z.looseObject({
       reservationPolicy: text,
       throttlingFactor: z.number().nullable(),
       protection: text,
+      kubeletSetsSums: z.literal(true).optional(),
     }),
     values: fields({ asPlanned: z.int(), toWrite: z.int() }).optional(),
     protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),

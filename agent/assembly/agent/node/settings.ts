@@ -45,7 +45,8 @@ export function loadRunConfiguration(
 ): Configuration {
   const optionDropIns = params.stats === undefined ? [] : [statsOption(params.stats)];
   try {
-    return loadConfiguration({ ...params.files, optionDropIns, areAwaited: true }, root, io, node);
+    const files = { ...params.files, optionDropIns, areAwaited: true, areForAgent: true };
+    return loadConfiguration(files, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);
