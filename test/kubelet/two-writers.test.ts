@@ -112,10 +112,10 @@ async function valuesOf(node: KubeletNode): Promise<Values> {
   );
 }
 
-/** The values with fresh sums, which a BestEffort pod does not change. */
+/** The values with fresh sums, which a BestEffort pod does not change. Its own memory.high depends on the machine's exact size. */
 async function finalValues(node: KubeletNode): Promise<Values> {
   await start(node, 'last', {});
-  return await valuesOf(node);
+  return { ...(await valuesOf(node)), 'default/last main memory.high': undefined };
 }
 
 async function audit(node: KubeletNode): Promise<readonly AuditRecord[]> {
@@ -266,13 +266,18 @@ async function expectHandOver(node: KubeletNode, plane: ControlPlane, command: s
   ).toEqual([]);
 }
 
+async function expectSumsUntouched(node: KubeletNode): Promise<void> {
+  const written = (await audit(node)).flatMap(({ kind, cgroup = '' }) => (kind === 'write' ? cgroup : []));
+  expect.soft(written).toContain('system.slice');
+  expect.soft(written.filter((cgroup) => /(kubepods|burstable)(\.slice)?$/.test(cgroup))).toEqual([]);
+}
+
 /** Every check and command has to take the kubelet's values for what they are, in the agent's pod and on the node. */
 async function expectPairingExplained(node: KubeletNode, plane: ControlPlane): Promise<void> {
   const plan = await inAgentPod(plane, 'plan');
   expect.soft(plan).toContain('sums set by the kubelet');
   const onHost = checksIn((await node.machine.run(`${NODEQOS} doctor -o json`)).stdout);
   const inPod = checksIn(await inAgentPod(plane, 'doctor', '-o', 'json'));
-  console.info(plan, await inAgentPod(plane, 'doctor'), await inAgentPod(plane, 'status'));
   expect.soft(inPod.get('kubelet-memory-qos')?.['found']).toContain('protects system services');
   expect.soft(inPod.get('values-of-others')?.['state']).toBe('ok');
   expect.soft(onHost.get('unit-drop-ins')?.['state']).toBe('ok');
@@ -334,8 +339,7 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         await new ChartOnNode(plane, node).install('mode=enforce', '-f', 'examples/helm-values.yaml');
         await resizePod(node, 'web', bursting('60Mi', '120Mi'));
         expect.soft(await expectNoFight(node, [])).toEqual([]);
-        const written = (await audit(node)).filter(({ kind }) => kind === 'write');
-        console.info(written.filter(({ cgroup }) => cgroup?.includes('kubepods')));
+        await expectSumsUntouched(node);
         await expectPairingExplained(node, plane);
         await expectStartDespiteRejectedFile(node, plane);
       };
