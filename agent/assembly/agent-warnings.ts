@@ -2,7 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { warningsOfPlan } from '#agent/decide/memory-qos/node-plan.ts';
-import { kubeletRewritesSums } from '#agent/decide/memory-qos/writing-kubelet.ts';
+import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { configurationWarnings } from '#agent/inputs/configuration-warnings.ts';
@@ -20,7 +20,7 @@ import { configuredThresholds, isMemoryQosOff, type MemoryQosPolicy } from '#con
 import type { Daemon } from './agent/daemon.ts';
 import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/node/inputs.ts';
 
-/** Omitted when the kubelet rewrites the parents' sums: the reconciler's own warning then says the same, and lists all the steps. */
+/** Omitted when the reconciler warns that the kubelet rewrites the parents' sums: that says the same, and lists all the steps. */
 const KUBELET_SUMS_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
 /** Omitted because the reconciler reports these as failures, and also reports when they end. */
 const REPORTED_AS_FAILURES: readonly string[] = ['kubepods-not-found', 'pods-not-listed', 'values-left'];
@@ -78,7 +78,7 @@ function memoryQosWarnings(
     isFake: root.isFake || (isPlainDirectory(root) && !resolvedMode.node.hasKubelet),
     warnings: [],
   });
-  const isKubeletReported = kubeletRewritesSums(node, resolvedMode.node) && !policy.scheme.kubeletSetsSums;
+  const isKubeletReported = resolvedMode.node.hasKubelet && (writingKubelet(node)?.warnings.length ?? 0) > 0;
   const toldElsewhere = [...REPORTED_AS_FAILURES, ...(isKubeletReported ? KUBELET_SUMS_CODES : [])];
   return [
     ...ofPlan.filter(({ code }) => !toldElsewhere.includes(code)),

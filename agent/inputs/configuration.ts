@@ -70,7 +70,7 @@ export function loadConfiguration(
   { nodeqos, texts, warnings }: OwnConfiguration = loadOwnConfiguration(files, root, context),
 ): Configuration {
   const [missing] = missingKubeletFiles({ nodeqos, texts: { nodeqos: texts }, root }, files);
-  if (missing !== undefined && files.areAwaited !== true)
+  if (missing !== undefined && files.areForAgent !== true)
     throw new Failure(EXIT.noInput, formatDiagnostic(missing.diagnostic));
   const effective = effectiveKubelet({ files, root, nodeqos }, node, 'lenient');
   const kubelet = validSettings(effective.settings, effective.errors);

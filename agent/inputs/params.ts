@@ -79,9 +79,7 @@ export interface ConfigurationFiles {
    * and either path may be missing.
    */
   readonly areMounted?: boolean;
-  /** The caller waits for files that nodeqos.yaml names, so a missing one is no reason to fail. */
-  readonly areAwaited?: boolean;
-  /** The caller is the agent, which has to start even if the kubelet's files have an invalid value. */
+  /** The caller is the agent. It waits for missing files that nodeqos.yaml names, and starts despite the kubelet's invalid values. */
   readonly areForAgent?: boolean;
   /** The kubelet release that the files are for, 34 for 1.34; overrides the detected one. */
   readonly kubeletMinor?: number;

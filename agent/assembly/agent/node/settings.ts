@@ -45,8 +45,7 @@ export function loadRunConfiguration(
 ): Configuration {
   const optionDropIns = params.stats === undefined ? [] : [statsOption(params.stats)];
   try {
-    const files = { ...params.files, optionDropIns, areAwaited: true, areForAgent: true };
-    return loadConfiguration(files, root, io, node);
+    return loadConfiguration({ ...params.files, optionDropIns, areForAgent: true }, root, io, node);
   } catch (error) {
     if (error instanceof Failure && error.status === EXIT.badData) {
       throw new Failure(EXIT.badConfiguration, error.message);
