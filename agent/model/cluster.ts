@@ -103,8 +103,6 @@ export interface PodDisruptionBudget {
   /** Absent if the budget has none or an empty one: to a scheduler before 1.38 that matches nothing. */
   readonly selector?: LabelSelector;
   readonly hasEmptySelector?: true;
-  /** Set for the semantics of a 1.38 scheduler: an empty selector matches every pod, and a pod without labels can match. */
-  readonly isLiteral?: true;
   /** status.disruptionsAllowed; 0 where there is no status. */
   readonly disruptionsAllowed: number;
   /** Names in status.disruptedPods: pods whose disruption is already counted. */
@@ -149,8 +147,6 @@ interface SchedulingGroup {
 /** A scheduling.k8s.io PodGroup, in the shape of 1.36 (v1alpha2) or 1.37 (v1beta1). */
 export interface PodGroup extends SchedulingGroup {
   readonly kind: 'PodGroup';
-  /** Set to model a 1.38 scheduler, which ranks a member that can be preempted on its own like a pod without a group. */
-  readonly membersRankAlone?: true;
 }
 
 /** A scheduling.k8s.io/v1alpha3 CompositePodGroup. `policy.minCount` counts child groups. */

@@ -49,7 +49,7 @@ function compareManifest(recorded: ManifestCase): Comparison {
   const manifest = { file: 'manifest', text: manifestText(recorded.applied), isManifest: true };
   const read = readSnapshotTexts([manifest, { file: recorded.name, text: snapshotText(recorded) }]);
   const params = manifestParams(workloadsIn(manifest), { release: RELEASE });
-  const { outcome, reason, workloadVictims } = simulatePreemption(params, read, recorded.name, RELEASE).plan;
+  const { outcome, reason, workloadVictims } = simulatePreemption(params, read, recorded.name).plan;
   if (workloadVictims === undefined) return { verdict: 'not known', differences: [] };
   const differences = [
     ...differ('outcome', [outcome], [recorded.expected.outcome]),

@@ -105,8 +105,8 @@ function story(
 ): { readonly moves: number; readonly told: readonly unknown[] } {
   const [group] = [...snapshot.compositePodGroups, ...snapshot.podGroups];
   if (group === undefined) throw new Error('no group');
-  const root = hierarchyOf(group, snapshot);
-  const context = groupContext(root, clusterOf(snapshot), '1.37', new Caveats());
+  const root = hierarchyOf(group, snapshot, 4);
+  const context = groupContext(root, clusterOf(snapshot, '1.37'), new Caveats());
   const places = new ClusterPlacer(context, undefined);
   const units = context.lower;
   for (const unit of units) places.removeUnit(unit);

@@ -32,7 +32,10 @@ function asGang(params: Params, size: number): ClusterSnapshot {
 /** Binds the members one by one with the filters for single pods, which are compared with a real scheduler. */
 function holds(snapshot: ClusterSnapshot, { placement, victims }: CheaperPlacement): boolean {
   const gone = victims.map(podName);
-  let cluster = clusterOf({ ...snapshot, pods: snapshot.pods.filter((pod) => !gone.includes(podName(pod))) });
+  let cluster = clusterOf(
+    { ...snapshot, pods: snapshot.pods.filter((pod) => !gone.includes(podName(pod))) },
+    '1.37',
+  );
   return placement.every((place) => {
     const pod = snapshot.pods.find((one) => podName(one) === podName(place));
     const node = cluster.nodes.get(place.node)?.node;

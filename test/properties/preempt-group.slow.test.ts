@@ -4,8 +4,9 @@ import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
 import type { GroupPreemptionPlan } from '#agent/tools/whatif/rules/group/group-plan.ts';
 import type { GroupParams } from '#agent/tools/whatif/rules/group/plan-group.ts';
-import type { SchedulerRelease } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { budgetFor, compositeNamed, podGroupNamed, snapshotOf } from '../fakes/cluster/cluster.ts';
 import {
@@ -135,7 +136,7 @@ const plans = (release: SchedulerRelease) =>
 
 /** The units of which pods go. */
 function unitsThatGo(snapshot: ClusterSnapshot, gone: ReadonlySet<string>): readonly PreemptionUnit[] {
-  const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.37');
+  const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), SCHEDULER_RULES['1.37'].victims);
   return units.filter(({ pods }) => pods.some(({ name }) => gone.has(name)));
 }
 

@@ -2,8 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { effectivePriority, GroupTree } from '#agent/decide/pods/group-tree.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
-import type { SchedulerRelease } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
 import { preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   budgetFor,
@@ -166,7 +167,11 @@ describe('preemption for one pod', () => {
   it('fits the pod beside the spared pods, and would not fit it if any victim were spared', () => {
     fc.assert(
       fc.property(clusters, releases, (snapshot, release) => {
-        const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), release);
+        const units = preemptionUnits(
+          snapshot.pods,
+          new GroupTree(snapshot),
+          SCHEDULER_RULES[release].victims,
+        );
         for (const { node, feasible, victims } of planFor(snapshot, release).candidates) {
           if (!feasible) continue;
           const gone = new Set(victims.map(({ name }) => name));
@@ -184,7 +189,11 @@ describe('preemption for one pod', () => {
   it('preempts all pods of a unit or none', () => {
     fc.assert(
       fc.property(clusters, releases, (snapshot, release) => {
-        const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), release);
+        const units = preemptionUnits(
+          snapshot.pods,
+          new GroupTree(snapshot),
+          SCHEDULER_RULES[release].victims,
+        );
         for (const { victims } of planFor(snapshot, release).candidates) {
           const gone = new Set(victims.map(({ name }) => name));
           for (const { pods } of units) {

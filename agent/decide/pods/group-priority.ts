@@ -117,12 +117,15 @@ export interface GroupAncestry {
 }
 
 /** One warning per group without a valid root, sorted by name, stating which priority applies instead. */
-export function brokenHierarchyWarnings(groups: readonly GroupAncestry[]): readonly Warning[] {
+export function brokenHierarchyWarnings(
+  groups: readonly GroupAncestry[],
+  maxDepth = MAX_GROUP_DEPTH,
+): readonly Warning[] {
   const broken = new Map(groups.filter((one) => one.broken !== undefined).map((one) => [one.name, one]));
   return [...broken.values()]
     .toSorted(byText(({ name }) => name))
     .map(({ name, root, priority, broken: how }) => {
-      const what = how === 'circle' ? 'form a cycle' : `exceed the ${MAX_GROUP_DEPTH} levels allowed`;
+      const what = how === 'circle' ? 'form a cycle' : `exceed the ${maxDepth} levels allowed`;
       const message = `the groups above PodGroup ${name} ${what}, so the hierarchy ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`;
       return warning('group-hierarchy-broken', message);
     });

@@ -5,8 +5,8 @@ import { priorityOf } from './priority.ts';
 /** A group of either kind. */
 export type AnyGroup = PodGroup | CompositePodGroup;
 
-/** The maximum depth of a hierarchy (KEP-6012); it also bounds the walk to the root. */
-export const MAX_GROUP_DEPTH = 4;
+/** The most levels that any release allows a hierarchy. */
+export const MAX_GROUP_DEPTH = 5;
 
 /** Why a group has no root: its parents form a cycle, or the hierarchy is too deep. */
 export type BrokenHierarchy = 'circle' | 'too-deep';
@@ -16,10 +16,15 @@ const MAX_CYCLE_LENGTH = 64;
 
 /** The groups of a snapshot, indexed by namespace and name. */
 export class GroupTree {
+  readonly maxDepth: number;
   readonly #podGroups: ReadonlyMap<string, PodGroup>;
   readonly #compositePodGroups: ReadonlyMap<string, CompositePodGroup>;
 
-  constructor({ podGroups, compositePodGroups }: Pick<ClusterSnapshot, 'podGroups' | 'compositePodGroups'>) {
+  constructor(
+    { podGroups, compositePodGroups }: Pick<ClusterSnapshot, 'podGroups' | 'compositePodGroups'>,
+    maxDepth = MAX_GROUP_DEPTH,
+  ) {
+    this.maxDepth = maxDepth;
     this.#podGroups = byName(podGroups);
     this.#compositePodGroups = byName(compositePodGroups);
   }
@@ -36,7 +41,7 @@ export class GroupTree {
     const groups: AnyGroup[] = [];
     for (
       let group: AnyGroup | undefined = leaf;
-      group !== undefined && groups.length < MAX_GROUP_DEPTH && !groups.includes(group);
+      group !== undefined && groups.length < this.maxDepth && !groups.includes(group);
       group = this.parentOf(group)
     ) {
       groups.push(group);
@@ -53,7 +58,7 @@ export class GroupTree {
       above = this.parentOf(above);
     }
     if (above !== undefined && seen.has(above)) return 'circle';
-    return seen.size > MAX_GROUP_DEPTH ? 'too-deep' : undefined;
+    return seen.size > this.maxDepth ? 'too-deep' : undefined;
   }
 
   /** The parent group, if it is in the snapshot. */

@@ -10,6 +10,8 @@ export interface PodRules {
   readonly hasSwapAndPidLimits: boolean;
   /** Whether the API rejects an init container or a sidecar whose limit exceeds the pod-level one. */
   readonly checksInitLimits: boolean;
+  /** Whether a device toleration without an effect also prevents the eviction for a NoExecute taint. */
+  readonly toleratesDevicesWithoutEffect: boolean;
 }
 
 /** The rules of a release, or of the default one if it is unknown. */
@@ -19,5 +21,6 @@ export function podRules(minor = DEFAULT_MINOR): PodRules {
     reportsLastingRejection: minor >= 38,
     hasSwapAndPidLimits: minor >= 38,
     checksInitLimits: minor >= 38,
+    toleratesDevicesWithoutEffect: minor >= 38,
   };
 }

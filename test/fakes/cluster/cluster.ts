@@ -4,8 +4,8 @@ import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts
 import type {
   PreemptionCandidate,
   PreemptionPlan,
-  SchedulerRelease,
 } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord, PlainValue } from '#config/text/plain-value.ts';
 
 /** What the tables of preemption call their priorities and sizes of cpu; a node has XL. */

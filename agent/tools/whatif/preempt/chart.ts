@@ -15,7 +15,6 @@ import { notKnown, type WorkloadOutcome } from '../rules/chart/workload-outcome.
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
 import { NO_NODES, notPending, whyNotAttempted } from '../rules/preempt/pending-pod.ts';
 import { unmodelledIn } from '../rules/preempt/plan-pod.ts';
-import type { SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS } from '../rules/preempt/replicas.ts';
 import {
   changeOfPod,
@@ -23,6 +22,7 @@ import {
   noPodReason,
   type WorkloadChange,
 } from '../rules/preempt/workload-change.ts';
+import type { SchedulerRelease } from '../rules/releases.ts';
 import { beforeRelease, quotaRefusal, withAdmissionBlockers } from './api-admission.ts';
 import { whyNotModelled } from './custom-workloads.ts';
 import { withModelLimits } from './model-limits.ts';
@@ -31,12 +31,16 @@ import type { ListedWorkload } from './preemptor.ts';
 export interface ChartParams {
   /** In the order of the file. */
   readonly workloads: readonly ListedWorkload[];
-  readonly release: SchedulerRelease;
+  readonly release?: SchedulerRelease;
   readonly schedulerName?: string;
 }
 
 /** Rejects a workload whose pods the API would reject, and a snapshot without nodes. */
-export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<ChartPlan> {
+export function planWorkloads(
+  params: ChartParams,
+  read: SnapshotRead,
+  release: SchedulerRelease,
+): Parsed<ChartPlan> {
   const operation = operationOf(params.workloads, read);
   const changes = new Map<ListedWorkload, WorkloadChange>();
   let { snapshot } = read;
@@ -61,7 +65,7 @@ export function planWorkloads(params: ChartParams, read: SnapshotRead): Parsed<C
   const placed = params.workloads.flatMap((listed, at) =>
     workloads[at]?.decided === undefined ? (changes.get(listed) ?? []) : [],
   );
-  const plan = planChart(workloads, snapshot, params.release);
+  const plan = planChart(workloads, snapshot, release);
   const assumptions = [...operationAssumption(params.workloads, operation), ...(plan.assumptions ?? [])];
   // Leave hooks out of the combined quota check, since a hook may end and release its quota before the next pods are created.
   const lasting = [...changes].flatMap(([{ hook }, change]) =>

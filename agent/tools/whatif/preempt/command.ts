@@ -22,6 +22,7 @@ import { parsePlacement } from '../rules/group/given-placement.ts';
 import { type Notice, noticeFields, remark, remarksIn } from '../rules/notice.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { isSuccess } from '../rules/preempt/preemption-plan.ts';
+import { SCHEDULER_RELEASES } from '../rules/releases.ts';
 import { manifestParams, type PreemptionParams, simulatePreemption } from './preempt.ts';
 import { choicesOf, groupIn, resolveNamespace, workloadsIn } from './preemptor.ts';
 import { preemptionText } from './text.ts';
@@ -62,10 +63,10 @@ const OPTIONS = {
     describe: 'Simulate preemption for --pod by the kubelet of this node instead of the scheduler',
   },
   compat: {
-    choices: ['1.38', '1.37', '1.36'],
+    choices: SCHEDULER_RELEASES,
     requiresArg: true,
     describe:
-      'Scheduler version; 1.36 (or older) does not honour groups when single pods preempt, 1.38 honours a budget with an empty selector [default: 1.38 if a node has it, else 1.37]',
+      'Release of the scheduler; 1.36 also stands for older ones [default: 1.38 if a node has it, else 1.37]',
   },
   'scheduler-name': {
     type: 'string',
@@ -77,8 +78,7 @@ const OPTIONS = {
     type: 'string',
     requiresArg: true,
     coerce: singleValue<string | undefined>('placement'),
-    describe:
-      'Nodes for the pods of --group: POD=NODE,POD=NODE [default: first fit, with nodes sorted by name]',
+    describe: 'Nodes for the pods of --group: POD=NODE,POD=NODE [default: those that the scheduler chooses]',
   },
   ...OUTPUT_OPTIONS,
 } as const;
@@ -108,7 +108,6 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
     isBare ? withNamespace(asked, read) : asked,
     read,
     source,
-    args.compat,
   );
   const plan = { ...simulated, warnings: [...namespaceWarnings(args, asked), ...simulated.warnings] };
   reportWarnings(io, remarksIn(plan.warnings));
@@ -178,7 +177,7 @@ function toApply(file: SnapshotFile): SnapshotFile {
 
 /** Throws Failure 64 for malformed names, and 65 for a manifest without a pod, or with several for a kubelet. */
 function preemptionParams(args: PreemptArguments, manifest: SnapshotFile | undefined): PreemptionParams {
-  const release = args.compat === '1.36' ? '1.36' : '1.37';
+  const release = args.compat;
   const group = groupOf(args, manifest);
   if (group !== undefined) {
     const params = { kind: 'group', group, release, schedulerName: args.schedulerName } as const;

@@ -12,17 +12,13 @@ import { type GroupParams, planGroupPreemption } from '../rules/group/plan-group
 import { hierarchyWarnings } from '../rules/group/warnings.ts';
 import { planKubeletPreemption } from '../rules/kubelet/plan-preemption.ts';
 import { asRemark, blocker, type Notice } from '../rules/notice.ts';
-import {
-  hasNewerScheduler,
-  newerSchedulerWarnings,
-  withNewerSchedulerRules,
-} from '../rules/preempt/newer-scheduler.ts';
 import { planPodPreemption } from '../rules/preempt/plan-pod.ts';
 import { planWorkload } from '../rules/preempt/plan-workload.ts';
-import type { PreemptionPlan, SchedulerRelease } from '../rules/preempt/preemption-plan.ts';
+import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
 import { resizePlan } from '../rules/preempt/resize-plan.ts';
 import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
+import { assumedRelease, SCHEDULER_RULES, type SchedulerRelease } from '../rules/releases.ts';
 import { beforeRelease, withAdmissionBlockers } from './api-admission.ts';
 import { decidedByBlockers } from './blocked-plan.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
@@ -44,10 +40,10 @@ type PreemptorParams =
       readonly isManifest?: boolean;
       /** Set if Helm creates the pod before the quotas in its file. */
       readonly isPreHook?: boolean;
-      readonly release: SchedulerRelease;
+      readonly release?: SchedulerRelease;
       readonly schedulerName?: string;
     }
-  | ({ readonly kind: 'group' } & GroupParams)
+  | ({ readonly kind: 'group' } & Omit<GroupParams, 'release'> & { readonly release?: SchedulerRelease })
   | { readonly kind: 'kubelet'; readonly pod: PreemptorReference; readonly node: string };
 
 /** The parameters for a file: one pod or workload, or a chart if it has several. */
@@ -69,18 +65,13 @@ export interface Simulation {
 
 /**
  * `nodeqos preempt`: plans on a cluster snapshot, whose warnings are added to the plan's. `source` names it in errors. Without
- * `compat`, the nodes' versions decide whether the scheduler is 1.38. Throws Failure 65.
+ * a `release`, that of the control plane applies. Throws Failure 65.
  */
-export function simulatePreemption(
-  asked: PreemptionParams,
-  read: SnapshotRead,
-  source: string,
-  compat?: string,
-): Simulation {
-  const { params, plan } = simulateUnchecked(asked, read, source, compat);
+export function simulatePreemption(asked: PreemptionParams, read: SnapshotRead, source: string): Simulation {
+  const { params, plan } = simulateUnchecked(asked, read, source);
   const warnings = [
     ...plan.warnings,
-    ...limitRangeBlockers(plan, read, (other) => simulateUnchecked(asked, other, source, compat).plan),
+    ...limitRangeBlockers(plan, read, (other) => simulateUnchecked(asked, other, source).plan),
     ...defaultClassBlockers(read),
     ...placementNotices(plan, read.snapshot),
   ];
@@ -99,25 +90,19 @@ function defaultClassBlockers({ snapshot, appliedKinds }: SnapshotRead): readonl
 }
 
 /** The scheduler's plan, before any blocker has overruled it. */
-function simulateUnchecked(
-  asked: PreemptionParams,
-  read: SnapshotRead,
-  source: string,
-  compat?: string,
-): Simulation {
+function simulateUnchecked(asked: PreemptionParams, read: SnapshotRead, source: string): Simulation {
   const { snapshot } = read;
   const { params, workload, warnings } = resolvePreemptor(asked, read);
-  const isNewer = compat === undefined ? hasNewerScheduler(snapshot) : compat === '1.38';
-  const asRead = (cluster: ClusterSnapshot): ClusterSnapshot =>
-    isNewer ? withNewerSchedulerRules(cluster) : cluster;
+  const release = (params.kind === 'kubelet' ? undefined : params.release) ?? assumedRelease(read.minor);
+  const rules = SCHEDULER_RULES[release];
   const answer = (): Parsed<PreemptionPlan> => {
-    if (params.kind === 'chart') return planWorkloads(params, { ...read, snapshot: asRead(snapshot) });
+    if (params.kind === 'chart') return planWorkloads(params, read, release);
     const custom = customPlan(params, read, workload);
     if (custom !== undefined) return parsed(custom);
-    const planOn: Planner = (cluster) => planFor(params, asRead(cluster), isNewer);
+    const planOn: Planner = (cluster) => planFor(params, cluster, release);
     if (params.kind === 'group') return planWithMembers(params.group, read, planOn);
     const pod = snapshot.pods.find((one) => podName(one) === podName(params.pod));
-    const resize = params.kind === 'pod' ? pod && resizePlan(pod, isNewer) : undefined;
+    const resize = params.kind === 'pod' ? pod && resizePlan(pod, rules.preemptsForResize) : undefined;
     if (resize !== undefined) return parsed(resize);
     const change = changeToSimulate(params, workload, snapshot);
     const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn);
@@ -141,8 +126,7 @@ function simulateUnchecked(
       ? limitRangeWarnings(read.limitRanges, [workload.template]).map(asRemark)
       : []),
     ...plan.value.warnings.filter((one) => !isOneReplica(one)),
-    ...groupWarnings(params, snapshot),
-    ...(isNewer && params.kind !== 'kubelet' ? newerSchedulerWarnings(snapshot) : []),
+    ...(params.kind !== 'kubelet' && rules.victims.formsGroups ? hierarchyWarnings(snapshot, rules) : []),
   ];
   return { params, plan: { ...plan.value, warnings: all } };
 }
@@ -214,19 +198,14 @@ function withAdmission(plan: PreemptionPlan, change: WorkloadChange, read: Snaps
 function planFor(
   params: PreemptorParams,
   snapshot: ClusterSnapshot,
-  isNewer: boolean,
+  release: SchedulerRelease,
 ): Parsed<PreemptionPlan> {
   switch (params.kind) {
     case 'pod':
-      return planPodPreemption(snapshot, params.pod, params.release, params.schedulerName);
+      return planPodPreemption(snapshot, params.pod, release, params.schedulerName);
     case 'group':
-      return planGroupPreemption(snapshot, { ...params, isNewer });
+      return planGroupPreemption(snapshot, { ...params, release });
     case 'kubelet':
       return planKubeletPreemption(snapshot, params.pod, params.node);
   }
-}
-
-/** Only the 1.37 scheduler honours groups. */
-function groupWarnings(params: PreemptionParams, snapshot: ClusterSnapshot): readonly Notice[] {
-  return params.kind !== 'kubelet' && params.release === '1.37' ? hierarchyWarnings(snapshot) : [];
 }

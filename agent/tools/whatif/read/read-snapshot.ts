@@ -42,6 +42,8 @@ import { withCreatedClaims } from './storage-collector.ts';
 /** A snapshot with the warnings from reading it. */
 export interface SnapshotRead extends Quotas {
   readonly snapshot: ClusterSnapshot;
+  /** The minor release of the control plane. */
+  readonly minor: number;
   /** The workloads' new pods are not in `snapshot`: they are created only for the workload that is simulated. */
   readonly workloads: readonly SnapshotWorkload[];
   /** LimitRange defaults count for quotas. For scheduling they only cause a warning. */
@@ -103,7 +105,8 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   const refused = new RefusedPods();
   const warnings = inputs.flatMap((input) => collectFile(input, reading, collected, refused));
   const nodes = [...collected.nodes.values()];
-  refused.checkForRelease(apiServerMinor(inputs, nodes));
+  const minor = apiServerMinor(inputs, nodes);
+  refused.checkForRelease(minor);
   const declared = [...collected.pods.values()];
   const priorityClasses = [...collected.priorityClasses.values()];
   const classes = knownClasses(priorityClasses);
@@ -125,6 +128,7 @@ function readAll(inputs: readonly SnapshotFile[], reading: Reading): SnapshotRea
   );
   const toApply = workloads.flatMap(({ isToApply, template }) => (isToApply ? template : []));
   return {
+    minor,
     snapshot: {
       nodes,
       pods: pods.map(({ value }) =>

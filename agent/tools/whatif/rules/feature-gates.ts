@@ -1,7 +1,8 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { branchesOf, type GroupBranch, pendingMembersOf } from './group/hierarchy.ts';
-import type { FeatureGate, SchedulerRelease } from './preempt/preemption-plan.ts';
+import type { FeatureGate } from './preempt/preemption-plan.ts';
+import type { GroupRules } from './releases.ts';
 
 /** The gates that groups need in 1.36. In 1.37 the last two are merged into the first. */
 const GATES_OF_1_36: readonly FeatureGate[] = [
@@ -18,10 +19,10 @@ const TOPOLOGY: FeatureGate = {
 export function featureGatesOf(
   root: GroupBranch,
   snapshot: ClusterSnapshot,
-  release: SchedulerRelease,
+  rules: GroupRules,
 ): readonly FeatureGate[] {
   return [
-    ...(release === '1.36' ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot)),
+    ...(rules.hasSeparateGates ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot)),
     ...(branchesOf(root).some(({ group }) => group.topologyKey !== undefined) ? [TOPOLOGY] : []),
     ...tolerationGates(pendingMembersOf(root)),
   ];

@@ -1,6 +1,7 @@
 import { type Arguments, defineCommand } from '#agent/cli/console/command.ts';
 import { POD_OPTIONS } from '#agent/cli/options.ts';
 import { optionValue } from '#agent/cli/parse-params.ts';
+import { podRules } from '#agent/decide/pods/releases.ts';
 import { isCordonTaint, taintText } from '#agent/decide/taints/taint.ts';
 import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
@@ -29,7 +30,6 @@ import { problemSentences } from '../problem-text.ts';
 import { readDevices } from '../read/read-devices.ts';
 import { placementProblems } from '../rules/kubelet/placement-problems.ts';
 import { asRemark, type Notice, noticeFields, problemsIn, remark, remarksIn } from '../rules/notice.ts';
-import { isNewerRelease } from '../rules/preempt/newer-scheduler.ts';
 import {
   ADMISSION_PLUGINS,
   type AdmissionPlugin,
@@ -299,8 +299,8 @@ function problemsOfNewPods(report: TaintReport, node: NodeObject, pods: readonly
 
 /** The devices as the controller of the node's release reads them. */
 function asReadBy(minor: number | undefined, node: NodeObject, snapshot: DeviceSnapshot): DeviceSnapshot {
-  const isNewer = isNewerRelease(minor ?? parseMinor(node.kubeletVersion ?? ''));
-  return isNewer ? withNewerControllerRules(snapshot) : snapshot;
+  const rules = podRules(minor ?? parseMinor(node.kubeletVersion ?? ''));
+  return rules.toleratesDevicesWithoutEffect ? withNewerControllerRules(snapshot) : snapshot;
 }
 
 function blankNode(name = 'example'): NodeObject {

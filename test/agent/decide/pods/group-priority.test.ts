@@ -233,32 +233,32 @@ describe('a group hierarchy', () => {
   };
 
   it('of the maximum depth resolves to its root without a warning', () => {
-    expect(withGroupPriority(member('workers'), chain(4)).group).toEqual({
+    expect(withGroupPriority(member('workers'), chain(5)).group).toEqual({
       name: 'ml/workers',
-      root: 'ml/c2',
-      priority: 30,
+      root: 'ml/c3',
+      priority: 40,
     });
-    expect(told(chain(4))).toEqual([]);
+    expect(told(chain(5))).toEqual([]);
   });
 
   it('that is too deep is cut at the maximum depth, with a warning', () => {
-    expect(withGroupPriority(member('workers'), chain(5)).group).toEqual({
+    expect(withGroupPriority(member('workers'), chain(6)).group).toEqual({
       name: 'ml/workers',
-      root: 'ml/c2',
-      priority: 30,
+      root: 'ml/c3',
+      priority: 40,
       broken: 'too-deep',
     });
-    expect(told(chain(5)).map(({ code, message }) => [code, message])).toEqual([
+    expect(told(chain(6)).map(({ code, message }) => [code, message])).toEqual([
       [
         'group-hierarchy-broken',
-        'the groups above PodGroup ml/workers exceed the 4 levels allowed, so the hierarchy ends at ml/c2, whose priority 30 counts; correct parentCompositePodGroupName',
+        'the groups above PodGroup ml/workers exceed the 5 levels allowed, so the hierarchy ends at ml/c3, whose priority 40 counts; correct parentCompositePodGroupName',
       ],
     ]);
   });
 
   it.each([
     ['that is short', chain(3, 'c0'), 'ml/c1', 20],
-    ['beyond the levels allowed', chain(9, 'c5'), 'ml/c2', 30],
+    ['beyond the levels allowed', chain(9, 'c5'), 'ml/c3', 40],
   ])('gives a warning for a cycle %s', (_what, tree, root, priority) => {
     expect(told(tree)[0]?.message).toBe(
       `the groups above PodGroup ml/workers form a cycle, so the hierarchy ends at ${root}, whose priority ${priority} counts; correct parentCompositePodGroupName`,

@@ -6,7 +6,6 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { byNumber, reversed } from '#agent/text/ordered-by.ts';
 import { type Cluster, withNomination, withPodBound, withPodsGone, withPreemption } from '../fit/cluster.ts';
 import { type Cycle, runCycle, victimsOf } from '../preempt/cycle.ts';
-import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { withAlternatives, withCurrentNomination } from '../preempt/queue.ts';
 import { type ArrivalStep, type Arrivals, HOOK_ORDER } from './arrivals.ts';
 import type { Order } from './order.ts';
@@ -32,13 +31,8 @@ interface WaitingPod {
 const VICTIMS_END: Sequence = { steps: [], done: 0 };
 
 /** Schedules all new pods in one order. Helm's pre-hooks come first, and the rest of the release follows only if they have all run. */
-export function placeAll(
-  workloads: readonly Arrivals[],
-  start: Cluster,
-  order: Order,
-  release: SchedulerRelease,
-): Cycles {
-  const placing = new Placing(start, order, release);
+export function placeAll(workloads: readonly Arrivals[], start: Cluster, order: Order): Cycles {
+  const placing = new Placing(start, order);
   const before = hooksAt(workloads, 'pre');
   const running: Sequence[] = [];
   for (const one of before) {
@@ -87,7 +81,6 @@ function awaitedHookSteps({ sequences, newPods }: Arrivals): readonly ArrivalSte
 class Placing {
   readonly cycles = new Map<string, readonly Cycle[]>();
   readonly #order: Order;
-  readonly #release: SchedulerRelease;
   #cluster: Cluster;
   #waiting: WaitingPod[] = [];
   #terminating: SchedulingPod[] = [];
@@ -96,10 +89,9 @@ class Placing {
   /** Whether anything has happened since the waiting pods were last tried. */
   #hasChanged = false;
 
-  constructor(start: Cluster, order: Order, release: SchedulerRelease) {
+  constructor(start: Cluster, order: Order) {
     this.#cluster = start;
     this.#order = order;
-    this.#release = release;
   }
 
   /** Runs the sequences until every pod has a node or nothing changes any more. */
@@ -182,7 +174,7 @@ class Placing {
 
   /** Where the scheduler would pick among equal nodes at random, `order` picks. */
   #cycleOf(pod: SchedulingPod): Cycle {
-    const { cycle, alternatives } = withAlternatives(runCycle(pod, this.#cluster, this.#release));
+    const { cycle, alternatives } = withAlternatives(runCycle(pod, this.#cluster));
     const node = this.#cluster.nodes.get(this.#order.pick(alternatives) ?? '')?.node;
     if (node === undefined) return cycle;
     if (cycle.outcome === 'planned')

@@ -24,10 +24,10 @@ import {
   type PlacedPod,
   type PreemptionOutcome,
   type PreemptionPlan,
-  type SchedulerRelease,
 } from '../preempt/preemption-plan.ts';
 import { MAX_POD_VISITS, type QueueRun, queueOf, runQueue } from '../preempt/queue.ts';
 import { withoutPods, withPods } from '../preempt/workload-change.ts';
+import type { SchedulerRelease } from '../releases.ts';
 import type { Arrivals } from './arrivals.ts';
 import { FILE_ORDER, shuffledOrder } from './order.ts';
 import { type Cycles, placeAll } from './placing.ts';
@@ -98,7 +98,7 @@ export function planChart(
     newPods.some((one) => podName(one) === podName(pod));
   const place = (arrivals: readonly Arrivals[], seed: number): Cycles => {
     const order = seed === 0 ? FILE_ORDER : shuffledOrder(seed);
-    return placeAll(arrivals, starts[seed % starts.length] ?? queue.cluster, order, release);
+    return placeAll(arrivals, starts[seed % starts.length] ?? queue.cluster, order);
   };
   const trial = (seed: number): Trial => {
     const cycles = place(workloads, seed);
@@ -181,12 +181,12 @@ function startsOf(
   release: SchedulerRelease,
 ): { readonly queue: QueueRun; readonly starts: readonly Cluster[] } {
   const [lowest] = newPods.toSorted(byNumber(priorityOf));
-  const start = clusterOf(withPods(snapshot, newPods), lowest?.schedulerName);
+  const start = clusterOf(withPods(snapshot, newPods), release, lowest?.schedulerName);
   const ahead = lowest === undefined ? [] : queueOf(lowest, { ...start, snapshot }).ahead;
-  const queue = runQueue(ahead, start, release);
+  const queue = runQueue(ahead, start);
   if (queue.uncertain.length === 0) return { queue, starts: [queue.cluster] };
   const certain = ahead.filter((pod) => pod.podGroupName === undefined && !queue.uncertain.includes(pod));
-  return { queue, starts: [queue.cluster, runQueue(certain, start, release).cluster] };
+  return { queue, starts: [queue.cluster, runQueue(certain, start).cluster] };
 }
 
 function firstDifferent(assumed: Trial, orders: number, trial: (seed: number) => Trial): Trial | undefined {

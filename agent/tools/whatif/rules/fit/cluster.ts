@@ -1,5 +1,6 @@
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { SCHEDULER_RULES, type SchedulerRelease, type SchedulerRules } from '../releases.ts';
 import { Loads, resourcesOf, scoredRequest } from './load.ts';
 import { type OccupiedNode, occupiedNodes } from './node-fit.ts';
 import { NodeResources } from './node-resources.ts';
@@ -7,6 +8,7 @@ import { NodeResources } from './node-resources.ts';
 /** The scheduler's view of a cluster. It is immutable: binding a pod gives a new one that shares the unchanged nodes. */
 export interface Cluster {
   readonly snapshot: ClusterSnapshot;
+  readonly rules: SchedulerRules;
   /** By name, and in the order of names. */
   readonly nodes: ReadonlyMap<string, OccupiedNode>;
   /** The pods that are pending in the snapshot and have been bound since, in that order. */
@@ -18,10 +20,15 @@ export interface Cluster {
 }
 
 /** The cluster as the scheduler of this name sees it; by default, default-scheduler. */
-export function clusterOf(snapshot: ClusterSnapshot, schedulerName?: string): Cluster {
+export function clusterOf(
+  snapshot: ClusterSnapshot,
+  release: SchedulerRelease,
+  schedulerName?: string,
+): Cluster {
   const requested = resourcesOf(snapshot.pods.filter(({ nodeName }) => nodeName === undefined));
   return {
     snapshot,
+    rules: SCHEDULER_RULES[release],
     nodes: new Map(occupiedNodes(snapshot, schedulerName).map((one) => [one.node.name, one])),
     assumed: [],
     usage: new NodeUsage(new Loads([...new Set(['cpu', 'memory', ...requested])].sort())),

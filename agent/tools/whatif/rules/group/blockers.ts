@@ -2,7 +2,6 @@
 
 import type { AnyGroup } from '#agent/decide/pods/group-tree.ts';
 import { admitPriority, hasUnresolvedClass, knownClasses, priorityOf } from '#agent/decide/pods/priority.ts';
-import { HIGHEST_PRIORITY, HIGHEST_USER_PRIORITY } from '#agent/decide/pods/priority-class.ts';
 import {
   type ClusterSnapshot,
   DEFAULT_SCHEDULER,
@@ -10,28 +9,28 @@ import {
   type PriorityClass,
 } from '#agent/model/cluster.ts';
 import { type Blocker, blocker } from '../notice.ts';
-import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
+import type { GroupRules } from '../releases.ts';
 import { branchesOf, type GroupBranch, groupLabel, pendingMembersOf, runningMembersOf } from './hierarchy.ts';
-
-type GroupRelease = SchedulerRelease | '1.38';
 
 /** The blockers of the first stage that has any: the API server, the scheduler's queue, then the scheduler's validation. */
 export function groupBlockers(
   root: GroupBranch,
   snapshot: ClusterSnapshot,
-  release: GroupRelease,
+  rules: GroupRules,
 ): readonly Blocker[] {
   const classes = knownClasses(snapshot.priorityClasses);
   const groups = branchesOf(root).map(({ group }) => group);
-  const rejections = groups.flatMap((group) => apiRejection(group, classes, release) ?? []);
-  if (rejections.length > 0 || release === '1.36') return rejections;
+  const rejections = groups.flatMap((group) => apiRejection(group, classes, rules) ?? []);
+  if (rejections.length > 0 || !rules.validatesMembers) return rejections;
   const { parent } = root.group;
   if (parent !== undefined) return [missingParent(root.group, parent, snapshot)];
   return [
     ...memberSchedulers(root),
     ...memberPriorities(root),
     ...memberPolicies(root, classes),
-    ...(release === '1.38' ? groups.flatMap((group) => childDisagreement(group, root.group, classes)) : []),
+    ...(rules.validatesHierarchy
+      ? groups.flatMap((group) => childDisagreement(group, root.group, classes))
+      : []),
   ];
 }
 
@@ -42,7 +41,7 @@ function isFromCluster({ createdAtMs }: AnyGroup): boolean {
 function apiRejection(
   group: AnyGroup,
   classes: readonly PriorityClass[],
-  release: GroupRelease,
+  rules: GroupRules,
 ): Blocker | undefined {
   if (isFromCluster(group)) return undefined;
   const { priorityClassName, priority } = group;
@@ -61,7 +60,7 @@ function apiRejection(
   // A group that passes admission has been given its priority already.
   const admitted = priority === undefined && classes.length > 0 ? admitPriority(group, classes) : undefined;
   if (admitted?.ok === false) return rejected('priority-not-admitted', admitted.message);
-  const highest = release === '1.38' ? HIGHEST_PRIORITY : HIGHEST_USER_PRIORITY;
+  const highest = rules.highestPriority;
   return priorityOf(group) > highest
     ? rejected(
         'group-priority-too-high',

@@ -27,12 +27,12 @@ export function victimsInCluster(
   placer: ClusterPlacer,
   assign: (placed: readonly PlacedMember[]) => MemberAssignment,
 ): ClusterVictims | undefined {
-  const { root, lower, snapshot, release } = placer.context;
+  const { root, lower, snapshot, rules } = placer.context;
   for (const unit of lower) placer.removeUnit(unit);
   const { placed, shortfalls } = tryGroup(root, placer);
   if (placed.length === 0) return undefined;
   const assignment = assign(placed);
-  const budgets = new Budgets(snapshot.budgets, release === '1.36' ? 'until-exceeded' : 'all');
+  const budgets = new Budgets(snapshot.budgets, rules.victims);
   const found = reprieveInTurn(budgets.split(lower), (unit) => {
     placer.reprieve(unit);
     const fits = assignment.fitsAfterReprieve(unit);

@@ -5,8 +5,8 @@ import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
 import type { Caveats } from '../fit/filter.ts';
 import { unitsBelow } from '../preempt/cycle.ts';
-import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_IMPORTANCE, type PreemptionUnit } from '../preempt/units.ts';
+import type { GroupRules } from '../releases.ts';
 import { branchesOf, type GroupBranch, pendingMembersOf, runningMembersOf } from './hierarchy.ts';
 
 /** A root group with pending pods, and the cluster state before preemption. */
@@ -21,17 +21,12 @@ export interface GroupContext {
   readonly snapshot: ClusterSnapshot;
   /** The potential victims, most important first. */
   readonly lower: readonly PreemptionUnit[];
-  readonly release: SchedulerRelease;
+  readonly rules: GroupRules;
   readonly caveats: Caveats;
 }
 
 /** Builds the context for a root group. A missing priority counts as 0. */
-export function groupContext(
-  root: GroupBranch,
-  cluster: Cluster,
-  release: SchedulerRelease,
-  caveats: Caveats,
-): GroupContext {
+export function groupContext(root: GroupBranch, cluster: Cluster, caveats: Caveats): GroupContext {
   const pending = pendingMembersOf(root);
   const priority = root.group.priority ?? 0;
   const members = new Set(pending);
@@ -53,25 +48,10 @@ export function groupContext(
     gated: branchesOf(root).flatMap((branch) => branch.gated).length,
     cluster: { ...cluster, nodes },
     snapshot: cluster.snapshot,
-    lower: potentialVictims(priority, cluster, release).toSorted(BY_IMPORTANCE),
-    release,
+    lower: unitsBelow(priority, cluster, cluster.rules.groups.victims).toSorted(BY_IMPORTANCE),
+    rules: cluster.rules.groups,
     caveats,
   };
-}
-
-/**
- * The units of lower priority. When a group preempts, 1.36 forms the same units as 1.37, but only those that are disrupted as a
- * whole have their group's priority.
- */
-function potentialVictims(
-  priority: number,
-  cluster: Cluster,
-  release: SchedulerRelease,
-): readonly PreemptionUnit[] {
-  if (release === '1.37') return unitsBelow(priority, cluster, release);
-  return unitsBelow(Number.POSITIVE_INFINITY, cluster, '1.37')
-    .map((unit) => (unit.isWhole === true ? unit : { ...unit, priority: priorityOf(unit.pods[0] ?? unit) }))
-    .filter((unit) => unit.priority < priority);
 }
 
 /**
@@ -79,11 +59,11 @@ function potentialVictims(
  * have to agree on it. From 1.37 the group also waits while a preempted pod is still terminating on a member's nominated node.
  */
 export function whyGroupNotEligibleToPreempt(context: GroupContext): string | undefined {
-  const { root, pending, release } = context;
+  const { root, pending, rules } = context;
   const never = pending.find(({ preemptionPolicy }) => preemptionPolicy === 'Never');
-  if (release === '1.37')
+  if (rules.waitsForVictims)
     return never === undefined ? stillTerminating(context) : 'its preemption policy is Never';
-  if (root.group.topologyKey !== undefined)
+  if (!rules.preemptsWithTopology && root.group.topologyKey !== undefined)
     return 'in 1.36 a group with a topology constraint does not preempt';
   return never && `the preemption policy of its pod ${podName(never)} is Never`;
 }

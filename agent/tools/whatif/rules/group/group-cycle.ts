@@ -46,16 +46,16 @@ export function runGroupCycle(context: GroupContext, given: GivenPlacement | und
  */
 function preempt(placer: ClusterPlacer): GroupPlanCore {
   const { context, given } = placer;
-  const { root, release } = context;
+  const { root, rules } = context;
   const required = Math.max(1, minimumOf(root.group) - root.running.length);
   const found = victimsInCluster(placer, (placed) => {
-    if (release === '1.37') return new FixedAssignment(placer, placed);
+    if (!rules.movesMembersToReprieve) return new FixedAssignment(placer, placed);
     return given === undefined
       ? movingAssignment(placer, placed, { root, required, maxSteps: MAX_STEPS })
       : recomputedAssignment(placer, placed, { root, required, maxSteps: Number.POSITIVE_INFINITY });
   });
   if (found === undefined) return noCandidate(placer);
-  if (release === '1.36' && given === undefined && placer.steps > MAX_STEPS) {
+  if (rules.movesMembersToReprieve && given === undefined && placer.steps > MAX_STEPS) {
     context.caveats.unknown(
       'placement of a large group',
       'recomputing its placement for each reprieved pod takes too long (use --placement)',
@@ -65,7 +65,8 @@ function preempt(placer: ClusterPlacer): GroupPlanCore {
     const reason = `${members(found.placed.length)} would fit without preemption, although first fit does not find that placement; ${assumedText(placer)}`;
     return { ...emptyGroupPlan('not-needed', reason), placement: placementOf(found.placed) };
   }
-  const cheaper = release === '1.37' && given === undefined ? cheaperPlacement(context, found) : undefined;
+  const cheaper =
+    !rules.movesMembersToReprieve && given === undefined ? cheaperPlacement(context, found) : undefined;
   return { ...preemptingPlan(placer, found), ...defined({ cheaperPlacement: cheaper }) };
 }
 

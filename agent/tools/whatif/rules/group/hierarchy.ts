@@ -1,9 +1,4 @@
-import {
-  type AnyGroup,
-  type BrokenHierarchy,
-  type GroupTree,
-  MAX_GROUP_DEPTH,
-} from '#agent/decide/pods/group-tree.ts';
+import { type AnyGroup, type BrokenHierarchy, type GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
@@ -11,7 +6,6 @@ import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byNumber, byText, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
 import { NO_NODES, notPending, type PodReference } from '../preempt/pending-pod.ts';
-import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { BY_NAME, byStart } from '../preempt/units.ts';
 
 /** A node of the hierarchy: composite groups have children, the others have pods. */
@@ -32,18 +26,18 @@ export interface GroupBranch {
 export type Groups = Pick<ClusterSnapshot, 'pods' | 'podGroups' | 'compositePodGroups'>;
 
 /** Builds the hierarchy below a root group, down to the maximum depth. */
-export function hierarchyOf(root: AnyGroup, groups: Groups): GroupBranch {
-  return branchOf(root, groups, membersByGroup(groups.pods), 1);
+export function hierarchyOf(root: AnyGroup, groups: Groups, maxDepth: number): GroupBranch {
+  return branchOf(root, groups, membersByGroup(groups.pods), maxDepth);
 }
 
 type Members = ReadonlyMap<string, readonly SchedulingPod[]>;
 
-function branchOf(group: AnyGroup, groups: Groups, members: Members, level: number): GroupBranch {
+function branchOf(group: AnyGroup, groups: Groups, members: Members, levelsLeft: number): GroupBranch {
   if (group.kind === 'CompositePodGroup') {
     const below = childrenOf(group, groups);
     const children =
-      level < MAX_GROUP_DEPTH ? below.map((child) => branchOf(child, groups, members, level + 1)) : [];
-    const tooDeep = level < MAX_GROUP_DEPTH ? [] : below;
+      levelsLeft > 1 ? below.map((child) => branchOf(child, groups, members, levelsLeft - 1)) : [];
+    const tooDeep = levelsLeft > 1 ? [] : below;
     return { group, children, running: [], pending: [], gated: [], tooDeep };
   }
   const own = members.get(podName(group)) ?? [];
@@ -116,7 +110,6 @@ export function findPreemptorGroup(
   snapshot: ClusterSnapshot,
   wanted: PodReference,
   tree: GroupTree,
-  release: SchedulerRelease,
 ): Parsed<AnyGroup> {
   const label = podName(wanted);
   const found = [...snapshot.podGroups, ...snapshot.compositePodGroups].filter(
@@ -129,19 +122,19 @@ export function findPreemptorGroup(
       `both a PodGroup and a CompositePodGroup are called ${label}; remove one of them from the snapshot`,
     );
   }
-  if (release === '1.36' && group.kind === 'CompositePodGroup') {
+  if (tree.maxDepth === 1 && group.kind === 'CompositePodGroup') {
     return refused(`${label} is a CompositePodGroup, which 1.36 does not support; use --compat 1.37`);
   }
   const broken = tree.brokenAbove(group);
-  if (broken !== undefined) return refused(brokenText(group, broken));
+  if (broken !== undefined) return refused(brokenText(group, broken, tree.maxDepth));
   return snapshot.nodes.length === 0 ? refused(NO_NODES) : parsed(group);
 }
 
-function brokenText(group: AnyGroup, how: BrokenHierarchy): string {
+function brokenText(group: AnyGroup, how: BrokenHierarchy, maxDepth: number): string {
   const what =
     how === 'circle'
       ? `the parents of ${groupLabel(group)} form a cycle`
-      : `the parents of ${groupLabel(group)} exceed the limit of ${MAX_GROUP_DEPTH} levels`;
+      : `the parents of ${groupLabel(group)} exceed the limit of ${maxDepth} levels`;
   return `${what}; correct parentCompositePodGroupName`;
 }
 
@@ -149,11 +142,11 @@ function brokenText(group: AnyGroup, how: BrokenHierarchy): string {
  * The error for a hierarchy that exceeds the maximum depth. Walking up from such groups never reaches this root, so the
  * scheduler's behaviour is undefined.
  */
-export function tooDeepText(root: GroupBranch): string | undefined {
+export function tooDeepText(root: GroupBranch, maxDepth: number): string | undefined {
   const [first] = branchesOf(root).flatMap(({ tooDeep }) => tooDeep);
   return (
     first &&
-    `the groups below ${groupLabel(root.group)} exceed the limit of ${MAX_GROUP_DEPTH} levels at ${groupLabel(first)}; correct parentCompositePodGroupName`
+    `the groups below ${groupLabel(root.group)} exceed the limit of ${maxDepth} levels at ${groupLabel(first)}; correct parentCompositePodGroupName`
   );
 }
 

@@ -8,8 +8,8 @@ import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
 import { BACKOFF_ASSUMPTION, inputWarnings, unmodelledIn } from '../preempt/plan-pod.ts';
-import type { SchedulerRelease } from '../preempt/preemption-plan.ts';
 import { queueOf, runQueue } from '../preempt/queue.ts';
+import { SCHEDULER_RULES, type SchedulerRelease } from '../releases.ts';
 import { groupBlockers } from './blockers.ts';
 import { groupContext } from './context.ts';
 import { checkPlacement, type GivenPlacement } from './given-placement.ts';
@@ -33,8 +33,6 @@ export interface GroupParams {
   readonly placement?: ReadonlyMap<string, string>;
   /** The name of a scheduler that is known to follow the default rules. */
   readonly schedulerName?: string;
-  /** Set if the cluster runs 1.38 or later, which otherwise follows the rules of 1.37. */
-  readonly isNewer?: boolean;
 }
 
 type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
@@ -49,16 +47,16 @@ export function planGroupPreemption(
   whole: ClusterSnapshot,
   params: GroupParams,
 ): Parsed<GroupPreemptionPlan> {
-  const { release } = params;
-  // 1.36 has no composite groups, so parent references are ignored.
-  const snapshot = release === '1.36' ? { ...whole, compositePodGroups: [] } : whole;
-  const tree = new GroupTree(snapshot);
-  const wanted = findPreemptorGroup(whole, params.group, tree, release);
+  const rules = SCHEDULER_RULES[params.release].groups;
+  const snapshot = rules.maxDepth === 1 ? { ...whole, compositePodGroups: [] } : whole;
+  const tree = new GroupTree(snapshot, rules.maxDepth);
+  const wanted = findPreemptorGroup(whole, params.group, tree);
   if (!wanted.ok) return wanted;
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
-  const root = hierarchyOf(top, snapshot);
+  const root = hierarchyOf(top, snapshot, rules.maxDepth);
   const pending = pendingMembersOf(root);
-  const rejection = tooDeepText(root) ?? pending.flatMap((pod) => whyCreationIsRefused(pod) ?? [])[0];
+  const rejection =
+    tooDeepText(root, rules.maxDepth) ?? pending.flatMap((pod) => whyCreationIsRefused(pod) ?? [])[0];
   if (rejection !== undefined) return refused(rejection);
   const answer =
     top === wanted.value
@@ -73,11 +71,11 @@ export function planGroupPreemption(
     const pod = members.get(name);
     return pod === undefined ? [] : { pod, node };
   });
-  const blockers = groupBlockers(root, snapshot, params.isNewer === true ? '1.38' : release);
+  const blockers = groupBlockers(root, snapshot, rules);
   return parsed({
     ...plan,
     placed,
-    featureGates: featureGatesOf(root, snapshot, release),
+    featureGates: featureGatesOf(root, snapshot, rules),
     assumptions,
     notModelled,
     warnings: [...blockers, ...inputWarnings(pending, snapshot)],
@@ -118,15 +116,17 @@ function planAfterQueue(
   { release, schedulerName = DEFAULT_SCHEDULER }: GroupParams,
 ): Answer {
   const caveats = new Caveats();
-  const start = clusterOf(snapshot, first.schedulerName);
+  const start = clusterOf(snapshot, release, first.schedulerName);
   const members = new Set(pendingMembersOf(root));
-  const queued = release === '1.37' ? { ...first, priority: root.group.priority ?? 0 } : first;
+  const queued = start.rules.groups.validatesMembers
+    ? { ...first, priority: root.group.priority ?? 0 }
+    : first;
   const ahead = queueOf(queued, start).ahead.filter((pod) => !members.has(pod));
-  const { cluster, entries, uncertain, untried } = runQueue(ahead, start, release);
-  const plan = runGroupCycle(groupContext(root, cluster, release, caveats), given);
+  const { cluster, entries, uncertain, untried } = runQueue(ahead, start);
+  const plan = runGroupCycle(groupContext(root, cluster, caveats), given);
   if (uncertain.length > 0) {
     const certain = ahead.filter((pod) => pod.podGroupName === undefined && !uncertain.includes(pod));
-    const without = groupContext(root, runQueue(certain, start, release).cluster, release, caveats);
+    const without = groupContext(root, runQueue(certain, start).cluster, caveats);
     if (summaryOf(runGroupCycle(without, given)) !== summaryOf(plan)) {
       caveats.unknown(
         QUEUE,

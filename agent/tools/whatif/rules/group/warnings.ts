@@ -7,14 +7,18 @@ import { type AnyGroup, effectivePriority, GroupTree } from '#agent/decide/pods/
 import { isFinished, podName } from '#agent/decide/pods/pod.ts';
 import type { PodGroup } from '#agent/model/cluster.ts';
 import { asRemark, type Notice, remark } from '../notice.ts';
+import type { SchedulerRules } from '../releases.ts';
 import { type Groups, groupLabel } from './hierarchy.ts';
 
 /**
  * Warns about missing or invalid groups of potential victims, and names the assumption made; the preemptor is covered by
  * its plan. A group with contradictory settings is reported regardless of its members.
  */
-export function hierarchyWarnings({ pods, podGroups, compositePodGroups }: Groups): readonly Notice[] {
-  const tree = new GroupTree({ podGroups, compositePodGroups });
+export function hierarchyWarnings(
+  { pods, podGroups, compositePodGroups }: Groups,
+  rules: SchedulerRules,
+): readonly Notice[] {
+  const tree = new GroupTree({ podGroups, compositePodGroups }, rules.groups.maxDepth);
   const named = namedBy(pods.filter((pod) => pod.nodeName !== undefined && !isFinished(pod)));
   const occupied = podGroups.filter((group) => named.has(podName(group)));
   const known = new Set(occupied.map(podName));
@@ -27,7 +31,10 @@ export function hierarchyWarnings({ pods, podGroups, compositePodGroups }: Group
     ...missingParents(
       [...roots].filter((root) => root.parent !== undefined && tree.parentOf(root) === undefined),
     ),
-    ...brokenHierarchyWarnings(occupied.map((group) => endOfWalk(group, tree))).map(asRemark),
+    ...brokenHierarchyWarnings(
+      occupied.map((group) => endOfWalk(group, tree)),
+      tree.maxDepth,
+    ).map(asRemark),
     ...contradictory.map(allWithBasic),
   ];
 }

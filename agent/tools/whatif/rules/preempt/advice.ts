@@ -13,7 +13,7 @@ import {
   tolerationChanges,
 } from './changes.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
-import type { PreemptionAdvice, SchedulerRelease } from './preemption-plan.ts';
+import type { PreemptionAdvice } from './preemption-plan.ts';
 import { queueOf, runQueue } from './queue.ts';
 
 /**
@@ -30,7 +30,7 @@ export function adviceFor(cycle: Cycle, start: Cluster): readonly PreemptionAdvi
   const violations =
     cycle.outcome === 'planned' ? cycle.choice.chosen.pdbViolations : Number.POSITIVE_INFINITY;
   return [...distinct.values()]
-    .flatMap((change) => tryChange(change, cycle.cluster, cycle.release))
+    .flatMap((change) => tryChange(change, cycle.cluster))
     .filter(({ pdbViolations }) => pdbViolations < violations)
     .sort(
       orderedBy<PreemptionAdvice>(
@@ -42,18 +42,13 @@ export function adviceFor(cycle: Cycle, start: Cluster): readonly PreemptionAdvi
 }
 
 /** Advises removing a pod's scheduling gates, if it would then get a node. */
-export function gateAdvice(
-  gated: SchedulingPod,
-  start: Cluster,
-  release: SchedulerRelease,
-): readonly PreemptionAdvice[] {
+export function gateAdvice(gated: SchedulingPod, start: Cluster): readonly PreemptionAdvice[] {
   const { schedulingGates, ...pod } = gated;
   if (schedulingGates === undefined || pod.podGroupName !== undefined) return [];
-  const { cluster } = runQueue(queueOf(pod, start).ahead, start, release);
+  const { cluster } = runQueue(queueOf(pod, start).ahead, start);
   return tryChange(
     { kind: 'gate', change: `remove its scheduling gates (${schedulingGates.join(', ')})`, pod },
     cluster,
-    release,
   );
 }
 
@@ -83,9 +78,8 @@ function changesFor(cycle: Cycle, start: Cluster): readonly SuggestedChange[] {
 function tryChange(
   { kind, change, pod, cluster }: SuggestedChange,
   unchanged: Cluster,
-  release: SchedulerRelease,
 ): readonly PreemptionAdvice[] {
-  const cycle = runCycle(pod, cluster ?? unchanged, release);
+  const cycle = runCycle(pod, cluster ?? unchanged);
   if (!isPlaced(cycle)) return [];
   const node = cycle.node.name;
   const victims = victimsOf(cycle);

@@ -1,6 +1,7 @@
 import type { PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
 import { groupedBy, increase } from '#agent/text/grouped-by.ts';
 import { matchesLabelSelector } from '../fit/selectors.ts';
+import { SCHEDULER_RULES, type VictimRules } from '../releases.ts';
 import { BY_NAME, type PreemptionUnit } from './units.ts';
 
 /** A budget that preempting a pod would exceed. */
@@ -19,14 +20,15 @@ export interface BudgetSplit {
   readonly violatingPods: ViolatingPods;
 }
 
+type BudgetRules = Pick<VictimRules, 'consumesBudgets' | 'matchesBudgetsLiterally'>;
+
 /** The disruption budgets of a snapshot, by namespace. */
 export class Budgets {
   readonly #byNamespace: ReadonlyMap<string, readonly PodDisruptionBudget[]>;
-  readonly #stopsAtFirst: boolean;
+  readonly #rules: BudgetRules;
 
-  /** `until-exceeded`: a pod consumes its budgets in name order, and none after the first that it exceeds. */
-  constructor(budgets: readonly PodDisruptionBudget[], consumes: 'all' | 'until-exceeded' = 'all') {
-    this.#stopsAtFirst = consumes === 'until-exceeded';
+  constructor(budgets: readonly PodDisruptionBudget[], rules: BudgetRules = SCHEDULER_RULES['1.36'].victims) {
+    this.#rules = rules;
     this.#byNamespace = groupedBy(budgets.toSorted(BY_NAME), ({ namespace }) => namespace);
   }
 
@@ -56,10 +58,10 @@ export class Budgets {
   #consume(pod: SchedulingPod, consumed: Map<PodDisruptionBudget, number>): readonly Violation[] {
     const violations: Violation[] = [];
     for (const budget of this.#byNamespace.get(pod.namespace) ?? []) {
-      if (!counts(budget, pod)) continue;
+      if (!counts(budget, pod, this.#rules.matchesBudgetsLiterally)) continue;
       const needed = increase(consumed, budget, 1);
       if (needed > budget.disruptionsAllowed) violations.push({ budget, needed });
-      if (this.#stopsAtFirst && violations.length > 0) break;
+      if (this.#rules.consumesBudgets === 'until-exceeded' && violations.length > 0) break;
     }
     return violations;
   }
@@ -69,10 +71,10 @@ export class Budgets {
  * Whether preempting a pod counts against a budget. A pod in disruptedPods does not, since the budget has already counted it.
  * Before 1.38, a pod without labels matches no budget.
  */
-function counts(budget: PodDisruptionBudget, { labels, name }: SchedulingPod): boolean {
-  const { selector, isLiteral, hasEmptySelector, disruptedPods } = budget;
-  if (disruptedPods.has(name) || (labels.size === 0 && isLiteral !== true)) return false;
+function counts(budget: PodDisruptionBudget, { labels, name }: SchedulingPod, isLiteral: boolean): boolean {
+  const { selector, hasEmptySelector, disruptedPods } = budget;
+  if (disruptedPods.has(name) || (labels.size === 0 && !isLiteral)) return false;
   return selector === undefined
-    ? isLiteral === true && hasEmptySelector === true
+    ? isLiteral && hasEmptySelector === true
     : matchesLabelSelector(selector, labels);
 }

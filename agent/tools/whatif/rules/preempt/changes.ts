@@ -171,7 +171,7 @@ const HIGHEST_USER_PRIORITY = 1_000_000_000;
 
 /** Suggests the lowest priority with which the pod preempts enough on some node, or overtakes enough of the queue. */
 export function priorityChanges(cycle: Cycle, start: Cluster): readonly SuggestedChange[] {
-  const { pod, release } = cycle;
+  const { pod } = cycle;
   const priority = lowestUsefulPriority(cycle);
   if (priority > HIGHEST_USER_PRIORITY) return [];
   const [existing] = start.snapshot.priorityClasses
@@ -198,7 +198,7 @@ export function priorityChanges(cycle: Cycle, start: Cluster): readonly Suggeste
       kind: 'priority',
       change: `raise its priority from ${priorityOf(pod)} to at least ${priority} by giving it ${means}`,
       pod: raised,
-      cluster: runQueue(queueOf(raised, start).ahead, start, release).cluster,
+      cluster: runQueue(queueOf(raised, start).ahead, start).cluster,
     },
   ];
 }
@@ -207,9 +207,9 @@ export function priorityChanges(cycle: Cycle, start: Cluster): readonly Suggeste
  * The lowest priority that gets the pod a node, or Infinity if there is none. Pods that the queue has placed or nominated count
  * like running ones, since outranking them frees their resources.
  */
-function lowestUsefulPriority({ pod, cluster, release }: Cycle): number {
+function lowestUsefulPriority({ pod, cluster }: Cycle): number {
   const filters = new PodFilters(pod, cluster, () => false);
-  const units = unitsBelow(HIGHEST_USER_PRIORITY, cluster, release).filter(
+  const units = unitsBelow(HIGHEST_USER_PRIORITY, cluster).filter(
     ({ pods }) => pod.preemptionPolicy !== 'Never' || pods.every((one) => cluster.assumed.includes(one)),
   );
   const search = new VictimSearch(filters, cluster, units, new Budgets([]));

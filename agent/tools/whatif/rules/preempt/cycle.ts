@@ -9,14 +9,13 @@ import { Budgets } from './budgets.ts';
 import { chooseCandidate, feasible, type NodeChoice } from './candidate.ts';
 import { type NodeVictims, VictimSearch } from './node-victims.ts';
 import { whyNotEligibleToPreempt } from './pending-pod.ts';
-import type { PreemptionCandidate, SchedulerRelease } from './preemption-plan.ts';
+import type { PreemptionCandidate } from './preemption-plan.ts';
 import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
 
 interface CycleBase {
   readonly pod: SchedulingPod;
   readonly cluster: Cluster;
   readonly filters: PodFilters;
-  readonly release: SchedulerRelease;
 }
 
 export interface FittingCycle extends CycleBase {
@@ -44,9 +43,9 @@ export type Cycle =
   | (CycleBase & { readonly outcome: 'not-eligible'; readonly why: string });
 
 /** Filters and scores all nodes, and tries preemption if none fits. The scheduler only samples a large cluster. */
-export function runCycle(pod: SchedulingPod, cluster: Cluster, release: SchedulerRelease): Cycle {
+export function runCycle(pod: SchedulingPod, cluster: Cluster): Cycle {
   const filters = new PodFilters(pod, cluster);
-  const base = { pod, cluster, filters, release };
+  const base = { pod, cluster, filters };
   const nodes = [...cluster.nodes.values()].filter(({ node }) => filters.fits(node));
   if (nodes.length === 0) return preempt(base);
   const scores = scoreNodes({ pod, nodes, cluster, caveats: filters.caveats });
@@ -57,20 +56,21 @@ export function runCycle(pod: SchedulingPod, cluster: Cluster, release: Schedule
 }
 
 function preempt(base: CycleBase): Cycle {
-  const { pod, cluster, filters, release } = base;
-  const tree = new GroupTree(cluster.snapshot);
+  const { pod, cluster, filters } = base;
+  const { snapshot, rules } = cluster;
+  const tree = new GroupTree(snapshot, rules.groups.maxDepth);
   const nominated = cluster.nodes.get(pod.nominatedNodeName ?? '');
   const awaited =
     nominated === undefined || filters.status(nominated.node) === 'unresolvable'
       ? []
-      : nominated.pods.filter((one) => priorityFor(one, tree, release) < priorityOf(pod));
+      : nominated.pods.filter((one) => priorityFor(one, tree, rules.victims) < priorityOf(pod));
   const why = whyNotEligibleToPreempt(pod, awaited);
   if (why !== undefined) return { ...base, outcome: 'not-eligible', why };
   const search = new VictimSearch(
     filters,
     cluster,
-    unitsBelow(priorityOf(pod), cluster, release),
-    new Budgets(cluster.snapshot.budgets),
+    unitsBelow(priorityOf(pod), cluster),
+    new Budgets(snapshot.budgets, rules.victims),
   );
   const candidates = new Map<string, PreemptionCandidate>();
   const results = new Map<PreemptionCandidate, { node: ClusterNode; found: NodeVictims }>();
@@ -91,8 +91,8 @@ function preempt(base: CycleBase): Cycle {
 /** The units that a pod of this priority may preempt. A unit includes its members on nodes outside the snapshot. */
 export function unitsBelow(
   priority: number,
-  { snapshot, nodes }: Cluster,
-  release: SchedulerRelease,
+  { snapshot, nodes, rules }: Cluster,
+  victims = rules.victims,
 ): readonly PreemptionUnit[] {
   const pods = snapshot.pods.filter(
     ({ podGroupName, nodeName = '' }) => podGroupName !== undefined && !nodes.has(nodeName),
@@ -101,7 +101,9 @@ export function unitsBelow(
     for (const pod of node.pods)
       if (pod.podGroupName !== undefined || priorityOf(pod) < priority) pods.push(pod);
   }
-  return preemptionUnits(pods, new GroupTree(snapshot), release).filter((unit) => unit.priority < priority);
+  return preemptionUnits(pods, new GroupTree(snapshot, rules.groups.maxDepth), victims).filter(
+    (unit) => unit.priority < priority,
+  );
 }
 
 /** Whether the pod gets a node, with or without preemption. */

@@ -53,7 +53,7 @@ function tieText(nodes: readonly string[]): string {
 }
 
 function fittingPlan(cycle: FittingCycle): PlanCore {
-  const { pod, cluster, scores, release } = cycle;
+  const { pod, cluster, scores } = cycle;
   const { name } = cycle.node;
   const fits = `it fits on ${name} (on ${scores.length} of ${nodeCount(cluster.nodes.size)})`;
   const plan = {
@@ -66,9 +66,9 @@ function fittingPlan(cycle: FittingCycle): PlanCore {
   if (name === pod.nominatedNodeName)
     return { ...plan, reason: `${fits}; that is its nominated node, which is tried first` };
   const best = bestNodes(scores, 'total');
-  // `--compat 1.36` also stands for the releases before it.
-  const legacy =
-    release === '1.36' ? bestNodes(scores, 'legacyTotal').filter((node) => !best.includes(node)) : [];
+  const legacy = cluster.rules.mayUseLegacyScores
+    ? bestNodes(scores, 'legacyTotal').filter((node) => !best.includes(node))
+    : [];
   const tied = [...best, ...legacy].sort();
   const [winner] = scores;
   const next = scores[best.length];

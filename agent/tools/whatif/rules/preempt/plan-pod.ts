@@ -11,11 +11,12 @@ import { resizeWarnings } from '../fit/load.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import { asRemark } from '../notice.ts';
+import type { SchedulerRelease } from '../releases.ts';
 import { adviceFor, gateAdvice } from './advice.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
 import { explainCycle, rejectedNodes } from './explain-cycle.ts';
 import { type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
-import { emptyPlan, type PlanCore, type PreemptionPlan, type SchedulerRelease } from './preemption-plan.ts';
+import { emptyPlan, type PlanCore, type PreemptionPlan } from './preemption-plan.ts';
 import { type QueueRun, queueOf, runQueue, withCurrentNomination } from './queue.ts';
 
 /**
@@ -34,17 +35,16 @@ export function planPodPreemption(
   const pod = found.value;
   const warnings = [
     ...inputWarnings([pod], snapshot),
-    ...(release === '1.37' ? resizeWarnings(snapshot.pods) : []),
+    ...(release === '1.36' ? [] : resizeWarnings(snapshot.pods)),
   ];
-  const start = clusterOf(snapshot, pod.schedulerName);
-  // 1.36 has no composite groups.
-  const groups = new GroupTree(release === '1.36' ? { ...snapshot, compositePodGroups: [] } : snapshot);
+  const start = clusterOf(snapshot, release, pod.schedulerName);
+  const groups = new GroupTree(snapshot, start.rules.groups.maxDepth);
   const skipReason = whyNotAttempted(pod, groups);
   if (skipReason !== undefined) {
-    const advice = gateAdvice(pod, start, release);
+    const advice = gateAdvice(pod, start);
     return parsed({ ...emptyPlan('not-eligible', skipReason), advice, notModelled: [], warnings });
   }
-  return parsed({ ...planFor({ pod, start, release }, schedulerName), warnings });
+  return parsed({ ...planFor({ pod, start }, schedulerName), warnings });
 }
 
 /** Warnings about invalid or missing fields in the pending pods, the nodes and the budgets. */
@@ -64,15 +64,14 @@ interface Params {
   readonly pod: SchedulingPod;
   /** The cluster before any pod has had its turn. */
   readonly start: Cluster;
-  readonly release: SchedulerRelease;
 }
 
 type Uncertainty = Pick<Unknown, 'subject' | 'detail'>;
 
 function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'warnings'> {
-  const { pod, start, release } = params;
+  const { pod, start } = params;
   const { ahead, level } = queueOf(pod, start);
-  const queue = runQueue(ahead, start, release);
+  const queue = runQueue(ahead, start);
   const cycle = cycleAfter(queue, params);
   const decisive = [
     ...decisiveUnknowns(cycle),
@@ -80,7 +79,7 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
     ...unmodelledIn(pod, schedulerName),
   ];
   const bound =
-    release === '1.37' && 'search' in cycle
+    start.rules.victims.formsGroups && 'search' in cycle
       ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
       : [];
   return {
@@ -93,14 +92,14 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
   };
 }
 
-function cycleAfter({ cluster }: QueueRun, { pod, release }: Params): Cycle {
-  return runCycle(withCurrentNomination(pod, cluster), cluster, release);
+function cycleAfter({ cluster }: QueueRun, { pod }: Params): Cycle {
+  return runCycle(withCurrentNomination(pod, cluster), cluster);
 }
 
-function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start, release }: Params): PlanCore {
+function knownPlan(cycle: Cycle, queue: QueueRun, { pod, start }: Params): PlanCore {
   const plan = { ...explainCycle(cycle), advice: adviceFor(cycle, start) };
   if (cycle.outcome === 'not-needed' || queue.cluster === start) return plan;
-  const alone = runCycle(pod, start, release);
+  const alone = runCycle(pod, start);
   if (!isPlaced(alone) || alone.outcome === cycle.outcome) return plan;
   const takers = queue.entries.filter(({ node }) => node !== null).map(podName);
   const verbs = takers.length === 1 ? 'is ahead in the queue and takes' : 'are ahead in the queue and take';
@@ -146,11 +145,11 @@ function queueUnknowns(
     ];
   }
   if (uncertain.length === 0) return [];
-  const { pod, start, release } = params;
+  const { pod, start } = params;
   const certain = queueOf(pod, start).ahead.filter(
     (one) => one.podGroupName === undefined && !uncertain.includes(one),
   );
-  const other = cycleAfter(runQueue(certain, start, release), params);
+  const other = cycleAfter(runQueue(certain, start), params);
   const summary = (one: Cycle): string => [one.outcome, ...victimsOf(one).map(podName)].join();
   if (summary(other) === summary(cycle)) return [];
   return [

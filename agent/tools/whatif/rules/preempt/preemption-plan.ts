@@ -3,9 +3,6 @@ import type { SchedulingObstacle } from '../fit/filter.ts';
 import { type Notice } from '../notice.ts';
 import type { NodeScore } from '../score/score-nodes.ts';
 
-/** The scheduler release to simulate: 1.37 honours the priority and disruption mode of groups, 1.36 does not. */
-export type SchedulerRelease = '1.37' | '1.36';
-
 export type PreemptionOutcome = 'not-needed' | 'planned' | 'no-candidate' | 'not-eligible' | 'not-known';
 
 /** Whether the preemptor gets a node, with or without victims. */

@@ -7,7 +7,7 @@ import { keyOf } from '../fit/filter.ts';
 import { isQueued } from '../fit/node-fit.ts';
 import { bestNodes } from '../score/score-nodes.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
-import type { QueuedPod, SchedulerRelease } from './preemption-plan.ts';
+import type { QueuedPod } from './preemption-plan.ts';
 import { BY_NAME, byStart } from './units.ts';
 
 /**
@@ -55,11 +55,7 @@ export const MAX_POD_VISITS = 9_000_000;
 const PREEMPTION_COST = 3;
 
 /** Gives each pod one cycle, in order. */
-export function runQueue(
-  pods: readonly SchedulingPod[],
-  start: Cluster,
-  release: SchedulerRelease,
-): QueueRun {
+export function runQueue(pods: readonly SchedulingPod[], start: Cluster): QueueRun {
   const entries: QueuedPod[] = [];
   const uncertain: SchedulingPod[] = [];
   const ambiguous: SchedulingPod[] = [];
@@ -75,9 +71,7 @@ export function runQueue(
       continue;
     }
     if (cyclesLeft <= 0) break;
-    const { cycle, alternatives } = withAlternatives(
-      runCycle(withCurrentNomination(pod, cluster), cluster, release),
-    );
+    const { cycle, alternatives } = withAlternatives(runCycle(withCurrentNomination(pod, cluster), cluster));
     if (alternatives.length > 1) ambiguous.push(pod);
     cyclesLeft -= 'search' in cycle ? PREEMPTION_COST : 1;
     const isUncertain =
@@ -103,7 +97,7 @@ export function withAlternatives(cycle: Cycle): {
   if (cycle.outcome === 'planned') return { cycle, alternatives: cycle.choice.tiedNodes };
   if (cycle.outcome !== 'not-needed' || cycle.node.name === cycle.pod.nominatedNodeName)
     return { cycle, alternatives: [] };
-  const legacy = cycle.release === '1.36' ? bestNodes(cycle.scores, 'legacyTotal') : [];
+  const legacy = cycle.cluster.rules.mayUseLegacyScores ? bestNodes(cycle.scores, 'legacyTotal') : [];
   const { node } = cycle.cluster.nodes.get(legacy[0] ?? '') ?? cycle;
   return {
     cycle: { ...cycle, node },

@@ -10,7 +10,7 @@ import {
   reversed,
   whereFirst,
 } from '#agent/text/ordered-by.ts';
-import type { SchedulerRelease } from './preemption-plan.ts';
+import type { VictimRules } from '../releases.ts';
 
 /** At equal priority a composite group (3) outranks a group (2), which outranks a pod (1). */
 type UnitRank = 1 | 2 | 3;
@@ -37,25 +37,22 @@ export const BY_NAME = orderedBy<{ readonly namespace: string; readonly name: st
   byText(({ name }) => name),
 );
 
-/**
- * Groups scheduled, unfinished pods into units. In 1.37 a pod's unit is its highest ancestor with mode `all`,
- * cluster-wide; any other pod is its own unit, with group rank if it belongs to a group. In 1.36 every pod is its own
- * unit with its own priority.
- */
+/** Groups scheduled, unfinished pods into units. A pod's unit is its highest ancestor with mode `all`, or else the pod itself. */
 export function preemptionUnits(
   pods: readonly SchedulingPod[],
   tree: GroupTree,
-  release: SchedulerRelease,
+  rules: VictimRules,
 ): readonly PreemptionUnit[] {
   const alone: PreemptionUnit[] = [];
   const whole = new Map<AnyGroup, { readonly priority: number; readonly pods: SchedulingPod[] }>();
   for (const pod of pods) {
     if (pod.nodeName === undefined || isFinished(pod)) continue;
-    const groups = release === '1.36' ? [] : tree.groupsOf(pod);
+    const groups = rules.formsGroups ? tree.groupsOf(pod) : [];
     const group = groups.findLast(({ disruptionMode }) => disruptionMode === 'all');
-    const priority = effectivePriority(pod, groups);
+    const priority = priorityFor(pod, tree, rules);
     if (group === undefined) {
-      const rank = isInGroup(pod, release) && !groups.some(ranksMembersAlone) ? 2 : 1;
+      // A pod that names a group has its rank even if the group is missing.
+      const rank = rules.membersOutrankPods && pod.podGroupName !== undefined ? 2 : 1;
       const { namespace, name } = pod;
       alone.push({ namespace, name, rank, priority, pods: [pod], ...earliestStart([pod]) });
     } else {
@@ -68,15 +65,6 @@ export function preemptionUnits(
     ...alone,
     ...[...whole].map(([group, { priority, pods: members }]) => wholeUnit(group, priority, members)),
   ];
-}
-
-/** A pod that references a group has group rank even if the group is missing or has another mode. */
-function isInGroup(pod: SchedulingPod, release: SchedulerRelease): boolean {
-  return release === '1.37' && pod.podGroupName !== undefined;
-}
-
-function ranksMembersAlone(group: AnyGroup): boolean {
-  return group.kind === 'PodGroup' && group.membersRankAlone === true;
 }
 
 function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingPod[]): PreemptionUnit {
@@ -100,9 +88,12 @@ export function earliestStart(pods: readonly SchedulingPod[]): Pick<PreemptionUn
   return startedAt === undefined ? {} : { startedAt };
 }
 
-/** The pod's own priority in 1.36, otherwise the effective priority from its groups. */
-export function priorityFor(pod: SchedulingPod, tree: GroupTree, release: SchedulerRelease): number {
-  return release === '1.36' ? priorityOf(pod) : effectivePriority(pod, tree.groupsOf(pod));
+/** The priority that a pod has as a victim. */
+export function priorityFor(pod: SchedulingPod, tree: GroupTree, { groupPriorityFor }: VictimRules): number {
+  const groups = groupPriorityFor === 'none' ? [] : tree.groupsOf(pod);
+  const isOwn =
+    groupPriorityFor === 'whole-groups' && groups.every(({ disruptionMode }) => disruptionMode !== 'all');
+  return isOwn ? priorityOf(pod) : effectivePriority(pod, groups);
 }
 
 /** Earliest start first; not yet started sorts last. */

@@ -16,7 +16,7 @@ function fitOf(...objects: readonly PlainRecord[]): NodeFit {
   const pod = snapshot.pods.find(({ name }) => name === 'p');
   const [node] = snapshot.nodes;
   if (pod === undefined || node === undefined) throw new Error('a pod p and a node are wanted');
-  const filters = new PodFilters(pod, clusterOf(snapshot));
+  const filters = new PodFilters(pod, clusterOf(snapshot, '1.37'));
   const kind = filters.status(node);
   const obstacles = filters
     .obstacles(node)

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hierarchyWarnings } from '#agent/tools/whatif/rules/group/warnings.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { compositeNamed, podGroupNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
@@ -10,7 +11,10 @@ const member = (name: string, group: string, node?: string): PlainRecord =>
     ...(node === undefined ? {} : { node }),
   });
 const told = (...objects: readonly PlainRecord[]) =>
-  hierarchyWarnings(snapshotOf(...objects)).map(({ code, message }) => [code, message]);
+  hierarchyWarnings(snapshotOf(...objects), SCHEDULER_RULES['1.37']).map(({ code, message }) => [
+    code,
+    message,
+  ]);
 
 /** A group, and composite ones above it, the last of which has a priority. */
 const chain = (levels: number): readonly PlainRecord[] => {

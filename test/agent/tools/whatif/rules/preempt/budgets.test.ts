@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { GroupTree } from '#agent/decide/pods/group-tree.ts';
 import { Budgets } from '#agent/tools/whatif/rules/preempt/budgets.ts';
 import { BY_IMPORTANCE, preemptionUnits } from '#agent/tools/whatif/rules/preempt/units.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { budgetFor, podGroupNamed, podNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 
@@ -15,7 +16,11 @@ function numbered(at: number, parts: Parameters<typeof podNamed>[1] = {}): Plain
 /** The names of violating units, of the others, and of the pods that would break a budget. */
 function split(...objects: readonly PlainRecord[]): readonly (readonly string[])[] {
   const snapshot = snapshotOf(...objects);
-  const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.37').toSorted(BY_IMPORTANCE);
+  const units = preemptionUnits(
+    snapshot.pods,
+    new GroupTree(snapshot),
+    SCHEDULER_RULES['1.37'].victims,
+  ).toSorted(BY_IMPORTANCE);
   const { violating, others, violatingPods } = new Budgets(snapshot.budgets).split(units);
   return [violating, others, [...violatingPods.keys()]].map((all) => all.map(({ name }) => name));
 }

@@ -6,6 +6,7 @@ import {
   type PreemptionUnit,
   preemptionUnits,
 } from '#agent/tools/whatif/rules/preempt/units.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import {
   compositeNamed,
@@ -88,7 +89,11 @@ describe('sorting preemption units by importance', () => {
       member('grouped', 'job', { startedAt: 9 }),
       podNamed('bare', { node: 'n1', startedAt: 1 }),
     );
-    const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.37').toSorted(BY_IMPORTANCE);
+    const units = preemptionUnits(
+      snapshot.pods,
+      new GroupTree(snapshot),
+      SCHEDULER_RULES['1.37'].victims,
+    ).toSorted(BY_IMPORTANCE);
     expect(units.map(({ name, rank }) => [name, rank])).toEqual([
       ['grouped', 2],
       ['bare', 1],
@@ -106,7 +111,7 @@ describe("a pod's effective priority", () => {
     const snapshot = snapshotOf(pod, ...groups);
     const [first] = snapshot.pods;
     if (first === undefined) throw new Error('the snapshot contains no pod');
-    return effectivePriority(first, new GroupTree(snapshot).groupsOf(first));
+    return effectivePriority(first, new GroupTree(snapshot, 4).groupsOf(first));
   };
   const inGroup = (priority: number) => member('p', 'job', { priority });
   const child = (priority?: number) =>
@@ -167,7 +172,7 @@ describe("a pod's effective priority", () => {
 
   it("is the pod's own in 1.36, where groups do not count", () => {
     const snapshot = snapshotOf(member('p', 'job', { priority: 20 }), podGroupNamed('job', { priority: 50 }));
-    const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.36');
+    const units = preemptionUnits(snapshot.pods, new GroupTree(snapshot), SCHEDULER_RULES['1.36'].victims);
     expect(units.map(({ priority, rank }) => [priority, rank])).toEqual([[20, 1]]);
   });
 });
@@ -175,7 +180,7 @@ describe("a pod's effective priority", () => {
 describe('units', () => {
   const unitsOf = (...objects: readonly PlainRecord[]) => {
     const snapshot = snapshotOf(...objects);
-    return preemptionUnits(snapshot.pods, new GroupTree(snapshot), '1.37').map(
+    return preemptionUnits(snapshot.pods, new GroupTree(snapshot, 4), SCHEDULER_RULES['1.37'].victims).map(
       ({ name, rank, priority, pods, startedAt }) => ({
         name,
         rank,

@@ -1,0 +1,134 @@
+// How the releases of kube-scheduler differ. No other code of the simulation asks which release it is.
+
+import { HIGHEST_PRIORITY, HIGHEST_USER_PRIORITY } from '#agent/decide/pods/priority-class.ts';
+
+/** The choices of `--compat`. 1.36 also stands for the releases before it. */
+export const SCHEDULER_RELEASES = ['1.38', '1.37', '1.36'] as const;
+export type SchedulerRelease = (typeof SCHEDULER_RELEASES)[number];
+
+export interface SchedulerRules {
+  /** Whether the scheduler may be older than 1.36, which changed the score for the balance of resources. */
+  readonly mayUseLegacyScores: boolean;
+  /** Whether a running pod preempts for a deferred resize. */
+  readonly preemptsForResize: boolean;
+  /** How victims are formed when a single pod preempts. */
+  readonly victims: VictimRules;
+  readonly groups: GroupRules;
+}
+
+export interface VictimRules {
+  /** Whether the members of a group with the disruption mode `all` are preempted together. */
+  readonly formsGroups: boolean;
+  /** The pods that have the priority of their root group: all members, those that are preempted together, or none. */
+  readonly groupPriorityFor: 'members' | 'whole-groups' | 'none';
+  /** Whether a member that can be preempted alone outranks a pod without a group. */
+  readonly membersOutrankPods: boolean;
+  /** Whether a pod consumes all its budgets, or none after the first that it exceeds. */
+  readonly consumesBudgets: 'all' | 'until-exceeded';
+  /** Whether a budget with an empty selector matches every pod, and a pod without labels can match a budget. */
+  readonly matchesBudgetsLiterally: boolean;
+}
+
+export interface GroupRules {
+  /** How many levels a hierarchy may have. With one, there are no composite groups, and parents are ignored. */
+  readonly maxDepth: number;
+  /** The highest priority that the API server accepts for a group. */
+  readonly highestPriority: number;
+  /** Whether members have to agree with their root group. The group's own priority then places it in the queue. */
+  readonly validatesMembers: boolean;
+  /** Whether child groups have to agree with their parent and their root. */
+  readonly validatesHierarchy: boolean;
+  /** Whether gang scheduling and preemption for groups have feature gates of their own. */
+  readonly hasSeparateGates: boolean;
+  readonly preemptsWithTopology: boolean;
+  /** Whether a group does not preempt again while its earlier victims are terminating. */
+  readonly waitsForVictims: boolean;
+  /** Whether a member takes the node with the cheapest possible victims, whatever its score. */
+  readonly ranksNodesByVictims: boolean;
+  /** Whether a pod is reprieved if the group's minimum fits when placed anew, and not only if every member keeps its node. */
+  readonly movesMembersToReprieve: boolean;
+  /** How victims are formed when a group preempts. */
+  readonly victims: VictimRules;
+}
+
+const OF_1_36: SchedulerRules = {
+  mayUseLegacyScores: true,
+  preemptsForResize: false,
+  victims: {
+    formsGroups: false,
+    groupPriorityFor: 'none',
+    membersOutrankPods: false,
+    consumesBudgets: 'all',
+    matchesBudgetsLiterally: false,
+  },
+  groups: {
+    maxDepth: 1,
+    highestPriority: HIGHEST_USER_PRIORITY,
+    validatesMembers: false,
+    validatesHierarchy: false,
+    hasSeparateGates: true,
+    preemptsWithTopology: false,
+    waitsForVictims: false,
+    ranksNodesByVictims: false,
+    movesMembersToReprieve: true,
+    victims: {
+      formsGroups: true,
+      groupPriorityFor: 'whole-groups',
+      membersOutrankPods: true,
+      consumesBudgets: 'until-exceeded',
+      matchesBudgetsLiterally: false,
+    },
+  },
+};
+
+const VICTIMS_OF_1_37: VictimRules = {
+  ...OF_1_36.groups.victims,
+  groupPriorityFor: 'members',
+  consumesBudgets: 'all',
+};
+const OF_1_37: SchedulerRules = {
+  ...OF_1_36,
+  mayUseLegacyScores: false,
+  victims: VICTIMS_OF_1_37,
+  groups: {
+    ...OF_1_36.groups,
+    maxDepth: 4,
+    validatesMembers: true,
+    hasSeparateGates: false,
+    preemptsWithTopology: true,
+    waitsForVictims: true,
+    movesMembersToReprieve: false,
+    victims: VICTIMS_OF_1_37,
+  },
+};
+
+const VICTIMS_OF_1_38: VictimRules = {
+  ...VICTIMS_OF_1_37,
+  groupPriorityFor: 'none',
+  membersOutrankPods: false,
+  matchesBudgetsLiterally: true,
+};
+const OF_1_38: SchedulerRules = {
+  ...OF_1_37,
+  preemptsForResize: true,
+  victims: VICTIMS_OF_1_38,
+  groups: {
+    ...OF_1_37.groups,
+    maxDepth: 5,
+    highestPriority: HIGHEST_PRIORITY,
+    validatesHierarchy: true,
+    ranksNodesByVictims: true,
+    victims: VICTIMS_OF_1_38,
+  },
+};
+
+export const SCHEDULER_RULES: Readonly<Record<SchedulerRelease, SchedulerRules>> = {
+  '1.36': OF_1_36,
+  '1.37': OF_1_37,
+  '1.38': OF_1_38,
+};
+
+/** The scheduler that is assumed without `--compat`, for a control plane of this minor release. */
+export function assumedRelease(minor: number): SchedulerRelease {
+  return minor >= 38 ? '1.38' : '1.37';
+}
