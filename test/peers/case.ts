@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
 
 export type Labels = Record<string, string>;
 type Fields = Record<string, unknown>;
@@ -59,6 +60,8 @@ export interface SchedulerAnswer {
 interface RecordedCluster extends CaseCluster {
   readonly name: string;
   readonly about?: string;
+  /** The `--compat` for the programs that answered. Absent means 1.36. */
+  readonly release?: SchedulerRelease;
 }
 
 export interface PodCase extends RecordedCluster {
@@ -66,9 +69,20 @@ export interface PodCase extends RecordedCluster {
   readonly expected: SchedulerAnswer;
 }
 
+/** What kube-scheduler had done for a group when nothing moved any more. Under 1.36, only its first cycle is recorded. */
+export interface GroupAnswer {
+  /** `not-placed` stands for both `no-candidate` and `not-eligible`. */
+  readonly outcome: string;
+  readonly victims: readonly string[];
+  /** The node of each pending member that was bound. */
+  readonly placement?: Readonly<Record<string, string>>;
+  /** What happened in each round, for the reader of a difference. */
+  readonly details?: readonly string[];
+}
+
 export interface GroupCase extends RecordedCluster {
   readonly group: string;
-  readonly expected: { readonly outcome: string; readonly victims: readonly string[] };
+  readonly expected: GroupAnswer;
 }
 
 /** One pod on one tainted node. */
@@ -99,9 +113,26 @@ export function readCases(path: string): readonly Case[] {
   return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Case);
 }
 
+export function releaseOf({ release = '1.36' }: Case): SchedulerRelease {
+  return release;
+}
+
 export function referenceOf(qualifiedName: string): { readonly namespace: string; readonly name: string } {
   const [namespace = '', name = ''] = qualifiedName.split('/');
   return { namespace, name };
+}
+
+export function isPending({ node }: CasePod): boolean {
+  return node === undefined;
+}
+
+/** In a generated case, only the group that is asked about has pending pods. */
+export function isPendingMember(pod: CasePod): boolean {
+  return isPending(pod) && pod.spec?.['schedulingGroup'] !== undefined;
+}
+
+export function nameOf({ metadata }: Manifest): string {
+  return `${metadata.namespace ?? ''}/${metadata.name}`;
 }
 
 export function nodeManifest({ name, labels, allocatable, spec = {}, status }: CaseNode): Manifest {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { CasePod, PodCase, SchedulerAnswer } from './case.ts';
+import type { CasePod, GroupAnswer, GroupCase, PodCase, SchedulerAnswer } from './case.ts';
 import { compare } from './compare.ts';
 import { timestamp, WANTED } from './generate/draft.ts';
 import { FAMILIES, questionOf } from './generate/families.ts';
@@ -18,6 +18,19 @@ function caseOf(pods: readonly CasePod[], expected: Partial<SchedulerAnswer>): P
     pod: WANTED,
     expected: { outcome: 'planned', nodes: ['n1'], victims: {}, ...expected },
   };
+}
+
+function groupCaseOf(others: readonly CasePod[], expected: GroupAnswer): GroupCase {
+  const { name, nodes, pods } = caseOf(others, {});
+  const spec = { schedulingGroup: { podGroupName: 'job' } };
+  const group = {
+    apiVersion: 'scheduling.k8s.io/v1beta1',
+    kind: 'PodGroup',
+    metadata: { namespace: 'a', name: 'job' },
+    spec: { schedulingPolicy: { gang: { minCount: 1 } }, priority: 9 },
+  };
+  const members = pods.map((pod) => (pod.name === WANTED ? { ...pod, spec } : pod));
+  return { name, release: '1.37', nodes, pods: members, objects: [group], group: 'a/job', expected };
 }
 
 describe('the comparison with a scheduler', () => {
@@ -48,8 +61,32 @@ describe('the comparison with a scheduler', () => {
     expect(compare(caseOf(pods, expected)).verdict).toBe(verdict);
   });
 
+  it('accepts no other of two equal pods from 1.38, which orders them by UID', () => {
+    const verdicts = ['a/x', 'a/y'].map(
+      (victim) => compare({ ...caseOf(twins, onN1(victim)), release: '1.38' }).verdict,
+    );
+    expect(verdicts.sort()).toEqual(['different', 'same']);
+  });
+
+  const onlyOnN1 = { outcome: 'planned', victims: ['a/y'], placement: { [WANTED]: 'n1' } };
+  const kept = { ...old, priority: 99 };
+
+  it.each<[string, string, readonly CasePod[], Partial<GroupAnswer>]>([
+    ['the same result', 'same', unequal.with(2, kept), {}],
+    ['other victims', 'different', unequal.with(2, kept), { victims: ['a/x'] }],
+    ['another placement', 'different', unequal.with(2, kept), { placement: { [WANTED]: 'n2' } }],
+    [
+      'no placement',
+      'same',
+      [kept, { ...kept, name: 'a/x', node: 'n1' }],
+      { outcome: 'not-placed', victims: [], placement: {} },
+    ],
+  ])('classifies %s for a group as "%s"', (_, verdict, pods, expected) => {
+    expect(compare(groupCaseOf(pods, { ...onlyOnN1, ...expected })).verdict).toBe(verdict);
+  });
+
   it('shrinks a case to the minimum that still shows the difference', async () => {
-    const small = await shrink(caseOf(twins, {}), ({ pods }) =>
+    const small = await shrink({ ...caseOf(twins, {}), release: '1.36' }, ({ pods }) =>
       Promise.resolve(pods.some(({ name }) => name === 'a/y')),
     );
     expect([...small.nodes, ...small.pods].map(({ name }) => name)).toEqual(['n1', 'a/y', WANTED]);

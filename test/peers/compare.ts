@@ -1,34 +1,38 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import { noExecuteOutcome } from '#agent/decide/taints/tolerations.ts';
+import { Failure } from '#agent/exit.ts';
 import type { ClusterSnapshot } from '#agent/model/cluster.ts';
-import { manifestParams, simulatePreemption } from '#agent/tools/whatif/preempt/preempt.ts';
+import {
+  manifestParams,
+  type PreemptionParams,
+  simulatePreemption,
+} from '#agent/tools/whatif/preempt/preempt.ts';
 import { workloadsIn } from '#agent/tools/whatif/preempt/preemptor.ts';
 import { readSnapshotTexts } from '#agent/tools/whatif/read/read-snapshot.ts';
 import { isChanged } from '#agent/tools/whatif/read/workload-change.ts';
+import type { GroupPreemptionPlan } from '#agent/tools/whatif/rules/group/group-plan.ts';
 import { planGroupPreemption } from '#agent/tools/whatif/rules/group/plan-group.ts';
 import { planPodPreemption } from '#agent/tools/whatif/rules/preempt/plan-pod.ts';
-import type { PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
+import { emptyPlan, type PreemptionPlan } from '#agent/tools/whatif/rules/preempt/preemption-plan.ts';
 import {
   bestNodes,
   type Case,
   type GroupCase,
+  isPending,
   type ManifestCase,
   manifestText,
   type PodCase,
   referenceOf,
-  type SchedulerAnswer,
+  releaseOf,
   snapshotText,
   type TaintCase,
   type TemplateCase,
 } from './case.ts';
 import { ordersOfEqualPods, preemptionCost } from './ties.ts';
 
-/** The `--compat` for the schedulers that answered. */
-export const RELEASE = '1.36';
-
 /**
- * `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order.
- * `not known`: it says that it cannot tell what a manifest does.
+ * `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order, or lists it as
+ * another result of the scheduler's random choices. `not known`: it says that it cannot tell what happens.
  */
 export interface Comparison {
   readonly verdict: 'same' | 'tie' | 'not known' | 'different';
@@ -37,18 +41,29 @@ export interface Comparison {
 
 /** Compares the answer of nodeqos with the recorded one. */
 export function compare(recorded: Case): Comparison {
+  const comparison = compareAsListed(recorded);
+  if (comparison.verdict !== 'different' || !('pod' in recorded || 'group' in recorded)) return comparison;
+  const isTie = ordersOfEqualPods(recorded).some((pods) =>
+    ['same', 'tie'].includes(compareAsListed({ ...recorded, pods }).verdict),
+  );
+  return isTie ? { ...comparison, verdict: 'tie' } : comparison;
+}
+
+function compareAsListed(recorded: Case): Comparison {
   if ('applied' in recorded) return compareManifest(recorded);
-  const differences = differencesOf(recorded);
-  if (differences.length === 0) return { verdict: 'same', differences };
-  const orders = 'pod' in recorded ? ordersOfEqualPods(recorded.pods) : [];
-  const isTie = orders.some((pods) => differencesOf({ ...recorded, pods }).length === 0);
-  return { verdict: isTie ? 'tie' : 'different', differences };
+  if ('group' in recorded && releaseOf(recorded) !== '1.36') return compareGroup(recorded);
+  return verdictOf(differencesOf(recorded));
+}
+
+function verdictOf(differences: readonly string[]): Comparison {
+  return { verdict: differences.length === 0 ? 'same' : 'different', differences };
 }
 
 function compareManifest(recorded: ManifestCase): Comparison {
   const manifest = { file: 'manifest', text: manifestText(recorded.applied), isManifest: true };
   const read = readSnapshotTexts([manifest, { file: recorded.name, text: snapshotText(recorded) }]);
-  const params = manifestParams(workloadsIn(manifest), { release: RELEASE });
+  const release = releaseOf(recorded);
+  const params = manifestParams(workloadsIn(manifest), { release });
   const { outcome, reason, workloadVictims } = simulatePreemption(params, read, recorded.name).plan;
   if (workloadVictims === undefined) return { verdict: 'not known', differences: [] };
   const differences = [
@@ -69,9 +84,11 @@ function templateDifferences(recorded: TemplateCase): readonly string[] {
 function differencesOf(recorded: Exclude<Case, ManifestCase>): readonly string[] {
   if ('reapplied' in recorded) return templateDifferences(recorded);
   const { snapshot } = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
-  if ('group' in recorded) return groupDifferences(snapshot, recorded);
+  if ('group' in recorded) return firstCycleDifferences(snapshot, recorded);
   if (!('pod' in recorded)) return taintDifferences(snapshot, recorded);
-  const plan = planPodPreemption(snapshot, referenceOf(recorded.pod), RELEASE);
+  if (recorded.pods.some((pod) => pod.name === recorded.pod && !isPending(pod)))
+    return resizeDifferences(recorded);
+  const plan = planPodPreemption(snapshot, referenceOf(recorded.pod), releaseOf(recorded));
   return plan.ok ? planDifferences(plan.value, recorded) : [plan.message];
 }
 
@@ -95,7 +112,8 @@ function planDifferences(plan: PreemptionPlan, recorded: PodCase): readonly stri
 }
 
 /** nodeqos has to name all the nodes among which the scheduler draws lots, and no other. */
-function choiceDifferences(plan: PreemptionPlan, { pods, expected }: PodCase): readonly string[] {
+function choiceDifferences(plan: PreemptionPlan, recorded: PodCase): readonly string[] {
+  const { pods, expected } = recorded;
   const { outcome, nodes, victims, scores } = expected;
   const ours = [...new Set([plan.nominatedNode ?? [], plan.tiedNodes].flat())];
   if (!nodes.every((node) => ours.includes(node))) return differ('node', ours, nodes);
@@ -112,18 +130,20 @@ function choiceDifferences(plan: PreemptionPlan, { pods, expected }: PodCase): r
       Object.keys(victims).filter((node) => costOn(node) === costOn(nodes[0])),
     );
   }
-  return scores === undefined ? [] : scoreDifferences(plan, ours, expected);
+  return scores === undefined ? [] : scoreDifferences(plan, ours, recorded);
 }
 
 /**
- * Every score has to be exact. The schedulers here are older than 1.36, which changed one formula; `--compat 1.36` stands
- * for both, so it also names the best nodes by the newer one.
+ * Every score has to be exact. One formula changed in 1.36, and the recordings for `--compat 1.36` are of older schedulers. That
+ * option stands for both formulas, so it also names the best nodes by the newer one.
  */
 function scoreDifferences(
   plan: PreemptionPlan,
   ours: readonly string[],
-  { nodes, scores = {} }: SchedulerAnswer,
+  recorded: PodCase,
 ): readonly string[] {
+  const { nodes, scores = {} } = recorded.expected;
+  const field = releaseOf(recorded) === '1.36' ? 'legacyTotal' : 'total';
   const own = plan.scores ?? [];
   if (Object.keys(scores).length === 0) {
     const fitting = plan.reason.includes('its nominated node') ? ours : own.map(({ node }) => node);
@@ -133,20 +153,87 @@ function scoreDifferences(
   return [
     ...differ(
       'scores',
-      own.map(({ node, legacyTotal }) => `${node}=${legacyTotal}`),
+      own.map((score) => `${score.node}=${score[field]}`),
       Object.entries(scores).map((entry) => entry.join('=')),
     ),
     ...differ('best nodes', ours, [...new Set([...bestNodes(scores), ...newer])]),
   ];
 }
 
-function groupDifferences(snapshot: ClusterSnapshot, { group, expected }: GroupCase): readonly string[] {
-  const plan = planGroupPreemption(snapshot, { group: referenceOf(group), release: RELEASE });
+/** The recordings of 1.36 have only the first cycle, so they say nothing about blockers or the final placement. */
+function firstCycleDifferences(snapshot: ClusterSnapshot, { group, expected }: GroupCase): readonly string[] {
+  const plan = planGroupPreemption(snapshot, { group: referenceOf(group), release: '1.36' });
   if (!plan.ok) return [plan.message];
   return [
     ...differ('outcome', [plan.value.outcome], [expected.outcome]),
     ...differ('victims', plan.value.victims.map(podName), expected.victims),
   ];
+}
+
+interface Result {
+  readonly outcome: string;
+  readonly victims: readonly string[];
+}
+
+/** The fields that only the plan for a group has. */
+interface GroupFields extends Partial<Pick<GroupPreemptionPlan, 'placement'>> {
+  readonly otherResults?: readonly Result[];
+  readonly isPlacementRandom?: true;
+}
+
+/** Answers as the command does, with its blockers. If it refuses the input, the pod or group counts as not placed. */
+function simulated(recorded: PodCase | GroupCase): PreemptionPlan & GroupFields {
+  const release = releaseOf(recorded);
+  const read = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
+  const params: PreemptionParams =
+    'pod' in recorded
+      ? { kind: 'pod', pod: referenceOf(recorded.pod), release }
+      : { kind: 'group', group: referenceOf(recorded.group), release };
+  try {
+    return simulatePreemption(params, read, recorded.name).plan;
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return { ...emptyPlan('not-eligible', error.message), notModelled: [], warnings: [] };
+  }
+}
+
+function resultDifferences(ours: Result, theirs: Result): readonly string[] {
+  const coarse = ({ outcome }: Result): string[] => [
+    ['no-candidate', 'not-eligible'].includes(outcome) ? 'not-placed' : outcome,
+  ];
+  return [
+    ...differ('outcome', coarse(ours), coarse(theirs)),
+    ...differ('victims', ours.victims, theirs.victims),
+  ];
+}
+
+function compareGroup(recorded: GroupCase): Comparison {
+  const { expected } = recorded;
+  const {
+    outcome,
+    reason,
+    victims,
+    placement = [],
+    otherResults = [],
+    isPlacementRandom,
+  } = simulated(recorded);
+  if (outcome === 'not-known') return { verdict: 'not known', differences: [] };
+  const ofResult = resultDifferences({ outcome, victims: victims.map(podName) }, expected);
+  const ofPlacement = differ(
+    'placement',
+    placement.map((member) => `${podName(member)}=${member.node}`),
+    Object.entries(expected.placement ?? {}).map((entry) => entry.join('=')),
+  );
+  if (ofResult.length === 0 && (ofPlacement.length === 0 || isPlacementRandom === true)) return verdictOf([]);
+  const isTie = otherResults.some((other) => resultDifferences(other, expected).length === 0);
+  return { verdict: isTie ? 'tie' : 'different', differences: [...ofResult, ...ofPlacement, reason] };
+}
+
+/** A resize has only one node, so its outcome and victims are all that there is to compare. */
+function resizeDifferences(recorded: PodCase): readonly string[] {
+  const { outcome, victims } = simulated(recorded);
+  const theirs = { ...recorded.expected, victims: Object.values(recorded.expected.victims).flat() };
+  return resultDifferences({ outcome, victims: victims.map(podName) }, theirs);
 }
 
 function taintDifferences({ nodes, pods }: ClusterSnapshot, recorded: TaintCase): readonly string[] {

@@ -1,7 +1,8 @@
 import { appendFileSync, existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { EXIT } from '#agent/exit.ts';
-import { missingBinaries } from '../cluster/binaries.ts';
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
+import { kubernetesMinor, missingBinaries } from '../cluster/binaries.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { IS_FULL } from '../tools/sizes.ts';
 import { readCases, snapshotText } from './case.ts';
@@ -12,7 +13,7 @@ import { withControllers } from './real/controllers.ts';
 import { create } from './real/objects.ts';
 import type { Peer } from './real/peer.ts';
 import { withRevisions } from './real/revisions.ts';
-import { withScheduler } from './real/scheduler.ts';
+import { GROUP_GATES, withGroupScheduler, withScheduler } from './real/scheduler.ts';
 import { withTaintController } from './real/taint-controller.ts';
 import { printDifference, Tally } from './report.ts';
 import { shrink } from './shrink.ts';
@@ -99,8 +100,29 @@ function replay(path: string, tally: Tally): void {
   }
 }
 
+function releaseOfBinaries(): SchedulerRelease {
+  const minor = kubernetesMinor();
+  if (minor <= 36) return '1.36';
+  return minor === 37 ? '1.37' : '1.38';
+}
+
+function serverFlags(release: SchedulerRelease): Record<string, string> {
+  if (release === '1.36') return { 'feature-gates': 'ImageVolume=true' };
+  const versions = release === '1.37' ? ['v1beta1', 'v1alpha3'] : ['v1beta1'];
+  return {
+    'feature-gates': GROUP_GATES,
+    'runtime-config': versions.map((version) => `scheduling.k8s.io/${version}=true`).join(),
+  };
+}
+
 async function askPeers(options: Options, tally: Tally): Promise<void> {
-  const plane = await ControlPlane.startBare({ 'feature-gates': 'ImageVolume=true' });
+  const release = releaseOfBinaries();
+  const tooNew = options.families.filter(({ since = release }) => since > release);
+  if (tooNew.length > 0)
+    console.log(
+      `skipped: ${tooNew.map(({ name }) => name).join(', ')}; Kubernetes 1.${kubernetesMinor()} is too old`,
+    );
+  const plane = await ControlPlane.startBare(serverFlags(release));
   for (const signal of ['SIGINT', 'SIGTERM']) {
     process.once(signal, () => void plane.stop().finally(() => process.exit(1)));
   }
@@ -109,16 +131,21 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
     // One after the other: the controller would evict the pods of the scheduler's cases.
     for (const [name, withPeer] of [
       ['scheduler', withScheduler],
+      ['group-scheduler', withGroupScheduler],
       ['controllers', withControllers],
       ['revisions', withRevisions],
       ['taint-controller', withTaintController],
     ] as const) {
-      const families = options.families.filter(({ peer }) => peer === name);
+      const families = options.families.filter((family) => family.peer === name && !tooNew.includes(family));
       if (families.length === 0) continue;
       await withPeer(plane, async (peer) => {
-        for (const params of questionsOf({ ...options, families })) {
-          if (options.record === undefined) await check(peer, params, tally);
-          else appendFileSync(options.record, `${JSON.stringify(await peer.ask(params, 0))}\n`);
+        const ask: Peer['ask'] = async (params, settleMs) => ({
+          ...(await peer.ask(params, settleMs)),
+          release,
+        });
+        for (const params of questionsOf({ ...options, families }, release)) {
+          if (options.record === undefined) await check({ ask }, params, tally);
+          else appendFileSync(options.record, `${JSON.stringify(await ask(params, 0))}\n`);
         }
       });
     }
@@ -128,10 +155,13 @@ async function askPeers(options: Options, tally: Tally): Promise<void> {
 }
 
 /** The families take turns, so that a run that is cut short has some of each. */
-function* questionsOf({ families, firstSeed, countOf }: Options): Generator<Params> {
+function* questionsOf(
+  { families, firstSeed, countOf }: Options,
+  release: SchedulerRelease,
+): Generator<Params> {
   for (let index = 0; index < Math.max(...families.map(countOf)); index += 1) {
     for (const family of families) {
-      if (index < countOf(family)) yield questionOf(family, firstSeed + index);
+      if (index < countOf(family)) yield questionOf(family, firstSeed + index, release);
     }
   }
 }

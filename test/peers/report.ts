@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { type Case, nodeManifest, podManifest, snapshotText } from './case.ts';
-import { type Comparison, compare, RELEASE } from './compare.ts';
+import { type Case, nodeManifest, podManifest, releaseOf, snapshotText } from './case.ts';
+import { type Comparison, compare } from './compare.ts';
 
 const FOLDER = 'reports/peers';
 
@@ -47,7 +47,7 @@ function outcomeOf(recorded: Case): string {
 
 /** Prints how a case differs, and a command that shows it on a saved input. */
 export function printDifference(recorded: Case): void {
-  const details = 'pod' in recorded ? (recorded.expected.details ?? []) : [];
+  const details = 'pod' in recorded || 'group' in recorded ? (recorded.expected.details ?? []) : [];
   const lines = [
     ...compare(recorded).differences,
     ...details.map((line) => `scheduler: ${line}`),
@@ -67,14 +67,12 @@ function commandFor(recorded: Case): string {
     const node = save('-node', JSON.stringify(recorded.nodes.map(nodeManifest)[0]));
     return `nodeqos taints --node ${node} --pods ${save('-pod', JSON.stringify(recorded.pods.map(podManifest)[0]))}`;
   }
+  const compat = `--compat ${releaseOf(recorded)}`;
   if ('applied' in recorded || 'reapplied' in recorded) {
     const items = 'applied' in recorded ? recorded.applied : [recorded.reapplied];
     const manifest = save('-manifest', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-    return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} --pod ${manifest} --compat ${RELEASE}`;
+    return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} --pod ${manifest} ${compat}`;
   }
-  const subject =
-    'pod' in recorded
-      ? `--pod ${recorded.pod} --compat ${RELEASE}`
-      : `--group ${recorded.group} --compat ${RELEASE}`;
-  return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} ${subject}`;
+  const subject = 'pod' in recorded ? `--pod ${recorded.pod}` : `--group ${recorded.group}`;
+  return `nodeqos preempt --snapshot ${save('', snapshotText(recorded))} ${subject} ${compat}`;
 }

@@ -1,3 +1,4 @@
+import { isPendingMember } from './case.ts';
 import { WANTED } from './generate/draft.ts';
 import type { Params } from './generate/families.ts';
 
@@ -10,18 +11,25 @@ export async function shrink(
   for (let index = 0; ; ) {
     const smaller = reductionsOf(smallest)[index];
     if (smaller === undefined) return smallest;
-    if (smaller.nodes.length > 0 && smaller.pods.length > 0 && (await differs(smaller))) smallest = smaller;
+    if (isQuestion(smaller) && (await differs(smaller))) smallest = smaller;
     else index += 1;
   }
+}
+
+/** Whether the pod or group that is asked about is still there. */
+function isQuestion({ nodes, pods, group }: Params): boolean {
+  return nodes.length > 0 && pods.length > 0 && (group === undefined || pods.some(isPendingMember));
 }
 
 function reductionsOf(params: Params): readonly Params[] {
   const { nodes, pods, objects } = params;
   const changes = [
-    ...nodes.map(({ name }, index) => ({
-      nodes: nodes.toSpliced(index, 1),
-      pods: pods.filter(({ node }) => node !== name),
-    })),
+    ...nodes
+      .map(({ name }, index) => ({
+        nodes: nodes.toSpliced(index, 1),
+        pods: pods.filter(({ node }) => node !== name),
+      }))
+      .filter((left) => pods.every((pod) => pod.name !== WANTED || left.pods.includes(pod))),
     ...pods.flatMap(({ name }, index) => (name === WANTED ? [] : [{ pods: pods.toSpliced(index, 1) }])),
     ...objects.flatMap(({ kind }, index) =>
       kind === 'PodDisruptionBudget' ? [{ objects: objects.toSpliced(index, 1) }] : [],

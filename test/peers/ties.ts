@@ -1,13 +1,16 @@
-import type { CasePod } from './case.ts';
+import { type CasePod, type GroupCase, type PodCase, releaseOf } from './case.ts';
 
 /**
- * The scheduler leaves pods of one node unordered if their priority and start are equal. Returns the pods once for each
- * order of those, which is fixed by moving their starts milliseconds apart. Empty if no pods are equal.
+ * Before 1.38, the scheduler leaves victims unordered if their priority and start are equal. It compares those of one node for a
+ * pod, and those of the whole cluster for a group. Returns the pods once for each order of those, which is fixed by moving their
+ * starts milliseconds apart. Empty if no pods are equal.
  */
-export function ordersOfEqualPods(pods: readonly CasePod[]): readonly (readonly CasePod[])[] {
+export function ordersOfEqualPods(recorded: PodCase | GroupCase): readonly (readonly CasePod[])[] {
+  if (releaseOf(recorded) === '1.38') return [];
+  const { pods } = recorded;
   const classes = new Map<string, CasePod[]>();
   for (const pod of pods.filter(({ start }) => start !== undefined)) {
-    const key = [pod.node, pod.priority, pod.start].join();
+    const key = ['pod' in recorded ? pod.node : '', pod.priority, pod.start].join();
     classes.set(key, [...(classes.get(key) ?? []), pod]);
   }
   let orders = [pods];

@@ -2,8 +2,8 @@
 import { type CasePod, container, HOSTNAME } from '../case.ts';
 import { APPS, type Dice, type Draft, specify, ZONE, ZONES } from './draft.ts';
 
-const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
-const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
+export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+export const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
 const TAINT_KEYS = ['old', 'slow', 'example.com/team'];
 
 export function labelSelector(dice: Dice, app: string): object {
@@ -45,7 +45,7 @@ function nodeTerm({ dice, nodes }: Draft): object {
   ]);
 }
 
-function setAffinity(pod: CasePod, kind: string, rules: object): void {
+export function setAffinity(pod: CasePod, kind: string, rules: object): void {
   const affinity = (pod.spec?.['affinity'] ?? {}) as Record<string, object>;
   specify(pod, { affinity: { ...affinity, [kind]: { ...affinity[kind], ...rules } } });
 }

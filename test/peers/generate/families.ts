@@ -1,3 +1,4 @@
+import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
 import type { CaseCluster } from '../case.ts';
 import { chartCase, hookedChartCase } from './charts.ts';
 import {
@@ -21,27 +22,48 @@ import {
 import { deviceClaims } from './devices.ts';
 import { Dice, Draft } from './draft.ts';
 import {
+  differentSizes,
+  equalStarts,
+  GROUP,
+  GroupDraft,
+  invalidHierarchy,
+  memberAffinity,
+  memberPorts,
+  memberSpread,
+  neverPreemptingGroup,
+  nominatedMembers,
+  otherPendingPods,
+  runningMembers,
+  type Shape,
+  victimGroups,
+} from './groups.ts';
+import {
   budgets,
+  deferredResize,
   endingPods,
   equalPods,
   neverPreempts,
+  nominatedNeighbour,
   otherNomination,
   ownNomination,
   queuedPods,
+  resizePreemptionPolicy,
   resizes,
+  resizingNeighbours,
+  terminatingNeighbour,
   withoutRequests,
 } from './pod-states.ts';
 import { templateCase } from './templates.ts';
 import { exclusiveVolume, unboundClaims, volumeLimits, zonalVolume } from './volumes.ts';
 import { type WorkloadCluster, workloadCase } from './workloads.ts';
 
-type Feature = (draft: Draft) => void;
+type Feature<D = Draft> = (draft: D) => void;
 
 /** Adds one to three of the `main` features, and each of the `extra` ones with its probability. */
-function mix(
-  draft: Draft,
-  main: readonly Feature[],
-  extra: readonly (readonly [number, Feature])[],
+function mix<D extends Draft>(
+  draft: D,
+  main: readonly Feature<D>[],
+  extra: readonly (readonly [number, Feature<D>])[],
 ): CaseCluster {
   for (const feature of draft.dice.some(main, 1, 3)) feature(draft);
   for (const [probability, feature] of extra) {
@@ -53,12 +75,50 @@ function mix(
 /** A kind of random case. */
 export interface Family {
   readonly name: string;
-  readonly peer: 'scheduler' | 'controllers' | 'revisions' | 'taint-controller';
+  readonly peer: 'scheduler' | 'group-scheduler' | 'controllers' | 'revisions' | 'taint-controller';
   /** The number of cases in a full run. */
   readonly fullCount: number;
   /** The same by default, if a share of those would take too long. The ordinary tests replay recorded ones. */
   readonly shortCount?: number;
-  readonly generate: (dice: Dice) => WorkloadCluster;
+  /** The oldest release that has what the family is about. */
+  readonly since?: SchedulerRelease;
+  readonly generate: (dice: Dice, release: SchedulerRelease) => Question;
+}
+
+interface Question extends WorkloadCluster {
+  /** The root group that is asked about, instead of a pod. */
+  readonly group?: string;
+}
+
+function groupFamily(
+  name: string,
+  fullCount: number,
+  shape: Shape,
+  main: readonly (readonly [number, Feature<GroupDraft>])[] = [],
+): Family {
+  const generate: Family['generate'] = (dice, release) => ({
+    group: GROUP,
+    ...mix(
+      new GroupDraft(dice, release, shape),
+      [],
+      [
+        [0.4, differentSizes],
+        [0.2, runningMembers],
+        ...main,
+        [
+          0.4,
+          (draft) => {
+            victimGroups(draft, release);
+          },
+        ],
+        [0.3, budgets],
+        [0.15, equalStarts],
+        [0.08, nominatedMembers],
+        [0.03, neverPreemptingGroup],
+      ],
+    ),
+  });
+  return { name, peer: 'group-scheduler', since: '1.37', fullCount, generate };
 }
 
 export const FAMILIES: readonly Family[] = [
@@ -159,6 +219,75 @@ export const FAMILIES: readonly Family[] = [
         ],
       ),
   },
+  {
+    name: 'beside-groups',
+    peer: 'group-scheduler',
+    since: '1.37',
+    fullCount: 100,
+    generate: (dice, release) =>
+      mix(
+        new Draft(dice, { nodes: [2, 4], podsPerNode: [2, 4], fullShare: 0.95 }),
+        [
+          (draft) => {
+            victimGroups(draft, release);
+          },
+        ],
+        [
+          [0.35, budgets],
+          [0.2, antiAffinity],
+          [0.15, spread],
+          [0.15, equalStarts],
+        ],
+      ),
+  },
+  {
+    name: 'deferred-resize',
+    peer: 'group-scheduler',
+    since: '1.38',
+    fullCount: 100,
+    generate: (dice, release) =>
+      mix(
+        new Draft(dice, { nodes: [1, 2], podsPerNode: [2, 4], fullShare: 0.9 }),
+        [deferredResize],
+        [
+          [
+            0.3,
+            (draft) => {
+              victimGroups(draft, release);
+            },
+          ],
+          [0.3, resizingNeighbours],
+          [0.15, terminatingNeighbour],
+          [0.2, nominatedNeighbour],
+          [0.3, budgets],
+          [0.15, antiAffinity],
+          [0.1, equalStarts],
+          [0.12, resizePreemptionPolicy],
+          [0.06, neverPreempts],
+        ],
+      ),
+  },
+  groupFamily('gangs', 80, { levels: [1], gangShare: 1, topologyShare: 0 }),
+  groupFamily('basic-groups', 50, { levels: [1], gangShare: 0, topologyShare: 0 }),
+  groupFamily('group-topology', 80, { levels: [1], gangShare: 0.75, topologyShare: 1 }),
+  groupFamily(
+    'composites',
+    130,
+    { levels: [2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 4, 5], gangShare: 0.6, topologyShare: 0.25 },
+    [
+      [0.12, memberAffinity],
+      [0.1, invalidHierarchy],
+    ],
+  ),
+  groupFamily('group-affinity', 120, { levels: [1, 1, 1, 2], gangShare: 0.7, topologyShare: 0.1 }, [
+    [0.7, memberAffinity],
+    [0.45, memberSpread],
+    [0.15, memberPorts],
+  ]),
+  groupFamily('group-queue', 80, { levels: [1, 1, 1, 2], gangShare: 0.7, topologyShare: 0.1 }, [
+    [1, otherPendingPods],
+    [0.2, nominatedMembers],
+  ]),
   { name: 'manifests', peer: 'controllers', fullCount: 100, generate: workloadCase },
   {
     name: 'charts',
@@ -191,12 +320,13 @@ function taintedNode(dice: Dice): CaseCluster {
 }
 
 /** A cluster that has not been put to a peer yet. */
-export interface Params extends WorkloadCluster {
+export interface Params extends Question {
   readonly name: string;
+  readonly release: SchedulerRelease;
 }
 
-/** The same question for the same family and seed. */
-export function questionOf(family: Family, seed: number): Params {
+/** The same question for the same family, seed and release. */
+export function questionOf(family: Family, seed: number, release: SchedulerRelease = '1.36'): Params {
   const name = `${family.name}-${seed}`;
-  return { name, ...family.generate(new Dice(name)) };
+  return { name, release, ...family.generate(new Dice(name), release) };
 }

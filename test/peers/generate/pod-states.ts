@@ -57,7 +57,7 @@ export function resizes({ dice, running }: Draft): void {
   }
 }
 
-function terminate(pod: CasePod, isPreempted: boolean): void {
+export function terminate(pod: CasePod, isPreempted: boolean): void {
   pod.metadata = { deletionTimestamp: timestamp(120) };
   const conditions = [{ type: 'DisruptionTarget', status: 'True', reason: 'PreemptionByScheduler' }];
   pod.status = isPreempted ? { conditions } : {};
@@ -68,6 +68,66 @@ export function endingPods({ dice, running }: Draft): void {
     if (dice.chance(0.75)) terminate(pod, false);
     else pod.status = { phase: dice.one(['Succeeded', 'Failed']) };
   }
+}
+
+/** A running pod that asks for more than it has been given. */
+function grow(dice: Dice, pod: CasePod, condition: object): void {
+  const given = pod.requests;
+  const status = { name: 'c', resources: { requests: given }, allocatedResources: given };
+  pod.requests = {
+    ...given,
+    cpu: String(Number(given?.['cpu']) + dice.one([0.5, 1, 1, 2, 3])),
+    ...(given?.['memory'] !== undefined && dice.chance(0.3) && { memory: dice.one(['3Gi', '6Gi']) }),
+  };
+  pod.status = { containerStatuses: [status], conditions: [{ status: 'True', ...condition }] };
+}
+
+const DEFERRED = { type: 'PodResizePending', reason: 'Deferred' };
+
+/** Turns the pending pod into one that runs on the first node, and whose resize is deferred. */
+export function deferredResize({ dice, nodes, wanted, running, pending }: Draft): void {
+  for (const { name, allocatable } of nodes.slice(0, 1)) {
+    Object.assign(wanted, { node: name, start: timestamp(30) });
+    const cpu = Number(allocatable['cpu']) + Number(wanted.requests?.['cpu']);
+    Object.assign(allocatable, { cpu: String(cpu), pods: '110' });
+  }
+  grow(dice, wanted, DEFERRED);
+  running.push(...pending.splice(0));
+}
+
+export function resizePreemptionPolicy({ dice, nodes }: Draft): void {
+  const disableResizePreemption = dice.chance(0.8) ? ['example.com/autoscaler'] : [];
+  specify(dice.one(nodes), { podPreemptionPolicy: { disableResizePreemption } });
+}
+
+function neighbours(draft: Draft): readonly CasePod[] {
+  return draft.podsOn(draft.wanted.node).filter((pod) => pod !== draft.wanted);
+}
+
+export function terminatingNeighbour(draft: Draft): void {
+  terminate(draft.dice.one(neighbours(draft)), draft.dice.chance(0.6));
+}
+
+/** If one of them preempted first, the next cycle would race with the news that its victims are terminating. */
+export function resizingNeighbours(draft: Draft): void {
+  const { dice, wanted } = draft;
+  const states = [DEFERRED, DEFERRED, { ...DEFERRED, reason: 'Infeasible' }, { type: 'PodResizeInProgress' }];
+  for (const pod of dice.some(neighbours(draft), 1, 2)) {
+    grow(dice, pod, dice.one(states));
+    if ((pod.priority ?? 0) >= (wanted.priority ?? 0)) specify(pod, { preemptionPolicy: 'Never' });
+  }
+}
+
+/** For the same reason, this pod does not preempt if it is ahead in the queue. */
+export function nominatedNeighbour(draft: Draft): void {
+  const { dice, wanted } = draft;
+  const pod = draft.pod('a/nominated', dice.one([2, wanted.priority ?? 0, 2000]));
+  pod.status = { nominatedNodeName: wanted.node };
+  specify(pod, {
+    nodeSelector: { [HOSTNAME]: wanted.node },
+    ...(pod.priority === 2000 && { preemptionPolicy: 'Never' }),
+  });
+  draft.pending.push(pod);
 }
 
 export function withoutRequests({ dice, running, wanted }: Draft): void {

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 
-/** A structured line of klog: `I0101 … file.go:1] "message" key="value" count=1`. */
+/** A structured line of klog: `I0101 … file.go:1] "message" key="value" count=1 list=["a","b"]`. */
 export interface LogEntry {
   readonly message: string;
   readonly fields: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export class ComponentLog {
         this.#tail = [...this.#tail.slice(-20), line];
         const [, message, rest = ''] = /\] "([^"]*)"(.*)/.exec(line) ?? [];
         if (message === undefined) return;
-        const pairs = [...rest.matchAll(/(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S+))/g)];
+        const pairs = [...rest.matchAll(/(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\[[^\]]*\]|\S+))/g)];
         const fields = Object.fromEntries(
           pairs.map(([, key = '', quoted, bare]) => [key, quoted ?? bare ?? '']),
         );
@@ -41,7 +41,7 @@ export class ComponentLog {
   }
 
   /** The first matching entry since `clear`, as soon as there is one. */
-  async find(what: string, matches: (entry: LogEntry) => boolean): Promise<LogEntry> {
+  async find(what: string, matches: (entry: LogEntry, index: number) => boolean): Promise<LogEntry> {
     let timer: NodeJS.Timeout | undefined;
     try {
       return await new Promise((resolve, reject) => {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Api } from '#test/cluster/api.ts';
 import type { ControlPlane } from '#test/cluster/control-plane.ts';
 import { until } from '#test/cluster/until.ts';
-import { type Labels, type Manifest, type ManifestCase, nodeManifest, podManifest } from '../case.ts';
+import { type Labels, type Manifest, type ManifestCase, nameOf, nodeManifest, podManifest } from '../case.ts';
 import { ZONE } from '../generate/draft.ts';
 import type { Params } from '../generate/families.ts';
 import { WORKLOAD_NAMESPACE } from '../generate/workloads.ts';
@@ -205,10 +205,6 @@ class Trial {
       return (await this.#api.list(PODS)).length === 0;
     });
   }
-}
-
-function nameOf({ metadata }: Manifest): string {
-  return `${metadata.namespace ?? ''}/${metadata.name}`;
 }
 
 function isReplica({ metadata }: Manifest): boolean {

@@ -28,11 +28,16 @@ export async function create(api: Api, object: Manifest): Promise<Manifest> {
   return stored;
 }
 
+export function isGroup({ kind }: Manifest): boolean {
+  return kind.endsWith('PodGroup');
+}
+
 export async function remove(api: Api, objects: readonly Manifest[]): Promise<void> {
-  // The scheduler adds a finalizer to a claim that it allocates, and no controller is here to remove it.
-  for (const claim of objects.filter(({ kind }) => kind === 'ResourceClaim')) {
-    await api.send('PATCH', pathOf(claim), { metadata: { finalizers: null } });
-  }
+  // Groups and allocated claims get a finalizer, and no controller is here to remove it.
+  const kept = objects.filter((object) => object.kind === 'ResourceClaim' || isGroup(object));
+  await Promise.all(
+    kept.map((object) => api.send('PATCH', pathOf(object), { metadata: { finalizers: null } })),
+  );
   await Promise.all(objects.map((object) => api.send('DELETE', `${pathOf(object)}?gracePeriodSeconds=0`)));
 }
 

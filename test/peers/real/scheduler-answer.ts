@@ -1,12 +1,18 @@
-import type { SchedulerAnswer } from '../case.ts';
+import type { Manifest, SchedulerAnswer } from '../case.ts';
 import type { ComponentLog, LogEntry } from './component-log.ts';
 
 /** The verbosity at which the scheduler logs what is read here. */
-export const SCHEDULER_VMODULE = 'schedule_one=10,eventhandlers=4,preemption=5,default_preemption=5';
+export const SCHEDULER_VMODULE =
+  'schedule_one=10,schedule_one_podgroup=3,eventhandlers=4,preemption=5,default_preemption=5,executor=2';
 
-const ATTEMPT = 'Attempting to schedule pod';
-const BOUND = 'Successfully bound pod to node';
-const UNSCHEDULABLE = 'Unable to schedule pod; no fit; waiting';
+export const ATTEMPT = 'Attempting to schedule pod';
+export const BOUND = 'Successfully bound pod to node';
+export const UNSCHEDULABLE = 'Unable to schedule pod; no fit; waiting';
+/** From 1.37 on it is the second, since a group may be preempted as a whole. */
+const POSSIBLE_VICTIMS = [
+  'Pod is a potential preemption victim on node',
+  'Pods are potential preemption victims on node',
+];
 
 /** Waits for the first attempt to schedule a pod. Only the log has the scores, and the victims on nodes that lost. */
 export async function firstAttempt(log: ComponentLog, pod: string): Promise<SchedulerAnswer> {
@@ -32,8 +38,9 @@ export async function firstAttempt(log: ComponentLog, pod: string): Promise<Sche
     };
   }
   const victims: Record<string, string[]> = {};
-  for (const { node = '', pod: victim = '' } of logged('Pod is a potential preemption victim on node')) {
-    victims[node] = [...(victims[node] ?? []), victim].sort();
+  for (const { fields } of cycle.filter(({ message }) => POSSIBLE_VICTIMS.includes(message))) {
+    const { node = '', pod: victim = '', pods } = fields;
+    victims[node] = [...(victims[node] ?? []), ...(pods === undefined ? [victim] : namesIn(pods))].sort();
   }
   const nodes = logged('the target node for the preemption is determined').map(({ node = '' }) => node);
   const failure = logged('Pod is not eligible for preemption').length > 0 ? 'not-eligible' : 'no-candidate';
@@ -45,8 +52,14 @@ export async function firstAttempt(log: ComponentLog, pod: string): Promise<Sche
   };
 }
 
+function namesIn(list: string): readonly string[] {
+  return (JSON.parse(list) as Manifest['metadata'][]).map(
+    ({ namespace = '', name }) => `${namespace}/${name}`,
+  );
+}
+
 function cycleOf(entries: readonly LogEntry[], pod: string): readonly LogEntry[] {
   const start = entries.findIndex(({ message, fields }) => message === ATTEMPT && fields['pod'] === pod);
-  const end = entries.findIndex(({ message }, index) => index > start && message === ATTEMPT);
+  const end = entries.findIndex(({ message }, index) => index > start && message.startsWith(ATTEMPT));
   return entries.slice(start, end < 0 ? undefined : end);
 }

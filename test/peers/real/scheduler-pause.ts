@@ -7,9 +7,10 @@ import { type ComponentLog, TIMEOUT_MS } from './component-log.ts';
 import { create, remove } from './objects.ts';
 
 const RESOURCE = 'example.com/pause';
-const POD_NAME = 'a/pause';
+export const PAUSE_POD = 'c/pause';
 const POD = podManifest({
-  name: POD_NAME,
+  name: PAUSE_POD,
+  priority: -1_000_000,
   spec: {
     tolerations: [{ operator: 'Exists' }],
     containers: [{ name: 'c', image: 'x', resources: { limits: { [RESOURCE]: '1' } } }],
@@ -35,15 +36,20 @@ export class SchedulerPause {
     };
   }
 
-  /** Needs a node with room for a pod. Pending pods that `work` creates are in the queue when the loop resumes. */
+  /**
+   * Needs a node with room for a pod. `work` begins once every pod in the active queue has had its turn, since the pause has the
+   * lowest priority. Pending pods that it creates are in the queue when the loop resumes.
+   */
   async during<T>(api: Api, log: ComponentLog, work: () => Promise<T>): Promise<T> {
     const asked = once(this.#server, 'request', { signal: AbortSignal.timeout(TIMEOUT_MS) });
     const [request] = await Promise.all([asked, create(api, POD)]);
     const result = await work();
+    const from = log.entries.length;
     await remove(api, [POD]);
     await log.find(
       'the end of the pause',
-      ({ message, fields }) => message === 'Delete event for unscheduled pod' && fields['pod'] === POD_NAME,
+      ({ message, fields }, index) =>
+        index >= from && message === 'Delete event for unscheduled pod' && fields['pod'] === PAUSE_POD,
     );
     log.clear();
     (request[1] as ServerResponse).setHeader('Connection', 'close').end('{"Error":"resumed"}');
