@@ -18,7 +18,12 @@ import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import { MAX_REPLICAS, ONE_REPLICA, type Planner } from '../rules/preempt/replicas.ts';
 import { resizePlan } from '../rules/preempt/resize-plan.ts';
 import { changeOfPod, type WorkloadChange, withPods } from '../rules/preempt/workload-change.ts';
-import { assumedRelease, SCHEDULER_RULES, type SchedulerRelease } from '../rules/releases.ts';
+import {
+  assumedRelease,
+  SCHEDULER_RULES,
+  type SchedulerRelease,
+  type SchedulerRules,
+} from '../rules/releases.ts';
 import { beforeRelease, withAdmissionBlockers } from './api-admission.ts';
 import { decidedByBlockers } from './blocked-plan.ts';
 import { type ChartParams, planWorkloads } from './chart.ts';
@@ -105,7 +110,7 @@ function simulateUnchecked(asked: PreemptionParams, read: SnapshotRead, source: 
     const resize = params.kind === 'pod' ? pod && resizePlan(pod, rules.preemptsForResize) : undefined;
     if (resize !== undefined) return parsed(resize);
     const change = changeToSimulate(params, workload, snapshot);
-    const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn);
+    const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn, rules);
     const created = change?.change ?? (pod && changeOfPod(pod, snapshot));
     return plan.ok && created !== undefined && params.kind === 'pod'
       ? parsed(withAdmission(plan.value, created, params.isPreHook === true ? beforeRelease(read) : read))
@@ -178,8 +183,12 @@ function changeToSimulate(
   return { change: oneMorePod(workload, snapshot), isOnePod: !isDaemonSet };
 }
 
-function planChange({ change, isOnePod }: SimulatedChange, planOn: Planner): Parsed<PreemptionPlan> {
-  if (!isOnePod) return planWorkload(change, planOn);
+function planChange(
+  { change, isOnePod }: SimulatedChange,
+  planOn: Planner,
+  rules: SchedulerRules,
+): Parsed<PreemptionPlan> {
+  if (!isOnePod) return planWorkload(change, planOn, rules.requests);
   const { name } = change.template;
   const plan = planOn(
     withPods(

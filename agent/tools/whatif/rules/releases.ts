@@ -11,9 +11,24 @@ export interface SchedulerRules {
   readonly mayUseLegacyScores: boolean;
   /** Whether a running pod preempts for a deferred resize. */
   readonly preemptsForResize: boolean;
+  /** Whether a pod with scheduling gates reserves capacity on its nominated node. */
+  readonly gatedPodsKeepNomination: boolean;
+  /** Whether the empty selector of a spread constraint counts all pods of the namespace, or none. */
+  readonly spreadsByEmptySelector: boolean;
+  readonly requests: RequestRules;
   /** How victims are formed when a single pod preempts. */
   readonly victims: VictimRules;
   readonly groups: GroupRules;
+}
+
+/** How a running pod is counted, whose spec may differ from its allocated and actuated requests. */
+export interface RequestRules {
+  /** Whether the largest of the three is chosen for each container, or for the pod's totals. */
+  readonly compares: 'containers' | 'totals';
+  /** Whether the overhead is added to the totals in a pod's status, although they include it already. */
+  readonly countsOverheadTwice: boolean;
+  /** Whether a pod-level request is compared with the pod's status only once that has actuated requests. */
+  readonly podLevelNeedsActuated: boolean;
 }
 
 export interface VictimRules {
@@ -23,8 +38,11 @@ export interface VictimRules {
   readonly groupPriorityFor: 'members' | 'whole-groups' | 'none';
   /** Whether a member that can be preempted alone outranks a pod without a group. */
   readonly membersOutrankPods: boolean;
-  /** Whether a pod consumes all its budgets, or none after the first that it exceeds. */
-  readonly consumesBudgets: 'all' | 'until-exceeded';
+  /**
+   * Which budgets a victim consumes: all that match, each pod's up to the first that it exceeds, or none after the first that any
+   * pod of the unit exceeds.
+   */
+  readonly consumesBudgets: 'all' | 'until-pod-exceeds' | 'until-unit-exceeds';
   /** Whether a budget with an empty selector matches every pod, and a pod without labels can match a budget. */
   readonly matchesBudgetsLiterally: boolean;
 }
@@ -54,6 +72,9 @@ export interface GroupRules {
 const OF_1_36: SchedulerRules = {
   mayUseLegacyScores: true,
   preemptsForResize: false,
+  gatedPodsKeepNomination: false,
+  spreadsByEmptySelector: false,
+  requests: { compares: 'containers', countsOverheadTwice: false, podLevelNeedsActuated: false },
   victims: {
     formsGroups: false,
     groupPriorityFor: 'none',
@@ -75,7 +96,7 @@ const OF_1_36: SchedulerRules = {
       formsGroups: true,
       groupPriorityFor: 'whole-groups',
       membersOutrankPods: true,
-      consumesBudgets: 'until-exceeded',
+      consumesBudgets: 'until-unit-exceeds',
       matchesBudgetsLiterally: false,
     },
   },
@@ -84,11 +105,13 @@ const OF_1_36: SchedulerRules = {
 const VICTIMS_OF_1_37: VictimRules = {
   ...OF_1_36.groups.victims,
   groupPriorityFor: 'members',
-  consumesBudgets: 'all',
+  consumesBudgets: 'until-pod-exceeds',
 };
 const OF_1_37: SchedulerRules = {
   ...OF_1_36,
   mayUseLegacyScores: false,
+  gatedPodsKeepNomination: true,
+  requests: { compares: 'totals', countsOverheadTwice: true, podLevelNeedsActuated: true },
   victims: VICTIMS_OF_1_37,
   groups: {
     ...OF_1_36.groups,
@@ -111,6 +134,8 @@ const VICTIMS_OF_1_38: VictimRules = {
 const OF_1_38: SchedulerRules = {
   ...OF_1_37,
   preemptsForResize: true,
+  spreadsByEmptySelector: true,
+  requests: { compares: 'totals', countsOverheadTwice: false, podLevelNeedsActuated: false },
   victims: VICTIMS_OF_1_38,
   groups: {
     ...OF_1_37.groups,

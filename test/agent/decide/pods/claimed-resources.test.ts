@@ -12,6 +12,7 @@ import {
 import type { Pod } from '#agent/model/pod.ts';
 import { podDocument } from '#agent/report/trace/pod-document.ts';
 import { reservedAtKubelet, reservedRequest } from '#agent/tools/whatif/rules/fit/load.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import { swapMax } from '#cgroup/memory-qos/optional-files.ts';
 import { containerThrottling } from '#cgroup/memory-qos/throttling.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
@@ -141,7 +142,10 @@ describe('memory through DRA', () => {
   });
 
   it('is included in the request that the scheduler and the kubelet reserve', () => {
-    const held = [reservedRequest(reporting(80), 'memory'), reservedAtKubelet(reporting(80), 'memory')];
+    const held = [
+      reservedRequest(reporting(80), 'memory', SCHEDULER_RULES['1.38'].requests),
+      reservedAtKubelet(reporting(80), 'memory'),
+    ];
     expect(held.map((amount) => mib(quantityToInteger(amount)))).toEqual([250, 230]);
   });
 });

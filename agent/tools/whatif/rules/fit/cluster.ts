@@ -26,13 +26,14 @@ export function clusterOf(
   schedulerName?: string,
 ): Cluster {
   const requested = resourcesOf(snapshot.pods.filter(({ nodeName }) => nodeName === undefined));
+  const rules = SCHEDULER_RULES[release];
   return {
     snapshot,
-    rules: SCHEDULER_RULES[release],
-    nodes: new Map(occupiedNodes(snapshot, schedulerName).map((one) => [one.node.name, one])),
+    rules,
+    nodes: new Map(occupiedNodes(snapshot, rules, schedulerName).map((one) => [one.node.name, one])),
     assumed: [],
-    usage: new NodeUsage(new Loads([...new Set(['cpu', 'memory', ...requested])].sort())),
-    scoredUsage: new NodeUsage(new Loads(['cpu', 'memory'], scoredRequest)),
+    usage: new NodeUsage(new Loads([...new Set(['cpu', 'memory', ...requested])].sort(), rules.requests)),
+    scoredUsage: new NodeUsage(new Loads(['cpu', 'memory'], rules.requests, scoredRequest)),
   };
 }
 

@@ -1,5 +1,9 @@
-import { isFinished } from '#agent/decide/pods/pod.ts';
-import { aggregateResource, podRequest, withClaimed } from '#agent/decide/pods/resources.ts';
+import {
+  aggregateResource,
+  isPodLevelResource,
+  podRequest,
+  withClaimed,
+} from '#agent/decide/pods/resources.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { Container, ContainerType, HostPort, Pod, Resources } from '#agent/model/pod.ts';
 import {
@@ -12,8 +16,7 @@ import {
   subtractQuantities,
   ZERO,
 } from '#config/numbers/quantity.ts';
-import { type Notice, remark } from '../notice.ts';
-import { podList } from './filter.ts';
+import type { RequestRules } from '../releases.ts';
 
 /** The resources that the incoming pods request; no others affect the result. Amounts are indexed in this order. */
 export type ResourceNames = readonly string[];
@@ -47,12 +50,14 @@ interface LoadTrie {
 /** Computes and caches loads: once for all replicas, or once per pod if its load depends on more than its containers' specs. */
 export class Loads {
   readonly names: ResourceNames;
+  readonly #rules: RequestRules;
   readonly #requestOf: typeof reservedRequest;
   readonly #known = new Map<SchedulingPod, Load>();
   readonly #shared: LoadTrie = { next: new Map() };
 
-  constructor(names: ResourceNames, requestOf = reservedRequest) {
+  constructor(names: ResourceNames, rules: RequestRules, requestOf = reservedRequest) {
     this.names = names;
+    this.#rules = rules;
     this.#requestOf = requestOf;
   }
 
@@ -80,7 +85,7 @@ export class Loads {
   /** Computes a pod's load. Each amount is rounded up once for the whole pod (scheduler: PodRequests, Resource.Add). */
   #compute(pod: SchedulingPod): Load {
     return {
-      amounts: this.names.map((name) => toAmount(name, this.#requestOf(pod, name))),
+      amounts: this.names.map((name) => toAmount(name, this.#requestOf(pod, name, this.#rules))),
       hostPorts: pod.hostPorts ?? NO_PORTS,
     };
   }
@@ -118,20 +123,83 @@ type StatusView = 'allocatedRequests' | 'actualRequests';
 type ResizablePod = Pod & Pick<SchedulingPod, 'containersWithEmptyStatus'>;
 
 /**
- * A pod's request as the scheduler counts it: for each container the maximum of spec, allocated and actuated requests,
- * then their sum (upstream: PodRequests with UseStatusResources). `ifUnset` stands in for a container without a request.
+ * A pod's request as the scheduler counts it: the maximum of its spec, allocated and actuated requests (upstream: PodRequests with
+ * UseStatusResources). `ifUnset` stands in for a container without a request.
  */
-export function reservedRequest(pod: ResizablePod, resource: string, ifUnset?: Quantity): Quantity {
-  const usesStatus = pod.nodeName !== undefined && !isAsSpecified(pod);
-  if (!usesStatus && ifUnset === undefined) return podRequest(pod, resource);
-  if (usesStatus && isSizedAsWhole(pod, resource)) return largestTotal(pod, resource);
-  const containers = pod.containers.map((container): Container => {
-    const views = usesStatus ? viewsOf(container, pod) : [container.requests];
-    const amounts = views.flatMap((view) => view?.get(resource) ?? []);
-    const reserved = amounts.length === 0 ? (ifUnset ?? ZERO) : amounts.reduce(maxQuantity);
-    return { ...container, requests: new Map([[resource, reserved]]) };
-  });
-  return podRequest({ ...pod, containers }, resource);
+export function reservedRequest(
+  pod: ResizablePod,
+  resource: string,
+  rules: RequestRules,
+  ifUnset?: Quantity,
+): Quantity {
+  if (pod.nodeName === undefined || isAsSpecified(pod)) {
+    if (ifUnset === undefined) return podRequest(pod, resource);
+    return requestWith(pod, resource, ({ requests }) => requests.get(resource) ?? ifUnset);
+  }
+  if (rules.compares === 'totals') {
+    const request = podLevelMaximum(pod, resource, rules) ?? largestSum(pod, resource, rules, ifUnset);
+    return addQuantities(request, pod.overhead.get(resource) ?? ZERO);
+  }
+  if (isSizedAsWhole(pod, resource)) return largestTotal(pod, resource);
+  return requestWith(pod, resource, (container) => largestIn(viewsOf(container, pod), resource) ?? ifUnset);
+}
+
+type AmountOf = (container: Container) => Quantity | undefined;
+
+/** The pod's request if its containers asked for these amounts. */
+function requestWith(pod: Pod, resource: string, amountOf: AmountOf): Quantity {
+  return podRequest({ ...pod, containers: containersWith(pod, resource, amountOf) }, resource);
+}
+
+function containersWith({ containers }: Pod, resource: string, amountOf: AmountOf): readonly Container[] {
+  return containers.map((one) => ({ ...one, requests: new Map([[resource, amountOf(one) ?? ZERO]]) }));
+}
+
+/** Undefined if none of the lists names the resource. */
+function largestIn(lists: readonly (Resources | undefined)[], resource: string): Quantity | undefined {
+  const amounts = lists.flatMap((list) => list?.get(resource) ?? []);
+  return amounts.length === 0 ? undefined : amounts.reduce(maxQuantity);
+}
+
+/** The request of a pod with pod-level requests, without overhead. Undefined if its containers decide. */
+function podLevelMaximum(pod: Pod, resource: string, rules: RequestRules): Quantity | undefined {
+  const { podLevel, allocatedRequests, actualRequests } = pod;
+  if (podLevel === undefined || podLevel.requests.size === 0 || !isPodLevelResource(resource))
+    return undefined;
+  const status = rules.podLevelNeedsActuated ? actualRequests : (actualRequests ?? allocatedRequests);
+  if (status === undefined) return podLevel.requests.get(resource);
+  const specified = notInfeasible(pod, podLevel.requests).get(resource);
+  const reported = reportedTotal(pod, resource, rules);
+  return specified && reported ? maxQuantity(specified, reported) : (specified ?? reported);
+}
+
+/** The larger of the totals in the pod's own status, as the scheduler takes it before it adds the overhead. */
+function reportedTotal(pod: Pod, resource: string, rules: RequestRules): Quantity | undefined {
+  const total = largestIn([pod.allocatedRequests, pod.actualRequests], resource);
+  return total === undefined || rules.countsOverheadTwice ? total : withoutOverhead(total, pod, resource);
+}
+
+function withoutOverhead(total: Quantity, { overhead }: Pod, resource: string): Quantity {
+  const rest = subtractQuantities(total, overhead.get(resource) ?? ZERO);
+  return isPositive(rest) ? rest : ZERO;
+}
+
+/**
+ * The largest of the containers' specified, allocated and actuated sums, without overhead. The pod's own status replaces the last
+ * two if it has both. The spec of an infeasible resize does not count.
+ */
+function largestSum(pod: Pod, resource: string, rules: RequestRules, ifUnset?: Quantity): Quantity {
+  const sumOf = (view?: StatusView): Quantity => {
+    const amountOf: AmountOf = (one) =>
+      ((view && inView(view, one)) ?? notInfeasible(pod, one.requests)).get(resource) ?? ifUnset;
+    const sum = aggregateResource(containersWith(pod, resource, amountOf), 'requests', resource);
+    return view === 'actualRequests' ? sum : withClaimed(sum, pod, 'requests', resource);
+  };
+  const inStatus =
+    pod.allocatedRequests !== undefined && pod.actualRequests !== undefined
+      ? (reportedTotal(pod, resource, rules) ?? ZERO)
+      : maxQuantity(sumOf('allocatedRequests'), sumOf('actualRequests'));
+  return pod.isResizeInfeasible === true ? inStatus : maxQuantity(sumOf(), inStatus);
 }
 
 /**
@@ -162,22 +230,8 @@ const SCORING_DEFAULTS: Resources = new Map([
 ]);
 
 /** A pod's request as scoring counts it (scheduler: NonZeroRequested). */
-export function scoredRequest(pod: ResizablePod, resource: string): Quantity {
-  return reservedRequest(pod, resource, SCORING_DEFAULTS.get(resource));
-}
-
-/** Warns of the pods that the scheduler of 1.37 counts differently, since it compares totals instead of containers. */
-export function resizeWarnings(pods: readonly SchedulingPod[]): readonly Notice[] {
-  const differs = (pod: SchedulingPod): boolean =>
-    ['cpu', 'memory'].some(
-      (name) => toAmount(name, reservedRequest(pod, name)) !== toAmount(name, largestTotal(pod, name)),
-    );
-  const affected = pods.filter(
-    (pod) => pod.nodeName !== undefined && !isFinished(pod) && !containersAsSpecified(pod) && differs(pod),
-  );
-  if (affected.length === 0) return [];
-  const message = `the resize of ${podList(affected)} is counted container by container; the 1.37 scheduler compares the pod's totals, and gets a different amount`;
-  return [remark('resize-counted-per-container', message)];
+export function scoredRequest(pod: ResizablePod, resource: string, rules: RequestRules): Quantity {
+  return reservedRequest(pod, resource, rules, SCORING_DEFAULTS.get(resource));
 }
 
 /** The maximum of a pod's specified, allocated and actuated totals, ignoring the spec of an infeasible resize. */
@@ -220,10 +274,7 @@ const notInfeasible: Fallback = (pod, specified) => (pod.isResizeInfeasible === 
 function requestIn(view: StatusView, pod: Pod, resource: string, fallback: Fallback): Quantity {
   const overhead = pod.overhead.get(resource) ?? ZERO;
   const own = pod[view]?.get(resource);
-  if (own !== undefined) {
-    const rest = subtractQuantities(own, overhead);
-    return addQuantities(isPositive(rest) ? rest : ZERO, overhead);
-  }
+  if (own !== undefined) return addQuantities(withoutOverhead(own, pod, resource), overhead);
   const declared = pod.podLevel?.requests.get(resource);
   const request = declared ?? aggregateOf(view, pod, resource, fallback);
   return addQuantities(request, overhead);
@@ -248,12 +299,7 @@ const NOTHING: Resources = new Map();
 
 /** Fast path for nearly all pods: the status agrees with the spec. */
 function isAsSpecified(pod: Pod): boolean {
-  return (
-    pod.allocatedRequests === undefined && pod.actualRequests === undefined && containersAsSpecified(pod)
-  );
-}
-
-function containersAsSpecified(pod: Pod): boolean {
+  if (pod.allocatedRequests !== undefined || pod.actualRequests !== undefined) return false;
   if (pod.isResizeInfeasible === true) return false;
   return pod.containers.every(
     ({ requests, allocatedRequests = requests, actualRequests = requests }) =>

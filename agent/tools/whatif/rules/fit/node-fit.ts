@@ -7,6 +7,7 @@ import { groupedBy } from '#agent/text/grouped-by.ts';
 import { byText } from '#agent/text/ordered-by.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { type Notice, remark } from '../notice.ts';
+import type { SchedulerRules } from '../releases.ts';
 import { taintMatch } from '../taints/taint-match.ts';
 import { type FilterFailure, unresolvable } from './filter.ts';
 import { hasLabels, matchesNodeTerms } from './selectors.ts';
@@ -50,12 +51,11 @@ export function untoleratedTaints(pod: SchedulingPod, { taints }: ClusterNode): 
 
 /** Whether a pod waits in the queue of a scheduler; undefined names the default one. */
 export function isQueued(pod: SchedulingPod, schedulerName: string | undefined): boolean {
-  return (
-    pod.nodeName === undefined &&
-    !isFinished(pod) &&
-    pod.schedulerName === schedulerName &&
-    pod.schedulingGates === undefined
-  );
+  return isPendingFor(pod, schedulerName) && pod.schedulingGates === undefined;
+}
+
+function isPendingFor(pod: SchedulingPod, schedulerName: string | undefined): boolean {
+  return pod.nodeName === undefined && !isFinished(pod) && pod.schedulerName === schedulerName;
 }
 
 /** A node and its pods. */
@@ -63,19 +63,21 @@ export interface OccupiedNode {
   readonly node: ClusterNode;
   /** Scheduled pods that have not finished. Terminating pods still hold their resources. */
   readonly pods: readonly SchedulingPod[];
-  /** Pods in this scheduler's queue that are nominated to this node. */
+  /** This scheduler's pending pods that are nominated to this node. */
   readonly nominated: readonly SchedulingPod[];
 }
 
 /** The nodes of a snapshot, sorted by name, with their pods. Pods on unknown nodes are dropped. */
 export function occupiedNodes(
   { nodes, pods }: ClusterSnapshot,
+  rules: SchedulerRules,
   schedulerName?: string,
 ): readonly OccupiedNode[] {
   const active = pods.filter((pod) => !isFinished(pod));
   const placed = groupedBy(active, ({ nodeName }) => nodeName);
+  const keepsNomination = rules.gatedPodsKeepNomination ? isPendingFor : isQueued;
   const nominated = groupedBy(active, (pod) =>
-    isQueued(pod, schedulerName) ? pod.nominatedNodeName : undefined,
+    keepsNomination(pod, schedulerName) ? pod.nominatedNodeName : undefined,
   );
   return nodes.toSorted(byText(({ name }) => name)).map((node) => ({
     node,

@@ -2,6 +2,7 @@ import { isCordonTaint } from '#agent/decide/taints/taint.ts';
 import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import { isEmptySelector, type SpreadConstraint } from '#agent/model/selector.ts';
 import { increase } from '#agent/text/grouped-by.ts';
+import type { SchedulerRules } from '../releases.ts';
 import type { Cluster } from './cluster.ts';
 import { type Caveats, type Filter, type FilterFailure, resolvable, unresolvable } from './filter.ts';
 import { matchesNodeAffinity, type OccupiedNode, untoleratedTaints } from './node-fit.ts';
@@ -25,6 +26,7 @@ export function spreadFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
         pod,
         one,
         labelled.filter(({ node }) => isIncluded(pod, one, node)),
+        cluster.rules,
       ),
   );
 }
@@ -54,13 +56,15 @@ export function isIncluded(pod: SchedulingPod, constraint: SpreadConstraint, nod
   );
 }
 
-/** Terminating pods are not counted, and an empty selector counts none. */
+/** Terminating pods are not counted. */
 export function countMatching(
   pods: readonly SchedulingPod[],
   constraint: SpreadConstraint,
   namespace: string,
+  rules: SchedulerRules,
 ): number {
-  if (constraint.selector === undefined || isEmptySelector(constraint.selector)) return 0;
+  const { selector } = constraint;
+  if (selector === undefined || (isEmptySelector(selector) && !rules.spreadsByEmptySelector)) return 0;
   let count = 0;
   for (const pod of pods) if (!pod.terminating && selects(constraint, namespace, pod)) count += 1;
   return count;
@@ -81,13 +85,22 @@ class SpreadFilter implements Filter {
   readonly #domainsByCount = new Map<number, number>();
   #least = Number.POSITIVE_INFINITY;
 
-  constructor(pod: SchedulingPod, constraint: SpreadConstraint, included: readonly OccupiedNode[]) {
+  constructor(
+    pod: SchedulingPod,
+    constraint: SpreadConstraint,
+    included: readonly OccupiedNode[],
+    rules: SchedulerRules,
+  ) {
     this.#constraint = constraint;
     this.#namespace = pod.namespace;
     this.#self = Number(selects(constraint, pod.namespace, pod));
     this.#included = new Set(included.map(({ node }) => node));
     for (const { node, pods } of included) {
-      increase(this.#podsByDomain, this.#domainOf(node), countMatching(pods, constraint, pod.namespace));
+      increase(
+        this.#podsByDomain,
+        this.#domainOf(node),
+        countMatching(pods, constraint, pod.namespace, rules),
+      );
     }
     for (const count of this.#podsByDomain.values()) {
       increase(this.#domainsByCount, count, 1);

@@ -70,7 +70,7 @@ function preempt(base: CycleBase): Cycle {
     filters,
     cluster,
     unitsBelow(priorityOf(pod), cluster),
-    new Budgets(snapshot.budgets, rules.victims),
+    new Budgets(snapshot.budgets, rules.victims, filters.caveats),
   );
   const candidates = new Map<string, PreemptionCandidate>();
   const results = new Map<PreemptionCandidate, { node: ClusterNode; found: NodeVictims }>();

@@ -7,7 +7,6 @@ import { type Parsed, parsed } from '#config/result.ts';
 import { groupGates, tolerationGates } from '../feature-gates.ts';
 import { type Cluster, clusterOf } from '../fit/cluster.ts';
 import { podList, type Unknown } from '../fit/filter.ts';
-import { resizeWarnings } from '../fit/load.ts';
 import { nodeWarnings } from '../fit/node-fit.ts';
 import { affinityWarnings, budgetWarnings } from '../fit/selectors.ts';
 import { asRemark } from '../notice.ts';
@@ -33,10 +32,7 @@ export function planPodPreemption(
   const found = pendingPod(snapshot, wanted);
   if (!found.ok) return found;
   const pod = found.value;
-  const warnings = [
-    ...inputWarnings([pod], snapshot),
-    ...(release === '1.36' ? [] : resizeWarnings(snapshot.pods)),
-  ];
+  const warnings = inputWarnings([pod], snapshot);
   const start = clusterOf(snapshot, release, pod.schedulerName);
   const groups = new GroupTree(snapshot, start.rules.groups.maxDepth);
   const skipReason = whyNotAttempted(pod, groups);

@@ -6,6 +6,7 @@ import { workloadLabel } from '#agent/decide/pods/templates.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { type Parsed, parsed } from '#config/result.ts';
 import { Loads, resourcesOf } from '../fit/load.ts';
+import type { RequestRules } from '../releases.ts';
 import { planDaemonSet } from './daemon-set.ts';
 import { atRiskIn, emptyPlan, type PreemptionPlan } from './preemption-plan.ts';
 import { type Planner, planReplicas } from './replicas.ts';
@@ -20,10 +21,14 @@ import {
   withPods,
 } from './workload-change.ts';
 
-export function planWorkload(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> {
+export function planWorkload(
+  change: WorkloadChange,
+  planOn: Planner,
+  rules: RequestRules,
+): Parsed<PreemptionPlan> {
   const { template, oldPods, state } = change;
   const plan =
-    template.controllerKind === 'DaemonSet' ? planDaemonSet(change, planOn) : planPods(change, planOn);
+    template.controllerKind === 'DaemonSet' ? planDaemonSet(change, planOn) : planPods(change, planOn, rules);
   if (plan === undefined) return planWithoutNewPods(change, planOn);
   if (!plan.ok || state !== 'unknown' || oldPods.length === 0) return plan;
   const assumption = `its pod template has changed; the snapshot contains no ${workloadLabel(template)} to compare it with`;
@@ -46,11 +51,15 @@ function planWithoutNewPods(change: WorkloadChange, planOn: Planner): Parsed<Pre
   });
 }
 
-function planPods(change: WorkloadChange, planOn: Planner): Parsed<PreemptionPlan> | undefined {
+function planPods(
+  change: WorkloadChange,
+  planOn: Planner,
+  rules: RequestRules,
+): Parsed<PreemptionPlan> | undefined {
   if (change.count === 0 || change.unknown !== undefined) return undefined;
   const plan = planReplicas(change, startOf(change), planOn);
   if (!plan.ok || !dependsOnRolloutProgress(change) || plan.value.outcome === 'not-needed') return plan;
-  const inPlace = planInPlace(change, planOn);
+  const inPlace = planInPlace(change, planOn, rules);
   if (inPlace !== undefined) return parsed(inPlace);
   const after = planReplicas(change, withoutPods(change.snapshot, change.oldPods), planOn);
   if (!after.ok) return after;
@@ -110,10 +119,14 @@ const OUTCOME_WORDS = {
 } as const;
 
 /** Each new pod of a StatefulSet can take the place of the old one, if it asks for no more and is allowed on that node. */
-function planInPlace(change: WorkloadChange, planOn: Planner): PreemptionPlan | undefined {
+function planInPlace(
+  change: WorkloadChange,
+  planOn: Planner,
+  rules: RequestRules,
+): PreemptionPlan | undefined {
   const { rollout, oldPods, snapshot } = change;
   if (rollout !== 'in-turn') return undefined;
-  const loads = new Loads(resourcesOf([change.template]));
+  const loads = new Loads(resourcesOf([change.template]), rules);
   const byName = new Map(oldPods.map((pod) => [pod.name, pod]));
   const placeOf = (pod: SchedulingPod): string | undefined => {
     const old = byName.get(pod.name);

@@ -18,7 +18,7 @@ export function spreadScores(scoring: Scoring): Scores {
     pod.spreadConstraints === undefined || hasTopologyKeys(node, constraints);
   const scored = nodes.filter(isLabelled);
   const counted = [...cluster.nodes.values()].filter(isLabelled);
-  const costs = constraints.map((constraint) => costOf(constraint, { pod, nodes: scored }, counted));
+  const costs = constraints.map((constraint) => costOf(constraint, { pod, nodes: scored, cluster }, counted));
   const totals = new Map(scored.map((node) => [node, Math.round(sum(costs.map((cost) => cost(node))))]));
   const { min, max } = rangeOf([...totals.values()]);
   return nodes.map((node) => {
@@ -34,7 +34,7 @@ export function spreadScores(scoring: Scoring): Scores {
  */
 function costOf(
   constraint: SpreadConstraint,
-  { pod, nodes }: Pick<Scoring, 'pod' | 'nodes'>,
+  { pod, nodes, cluster }: Omit<Scoring, 'caveats'>,
   counted: readonly OccupiedNode[],
 ): (node: OccupiedNode) => number {
   const { topologyKey, maxSkew } = constraint;
@@ -43,7 +43,7 @@ function costOf(
   const counts = new Map(nodes.map((node) => [domainOf(node), 0]));
   for (const one of counted) {
     if (counts.has(domainOf(one)) && isIncluded(pod, constraint, one.node)) {
-      increase(counts, domainOf(one), countMatching(one.pods, constraint, pod.namespace));
+      increase(counts, domainOf(one), countMatching(one.pods, constraint, pod.namespace, cluster.rules));
     }
   }
   const weight = Math.log(counts.size + 2);

@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { allocatedRequest, reservedAtKubelet, reservedRequest } from '#agent/tools/whatif/rules/fit/load.ts';
+import {
+  allocatedRequest,
+  reservedAtKubelet,
+  reservedRequest,
+  scoredRequest,
+} from '#agent/tools/whatif/rules/fit/load.ts';
+import { SCHEDULER_RULES } from '#agent/tools/whatif/rules/releases.ts';
 import { formatQuantity } from '#config/numbers/quantity.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container, podOf, sidecar } from '#test/fakes/cluster/pods.ts';
@@ -15,10 +21,13 @@ const INFEASIBLE = { conditions: [{ type: 'PodResizePending', status: 'True', re
 const DEFERRED = { conditions: [{ type: 'PodResizePending', status: 'True', reason: 'Deferred' }] };
 const ONE = { nodeName: 'n', containers: [container('c', cpu('300m'))] };
 
-/** What counts of cpu for the scheduler, at the kubelet, and when a pod is let in or ended there. */
+/** What counts of cpu for the scheduler of 1.36, at the kubelet, and when a pod is let in or ended there. */
 function counted(spec: PlainRecord, state: PlainRecord): readonly string[] {
   const pod = podOf({ spec, status: state });
-  return [reservedRequest, reservedAtKubelet, allocatedRequest].map((of) => formatQuantity(of(pod, 'cpu')));
+  const scheduled = reservedRequest(pod, 'cpu', SCHEDULER_RULES['1.36'].requests);
+  return [scheduled, reservedAtKubelet(pod, 'cpu'), allocatedRequest(pod, 'cpu')].map((one) =>
+    formatQuantity(one),
+  );
 }
 
 describe('a pod that is resized in place reserves', () => {
@@ -134,5 +143,78 @@ describe('a pod that is resized in place reserves', () => {
     ],
   ])('%s', (_, spec, state, amounts) => {
     expect(counted(spec, state)).toEqual(amounts);
+  });
+});
+
+describe('the schedulers of 1.36, 1.37 and 1.38 count', () => {
+  const TWO = { nodeName: 'n', containers: [container('c', cpu('300m')), container('d', cpu('100m'))] };
+  const byRelease = (of: typeof scoredRequest, spec: PlainRecord, state: PlainRecord): readonly string[] =>
+    (['1.36', '1.37', '1.38'] as const).map((release) =>
+      formatQuantity(of(podOf({ spec, status: state }), 'cpu', SCHEDULER_RULES[release].requests)),
+    );
+
+  it.each<[string, PlainRecord, PlainRecord, readonly string[]]>([
+    [
+      'cpu that moves between containers',
+      TWO,
+      { containerStatuses: [status('c', cpu('100m'), cpu('100m')), status('d', cpu('200m'), cpu('200m'))] },
+      ['500m', '400m', '400m'],
+    ],
+    [
+      'an allocation that is not actuated',
+      ONE,
+      { containerStatuses: [status('c', cpu('400m'))] },
+      ['300m', '400m', '400m'],
+    ],
+    [
+      'a container without a status in an infeasible resize',
+      TWO,
+      { ...INFEASIBLE, containerStatuses: [status('c', cpu('200m'), cpu('200m'))] },
+      ['300m', '200m', '200m'],
+    ],
+    [
+      'the status of an init container',
+      { ...ONE, initContainers: [container('i', cpu('100m'))] },
+      { initContainerStatuses: [status('i', cpu('700m'), cpu('700m'))] },
+      ['300m', '700m', '700m'],
+    ],
+    [
+      "the pod's own status beside that of its containers",
+      ONE,
+      {
+        allocatedResources: cpu('600m'),
+        ...requests(cpu('500m')),
+        containerStatuses: [status('c', cpu('400m'), cpu('400m'))],
+      },
+      ['400m', '600m', '600m'],
+    ],
+    [
+      "the overhead in the pod's own status",
+      { ...ONE, overhead: cpu('50m') },
+      { allocatedResources: cpu('350m'), ...requests(cpu('350m')) },
+      ['350m', '400m', '350m'],
+    ],
+    [
+      'a pod-level allocation that is not actuated',
+      { ...ONE, ...requests(cpu('1')) },
+      { allocatedResources: cpu('2') },
+      ['2', '1', '2'],
+    ],
+    [
+      'an infeasible pod-level resize',
+      { ...ONE, ...requests(cpu('9')) },
+      { ...INFEASIBLE, allocatedResources: cpu('1'), ...requests(cpu('1')) },
+      ['1', '1', '1'],
+    ],
+  ])('%s', (_, spec, state, amounts) => {
+    expect(byRelease(reservedRequest, spec, state)).toEqual(amounts);
+  });
+
+  it('the default for scores in each total in which a container has no request', () => {
+    const spec = { nodeName: 'n', containers: [container('c', cpu('300m')), container('d', {})] };
+    const state = {
+      containerStatuses: [status('c', cpu('50m'), cpu('50m')), status('d', cpu('20m'), cpu('20m'))],
+    };
+    expect(byRelease(scoredRequest, spec, state)).toEqual(['320m', '400m', '400m']);
   });
 });

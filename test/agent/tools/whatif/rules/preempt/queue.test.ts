@@ -30,7 +30,7 @@ describe('the scheduling queue', () => {
     ['is older but less important', { priority: 'low', ...created(1) }, 'not-needed'],
     ['is younger but nominated', { ...NOMINATED, priority: 'mid', ...created(6) }, 'no-candidate'],
     ['is nominated by another scheduler', { ...NOMINATED, spec: { schedulerName: 'other' } }, 'not-needed'],
-    ['is nominated but gated', { ...NOMINATED, spec: { schedulingGates: [{ name: 'g' }] } }, 'not-needed'],
+    ['is nominated but gated', { ...NOMINATED, spec: { schedulingGates: [{ name: 'g' }] } }, 'no-candidate'],
     ['loses its nomination', { ...NOMINATED, spec: { nodeSelector: { a: 'b' } } }, 'not-needed'],
     ['has an unknown volume', { priority: 'high', spec: UNKNOWN_VOLUME }, 'not-known'],
     [

@@ -136,15 +136,6 @@ describe('affinity in a manifest', () => {
   });
 });
 
-describe('a resize that 1.37 counts differently', () => {
-  it('gets a warning', () => {
-    const status = { containerStatuses: [{ name: 'main', allocatedResources: { cpu: '400m' } }] };
-    expect(planWith(running('v', { status })).warnings).toMatchObject([
-      { code: 'resize-counted-per-container' },
-    ]);
-  });
-});
-
 describe('a toleration that nearly matches', () => {
   it('is named with the part that differs', () => {
     const tainted = nodeNamed('n', {
