@@ -94,6 +94,8 @@ export interface ClusterNode {
   readonly hasSupplementalGroupsPolicy?: boolean;
   /** status.declaredFeatures lists PerPodPIDLimit. */
   readonly appliesPidLimits?: true;
+  /** spec.podPreemptionPolicy.disableResizePreemption: who has turned off preemption for resizes. Absent if nobody has. */
+  readonly resizePreemptionDisabledBy?: readonly string[];
 }
 
 /** A policy/v1 PodDisruptionBudget as the scheduler reads it. */

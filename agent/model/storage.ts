@@ -67,6 +67,8 @@ export interface StorageCapacity {
   readonly storageClassName: string | undefined;
   readonly nodeSelector: LabelSelector | undefined;
   readonly maxVolumeBytes: bigint | undefined;
+  /** The free storage in all. */
+  readonly capacityBytes: bigint | undefined;
 }
 
 export interface VolumeAttachment {

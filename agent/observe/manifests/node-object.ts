@@ -213,6 +213,7 @@ export function readClusterNode(node: ObjectFields): ClusterNode {
   const [allocatable] = [status.quantities('allocatable'), status.quantities('capacity')].filter(
     ({ size }) => size > 0,
   );
+  const disabledBy = node.map('spec').map('podPreemptionPolicy').items('disableResizePreemption').map(String);
   return {
     name: requiredName(node, 'Node'),
     labels: node.map('metadata').texts('labels'),
@@ -222,6 +223,7 @@ export function readClusterNode(node: ObjectFields): ClusterNode {
     operatingSystem: status.map('nodeInfo').text('operatingSystem'),
     hasSupplementalGroupsPolicy: status.map('features').flag('supplementalGroupsPolicy'),
     ...declaredFeatures(status),
+    ...(disabledBy.length > 0 ? { resizePreemptionDisabledBy: disabledBy } : {}),
     allocatable,
     conditions: status
       .maps('conditions')

@@ -107,8 +107,9 @@ function simulateUnchecked(asked: PreemptionParams, read: SnapshotRead, source: 
     const planOn: Planner = (cluster) => planFor(params, cluster, release);
     if (params.kind === 'group') return planWithMembers(params.group, read, planOn);
     const pod = snapshot.pods.find((one) => podName(one) === podName(params.pod));
-    const resize = params.kind === 'pod' ? pod && resizePlan(pod, rules.preemptsForResize) : undefined;
-    if (resize !== undefined) return parsed(resize);
+    const resize =
+      params.kind === 'pod' ? pod && resizePlan(pod, snapshot, release, params.schedulerName) : undefined;
+    if (resize !== undefined) return parsed(withModelLimits(resize, [], read));
     const change = changeToSimulate(params, workload, snapshot);
     const plan = change === undefined ? planOn(snapshot) : planChange(change, planOn, rules);
     const created = change?.change ?? (pod && changeOfPod(pod, snapshot));

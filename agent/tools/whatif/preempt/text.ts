@@ -83,7 +83,15 @@ function headline(params: PreemptionParams, plan: PreemptionPlan): string {
   return `${sentence}${problemClause(isOnePod ? 'it' : 'a pod', problemsIn(plan.warnings))}.`;
 }
 
-function verdictText({ outcome, atRisk, victims, nominatedNode, warnings }: PreemptionPlan): string {
+function verdictText({
+  outcome,
+  atRisk,
+  victims,
+  nominatedNode,
+  warnings,
+  isResize,
+}: PreemptionPlan): string {
+  if (outcome === 'no-candidate' && isResize === true) return 'does not fit, even with preemption';
   if (atRisk?.preempts === true) return 'preempts, but its victims are known only in part';
   if (outcome === 'not-eligible' && warnings.some(({ kind }) => kind === 'blocker'))
     return 'is blocked, and preempts nothing';
@@ -232,9 +240,10 @@ function section(
     : `\n${title}\n${drawTable(head, rows, { right, fit: { column: 0, screen } })}`;
 }
 
-function preemptorText(params: PreemptionParams, { replica }: PreemptionPlan): string {
+function preemptorText(params: PreemptionParams, { replica, isResize }: PreemptionPlan): string {
   switch (params.kind) {
     case 'pod':
+      if (isResize === true) return `The resize of pod ${podName(params.pod)}`;
       return replica === undefined || replica.of === 1
         ? `Pod ${podName(params.pod)}`
         : `New replica ${replica.number} of ${replica.of} of ${podName(params.pod)}`;

@@ -123,6 +123,13 @@ function readNodeFeatures(spec: ObjectFields): readonly string[] {
     cgroupOptions: containers.some((container) => container.map('securityContext').has('cgroupOptions')),
     hostCgroupNamespace: containers.some((container) => container.has('hostCgroupNamespace')),
     podNetwork: spec.plain('podNetwork') === 'Isolated',
+    'a seccomp profile of the type OCI': [spec, ...containers].some(
+      (one) => one.map('securityContext').map('seccompProfile').plain('type') === 'OCI',
+    ),
+    'a pod certificate with an ML-DSA key': spec
+      .maps('volumes')
+      .flatMap((volume) => volume.map('projected').maps('sources'))
+      .some((source) => source.map('podCertificate').text('keyType')?.startsWith('MLDSA') === true),
     'hostNetwork in a user namespace': spec.flag('hostNetwork') === true && spec.flag('hostUsers') === false,
   };
   return Object.entries(uses).flatMap(([feature, isUsed]) => (isUsed ? feature : []));

@@ -197,10 +197,12 @@ function readLimit(driver: ObjectFields): readonly [string, number | undefined] 
 }
 
 function readCapacity(object: ObjectFields): StorageCapacity {
-  const size = object.quantity('maximumVolumeSize') ?? object.quantity('capacity');
+  const capacity = object.quantity('capacity');
+  const size = object.quantity('maximumVolumeSize') ?? capacity;
   return {
     storageClassName: object.text('storageClassName'),
     nodeSelector: readLabelSelector(object, 'nodeTopology'),
     maxVolumeBytes: size && quantityToInteger(size),
+    capacityBytes: capacity && quantityToInteger(capacity),
   };
 }

@@ -2,7 +2,7 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { branchesOf, type GroupBranch, pendingMembersOf } from './group/hierarchy.ts';
 import type { FeatureGate } from './preempt/preemption-plan.ts';
-import type { GroupRules } from './releases.ts';
+import type { GroupRules, VictimRules } from './releases.ts';
 
 /** The gates that groups need in 1.36. In 1.37 the last two are merged into the first. */
 const GATES_OF_1_36: readonly FeatureGate[] = [
@@ -22,16 +22,17 @@ export function featureGatesOf(
   rules: GroupRules,
 ): readonly FeatureGate[] {
   return [
-    ...(rules.hasSeparateGates ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot)),
+    ...(rules.hasSeparateGates ? GATES_OF_1_36 : groupGates(snapshot.pods, snapshot, rules.victims)),
     ...(branchesOf(root).some(({ group }) => group.topologyKey !== undefined) ? [TOPOLOGY] : []),
     ...tolerationGates(pendingMembersOf(root)),
   ];
 }
 
-/** The gates without which the scheduler of 1.37 would treat these pods like any others. */
+/** The gates without which the scheduler would, from 1.37 on, treat these pods like any others. */
 export function groupGates(
   pods: readonly SchedulingPod[],
   { podGroups }: ClusterSnapshot,
+  { groupPriorityFor }: VictimRules,
 ): readonly FeatureGate[] {
   const groups = new Set<string>();
   for (const { namespace, podGroupName } of pods)
@@ -41,7 +42,7 @@ export function groupGates(
   return [
     {
       name: 'GenericWorkload',
-      why: 'without it, pods are preempted one by one and by their own priority, whatever their group',
+      why: `without it, pods are preempted one by one${groupPriorityFor === 'none' ? '' : ' and by their own priority'}, whatever their group`,
     },
     ...(isNested ? [{ name: 'CompositePodGroup', why: 'without it, the parent of a group is ignored' }] : []),
   ];

@@ -15,6 +15,10 @@ export interface SchedulerRules {
   readonly gatedPodsKeepNomination: boolean;
   /** Whether the empty selector of a spread constraint counts all pods of the namespace, or none. */
   readonly spreadsByEmptySelector: boolean;
+  /** Whether free storage counts in the score of a node (feature gate StorageCapacityScoring). */
+  readonly scoresStorage: boolean;
+  /** Whether a pod with limits.pids needs a node that declares the feature PerPodPIDLimit. */
+  readonly filtersByPidLimit: boolean;
   readonly requests: RequestRules;
   /** How victims are formed when a single pod preempts. */
   readonly victims: VictimRules;
@@ -38,6 +42,8 @@ export interface VictimRules {
   readonly groupPriorityFor: 'members' | 'whole-groups' | 'none';
   /** Whether a member that can be preempted alone outranks a pod without a group. */
   readonly membersOutrankPods: boolean;
+  /** Whether the lower UID is spared of two victims that are otherwise equal, or either of them. */
+  readonly breaksTiesByUid: boolean;
   /**
    * Which budgets a victim consumes: all that match, each pod's up to the first that it exceeds, or none after the first that any
    * pod of the unit exceeds.
@@ -74,11 +80,14 @@ const OF_1_36: SchedulerRules = {
   preemptsForResize: false,
   gatedPodsKeepNomination: false,
   spreadsByEmptySelector: false,
+  scoresStorage: false,
+  filtersByPidLimit: false,
   requests: { compares: 'containers', countsOverheadTwice: false, podLevelNeedsActuated: false },
   victims: {
     formsGroups: false,
     groupPriorityFor: 'none',
     membersOutrankPods: false,
+    breaksTiesByUid: false,
     consumesBudgets: 'all',
     matchesBudgetsLiterally: false,
   },
@@ -96,6 +105,7 @@ const OF_1_36: SchedulerRules = {
       formsGroups: true,
       groupPriorityFor: 'whole-groups',
       membersOutrankPods: true,
+      breaksTiesByUid: false,
       consumesBudgets: 'until-unit-exceeds',
       matchesBudgetsLiterally: false,
     },
@@ -111,6 +121,7 @@ const OF_1_37: SchedulerRules = {
   ...OF_1_36,
   mayUseLegacyScores: false,
   gatedPodsKeepNomination: true,
+  scoresStorage: true,
   requests: { compares: 'totals', countsOverheadTwice: true, podLevelNeedsActuated: true },
   victims: VICTIMS_OF_1_37,
   groups: {
@@ -129,12 +140,14 @@ const VICTIMS_OF_1_38: VictimRules = {
   ...VICTIMS_OF_1_37,
   groupPriorityFor: 'none',
   membersOutrankPods: false,
+  breaksTiesByUid: true,
   matchesBudgetsLiterally: true,
 };
 const OF_1_38: SchedulerRules = {
   ...OF_1_37,
   preemptsForResize: true,
   spreadsByEmptySelector: true,
+  filtersByPidLimit: true,
   requests: { compares: 'totals', countsOverheadTwice: false, podLevelNeedsActuated: false },
   victims: VICTIMS_OF_1_38,
   groups: {

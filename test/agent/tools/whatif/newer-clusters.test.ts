@@ -27,7 +27,7 @@ it.each([
 });
 
 it.each([
-  [38, 'Deferred', 'not-known', 'is deferred until a has room; the scheduler of 1.38 may preempt'],
+  [38, 'Deferred', 'not-needed', 'is deferred until a has room; it fits there now'],
   [37, 'Deferred', 'not-eligible', 'is deferred until a has room, and by default'],
   [38, 'Infeasible', 'not-eligible', 'is infeasible on a'],
 ])('on 1.%i, a pod whose resize is %s has the outcome %s', async (minor, reason, outcome, text) => {

@@ -6,6 +6,7 @@ export type ObstacleKind =
   | 'taint'
   | 'node-selector'
   | 'node-affinity'
+  | 'node-feature'
   | 'port'
   | 'pods'
   | 'resource'

@@ -2,7 +2,7 @@ import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from './cluster.ts';
 import { deviceFilters } from './devices.ts';
-import { Caveats, type Filter, type FilterFailure, type SchedulingObstacle } from './filter.ts';
+import { Caveats, type Filter, type FilterFailure, type SchedulingObstacle, unresolvable } from './filter.ts';
 import { nodeFailures } from './node-fit.ts';
 import { PodAffinityFilter } from './pod-affinity.ts';
 import { ResourceFilter } from './resource-filter.ts';
@@ -30,6 +30,7 @@ export class PodFilters {
       ...spreadFilters(pod, cluster, this.caveats),
       new PodAffinityFilter(pod, cluster, this.caveats),
       ...deviceFilters(pod, cluster, this.caveats),
+      ...pidLimitFilters(pod, cluster),
     ];
     for (const feature of pod.nodeFeatures ?? []) {
       this.caveats.unknown(
@@ -105,6 +106,16 @@ export class PodFilters {
     for (const pod of nominated) for (const filter of active) filter.update?.(pod, node, -1);
     return result;
   }
+}
+
+/** A pod with limits.pids needs a node that declares the feature (scheduler: NodeDeclaredFeatures). */
+function pidLimitFilters(pod: SchedulingPod, { rules }: Cluster): readonly Filter[] {
+  if (!rules.filtersByPidLimit || pod.swapAndPidLimits?.has('pids') !== true) return [];
+  const failure = unresolvable(
+    'node-feature',
+    () => 'it does not declare the feature PerPodPIDLimit, which limits.pids needs',
+  );
+  return [{ check: ({ appliesPidLimits }) => (appliesPidLimits === true ? [] : [failure]) }];
 }
 
 function outranks(pod: SchedulingPod): (nominated: SchedulingPod) => boolean {

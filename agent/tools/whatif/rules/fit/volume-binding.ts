@@ -4,6 +4,7 @@ import type {
   ClusterStorage,
   PersistentVolume,
   PersistentVolumeClaim,
+  StorageCapacity,
   StorageClass,
 } from '#agent/model/storage.ts';
 import { memoized } from '#agent/text/grouped-by.ts';
@@ -29,12 +30,26 @@ export function claimsOf(
     .sort(SMALLEST_FIRST);
 }
 
+/** Where an unbound claim gets its storage on a node: from an existing volume, or from one of the capacities that its driver reports. */
+export interface StorageSource {
+  readonly claim: PersistentVolumeClaim;
+  readonly volume?: PersistentVolume;
+  readonly capacities?: readonly StorageCapacity[];
+}
+
+/** What the pod's claims have been given on one node so far. */
+interface Binding {
+  readonly taken: Set<PersistentVolume>;
+  readonly sources: StorageSource[];
+}
+
 /** Decides whether a node can reach a pod's bound volumes, and find or provision one for each of its other claims. */
 export class VolumeBinder {
   readonly #storage: ClusterStorage;
   readonly #nodes: readonly ClusterNode[];
   readonly #claims: readonly PersistentVolumeClaim[];
   readonly #caveats: Caveats;
+  readonly #isScored: boolean;
   /** The volumes that pods ahead in the queue have bound. */
   readonly #assumedVolumes = new Map<PersistentVolumeClaim, PersistentVolume>();
   readonly #assumedNodes = new Map<PersistentVolumeClaim, string>();
@@ -47,6 +62,7 @@ export class VolumeBinder {
     this.#nodes = cluster.snapshot.nodes;
     this.#claims = claims;
     this.#caveats = caveats;
+    this.#isScored = cluster.rules.scoresStorage;
     if (claims.every(({ volumeName }) => volumeName !== undefined)) return;
     for (const pod of cluster.assumed) {
       const node = cluster.nodes.get(pod.nodeName ?? '')?.node;
@@ -55,13 +71,18 @@ export class VolumeBinder {
     this.#reportSharedClaims(cluster);
   }
 
-  /** One message for each claim that cannot be used on the node. */
-  conflicts(node: ClusterNode): readonly string[] {
-    const taken = new Set(this.#assumedVolumes.values());
-    return this.#claims.flatMap((claim) => {
-      const conflict = this.#conflict(claim, node, taken);
+  /** One message for each claim that cannot be used on the node, and the sources of storage for the others. */
+  bind(node: ClusterNode): {
+    readonly conflicts: readonly string[];
+    readonly sources: readonly StorageSource[];
+  } {
+    const binding: Binding = { taken: new Set(this.#assumedVolumes.values()), sources: [] };
+    const conflicts = this.#claims.flatMap((claim) => {
+      const conflict = this.#conflict(claim, node, binding);
       return conflict === undefined ? [] : `the volume claim ${podName(claim)} ${conflict}`;
     });
+    if (binding.sources.length > 0 && !this.#isScored) this.#caveats.assumptions.add(NOT_SCORED);
+    return { conflicts, sources: binding.sources };
   }
 
   /** Records an unknown for each unbound claim shared with a pod ahead, since its provisioner decides which nodes reach the volume. */
@@ -82,28 +103,20 @@ export class VolumeBinder {
     else this.#assumedVolumes.set(claim, volume);
   }
 
-  #conflict(
-    claim: PersistentVolumeClaim,
-    node: ClusterNode,
-    taken: Set<PersistentVolume>,
-  ): string | undefined {
+  #conflict(claim: PersistentVolumeClaim, node: ClusterNode, binding: Binding): string | undefined {
     if (claim.terminating) return 'is being deleted';
     if (claim.phase === 'Lost') return 'has lost its volume';
     if (claim.volumeName !== undefined && claim.phase === 'Pending')
       return `is not bound to ${claim.volumeName} yet`;
     const volumeName = claim.volumeName ?? this.#assumedVolumes.get(claim)?.name;
-    if (volumeName === undefined) return this.#unboundConflict(claim, node, taken);
+    if (volumeName === undefined) return this.#unboundConflict(claim, node, binding);
     const volume = this.#storage.volumes.get(volumeName);
     if (volume !== undefined) return boundConflict(volume, node);
     this.#caveats.missing('volumes', `PersistentVolume ${volumeName}`, STORAGE_KINDS_HINT);
     return undefined;
   }
 
-  #unboundConflict(
-    claim: PersistentVolumeClaim,
-    node: ClusterNode,
-    taken: Set<PersistentVolume>,
-  ): string | undefined {
+  #unboundConflict(claim: PersistentVolumeClaim, node: ClusterNode, binding: Binding): string | undefined {
     if (claim.storageClassName === undefined) return this.#classlessConflict(claim);
     const storageClass = this.#storage.classes.get(claim.storageClassName);
     if (storageClass === undefined) {
@@ -117,10 +130,10 @@ export class VolumeBinder {
     const selectedNode = claim.selectedNode ?? this.#assumedNodes.get(claim);
     if (selectedNode !== undefined && selectedNode !== node.name)
       return `is being provisioned for ${selectedNode}`;
-    const volume = selectedNode === undefined ? this.#freeVolume(claim, node, taken) : undefined;
-    if (volume === undefined) return this.#provisioningConflict(claim, storageClass, node);
-    taken.add(volume);
-    this.#caveats.assumptions.add(NOT_SCORED);
+    const volume = selectedNode === undefined ? this.#freeVolume(claim, node, binding.taken) : undefined;
+    if (volume === undefined) return this.#provisioningConflict(claim, storageClass, node, binding);
+    binding.taken.add(volume);
+    binding.sources.push({ claim, volume });
     return undefined;
   }
 
@@ -163,6 +176,7 @@ export class VolumeBinder {
     claim: PersistentVolumeClaim,
     { name, provisioner, nodeTerms }: StorageClass,
     node: ClusterNode,
+    { sources }: Binding,
   ): string | undefined {
     if (provisioner === undefined)
       return `has no available volume on this node, and StorageClass ${name} has no provisioner`;
@@ -178,8 +192,7 @@ export class VolumeBinder {
       this.#caveats.missing('volumes', 'CSIStorageCapacity', 'csistoragecapacities');
       return undefined;
     }
-    this.#caveats.assumptions.add(NOT_SCORED);
-    const hasCapacity = capacities.some(
+    const sufficient = capacities.filter(
       ({ storageClassName, maxVolumeBytes, nodeSelector }) =>
         storageClassName === name &&
         maxVolumeBytes !== undefined &&
@@ -187,7 +200,10 @@ export class VolumeBinder {
         nodeSelector !== undefined &&
         matchesLabelSelector(nodeSelector, node.labels),
     );
-    return hasCapacity ? undefined : `exceeds the free capacity of StorageClass ${name} on this node`;
+    sources.push({ claim, capacities: sufficient });
+    return sufficient.length > 0
+      ? undefined
+      : `exceeds the free capacity of StorageClass ${name} on this node`;
   }
 }
 

@@ -30,7 +30,7 @@ export function volumeFilters(pod: SchedulingPod, cluster: Cluster, caveats: Cav
     ),
     {
       check: memoized((node: ClusterNode) =>
-        binder.conflicts(node).map((text) => unresolvable('volume', () => text)),
+        binder.bind(node).conflicts.map((text) => unresolvable('volume', () => text)),
       ),
     },
   ];

@@ -70,7 +70,9 @@ export class Budgets {
   #violationsByPod(units: readonly PreemptionUnit[]): ViolatingPods {
     const violatingPods = new Map<SchedulingPod, readonly Violation[]>();
     // What the pods would consume without stopping, what they do consume, and what they consume in every order of the budgets.
-    const [most, consumed, least]: [Tally, Tally, Tally] = [new Map(), new Map(), new Map()];
+    const most: Tally = new Map();
+    const consumed: Tally = new Map();
+    const least: Tally = new Map();
     for (const pod of units.flatMap(({ pods }) => pods)) {
       const budgets = this.#budgetsOf(pod);
       const violations = budgets.flatMap((budget) => consume(budget, most) ?? []);

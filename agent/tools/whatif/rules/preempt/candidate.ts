@@ -1,9 +1,10 @@
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { instantOf } from '#agent/text/instant.ts';
 import { byNumber, byText, type Comparator, orderedBy, reversed } from '#agent/text/ordered-by.ts';
 import type { ViolatingPods } from './budgets.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { PlannedVictim, PreemptionCandidate } from './preemption-plan.ts';
-import { byStart, type PreemptionUnit } from './units.ts';
+import { byStart, type PreemptionUnit, priorityIn } from './units.ts';
 
 /** A node where preemption does not help, and why. */
 export function infeasible(node: string, reason: string): PreemptionCandidate {
@@ -21,10 +22,15 @@ export function infeasible(node: string, reason: string): PreemptionCandidate {
   };
 }
 
-/** A node where preemption helps, and its cost. */
-export function feasible(node: string, { victims, spared, violatingPods }: NodeVictims): PreemptionCandidate {
+/** A node where preemption helps, and its cost. `costOf` gives the priority that a victim counts with. */
+export function feasible(
+  node: string,
+  { victims, spared, violatingPods }: NodeVictims,
+  costOf = priorityIn,
+): PreemptionCandidate {
   const planned = victims.flatMap((unit) => plannedVictims(unit, violatingPods));
-  const highest = victims[0]?.priority ?? null;
+  const costs = victims.flatMap((unit) => unit.pods.map((pod) => ({ pod, priority: costOf(pod, unit) })));
+  const highest = costs.reduce((most, { priority }) => Math.max(most, priority), Number.NEGATIVE_INFINITY);
   const pdbViolations = planned.filter(({ violatesPdb }) => violatesPdb).length;
   return {
     node,
@@ -33,23 +39,22 @@ export function feasible(node: string, { victims, spared, violatingPods }: NodeV
     victims: planned,
     spared: spared.flatMap((unit) => plannedVictims(unit, violatingPods)),
     pdbViolations,
-    highestVictimPriority: highest,
-    prioritySum: planned.reduce((sum, { priority }) => sum + priority, 0),
+    highestVictimPriority: costs[0]?.priority ?? null,
+    prioritySum: costs.reduce((sum, { priority }) => sum + priority, 0),
     victimCount: planned.length,
-    latestStartTime: earliestStart(victims.filter(({ priority }) => priority === highest)),
+    latestStartTime: earliestStart(
+      costs.filter(({ priority }) => priority === highest).map(({ pod }) => pod),
+    ),
   };
 }
 
 /** The pods of a unit as a plan lists them. */
-export function plannedVictims(
-  { pods: members, priority }: PreemptionUnit,
-  violatingPods: ViolatingPods,
-): readonly PlannedVictim[] {
-  return members.map((pod) => ({
+export function plannedVictims(unit: PreemptionUnit, violatingPods: ViolatingPods): readonly PlannedVictim[] {
+  return unit.pods.map((pod) => ({
     namespace: pod.namespace,
     name: pod.name,
     node: pod.nodeName ?? '',
-    priority,
+    priority: priorityIn(pod, unit),
     violatesPdb: violatingPods.has(pod),
   }));
 }
@@ -65,9 +70,8 @@ function violationText(count: number, all: number): string {
 }
 
 /** The earliest startTime, verbatim. */
-function earliestStart(units: readonly PreemptionUnit[]): string | null {
-  const pods = units.flatMap((unit) => unit.pods);
-  const [first] = pods.toSorted(byStart(({ startedAt }) => startedAt));
+function earliestStart(victims: readonly SchedulingPod[]): string | null {
+  const [first] = victims.toSorted(byStart(({ startedAt }) => startedAt));
   return first?.startTime ?? null;
 }
 

@@ -14,7 +14,7 @@ import { amountText, fromAmount, roundedDown } from '../fit/node-resources.ts';
 import { PodFilters } from '../fit/pod-filters.ts';
 import { withAdmissionPlugin } from '../taints/automatic-tolerations.ts';
 import { Budgets } from './budgets.ts';
-import { type Cycle, type PreemptingCycle, unitsBelow, victimsOf } from './cycle.ts';
+import { type Cycle, type PreemptingCycle, unitsForOnePod, victimsOf } from './cycle.ts';
 import { isPinnedDaemon } from './daemon-set.ts';
 import { VictimSearch } from './node-victims.ts';
 import type { PreemptionAdvice } from './preemption-plan.ts';
@@ -209,7 +209,7 @@ export function priorityChanges(cycle: Cycle, start: Cluster): readonly Suggeste
  */
 function lowestUsefulPriority({ pod, cluster }: Cycle): number {
   const filters = new PodFilters(pod, cluster, () => false);
-  const units = unitsBelow(HIGHEST_USER_PRIORITY, cluster).filter(
+  const units = unitsForOnePod(HIGHEST_USER_PRIORITY, cluster, filters.caveats).filter(
     ({ pods }) => pod.preemptionPolicy !== 'Never' || pods.every((one) => cluster.assumed.includes(one)),
   );
   const search = new VictimSearch(filters, cluster, units, new Budgets([]));

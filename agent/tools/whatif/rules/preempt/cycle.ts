@@ -1,16 +1,18 @@
 import { GroupTree } from '#agent/decide/pods/group-tree.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { Cluster } from '../fit/cluster.ts';
-import type { Unknown } from '../fit/filter.ts';
+import type { Caveats, Unknown } from '../fit/filter.ts';
 import { PodFilters } from '../fit/pod-filters.ts';
+import type { VictimRules } from '../releases.ts';
 import { type NodeScore, scoreNodes } from '../score/score-nodes.ts';
 import { Budgets } from './budgets.ts';
 import { chooseCandidate, feasible, type NodeChoice } from './candidate.ts';
 import { type NodeVictims, VictimSearch } from './node-victims.ts';
 import { whyNotEligibleToPreempt } from './pending-pod.ts';
 import type { PreemptionCandidate } from './preemption-plan.ts';
-import { type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
+import { asSeenFromNodes, type PreemptionUnit, preemptionUnits, priorityFor } from './units.ts';
 
 interface CycleBase {
   readonly pod: SchedulingPod;
@@ -69,7 +71,7 @@ function preempt(base: CycleBase): Cycle {
   const search = new VictimSearch(
     filters,
     cluster,
-    unitsBelow(priorityOf(pod), cluster),
+    unitsForOnePod(priorityOf(pod), cluster, filters.caveats),
     new Budgets(snapshot.budgets, rules.victims, filters.caveats),
   );
   const candidates = new Map<string, PreemptionCandidate>();
@@ -77,7 +79,8 @@ function preempt(base: CycleBase): Cycle {
   for (const { node } of cluster.nodes.values()) {
     const found = filters.status(node) === 'unschedulable' ? search.victimsOn(node) : undefined;
     if (found === undefined) continue;
-    const candidate = feasible(node.name, found);
+    // Nodes are compared by the victims' own priorities, even where their groups' decide who is a victim.
+    const candidate = feasible(node.name, found, priorityOf);
     candidates.set(node.name, candidate);
     results.set(candidate, { node, found });
   }
@@ -88,11 +91,37 @@ function preempt(base: CycleBase): Cycle {
     : { ...base, outcome: 'planned', ...result, choice, candidates, search };
 }
 
-/** The units that a pod of this priority may preempt. A unit includes its members on nodes outside the snapshot. */
+/** The units that a preemptor of this priority may preempt. A unit includes its members on nodes outside the snapshot. */
 export function unitsBelow(
   priority: number,
+  cluster: Cluster,
+  victims = cluster.rules.victims,
+): readonly PreemptionUnit[] {
+  return unitsToCheck(priority, cluster, victims).filter((unit) => unit.priority < priority);
+}
+
+/** Like `unitsBelow`, for a preemptor that tries one node at a time. */
+export function unitsForOnePod(
+  priority: number,
+  cluster: Cluster,
+  caveats: Caveats,
+): readonly PreemptionUnit[] {
+  const units = unitsToCheck(priority, cluster, cluster.rules.victims).flatMap(asSeenFromNodes);
+  for (const unit of units.filter(({ isMixed }) => isMixed)) {
+    const here = unit.pods.filter(({ nodeName }) => nodeName === unit.seenFrom).map(priorityOf);
+    if (new Set(here).size > 1 && Math.min(...here) < priority)
+      caveats.assumptions.add(
+        `the group ${podName(unit)} has the priority of its first pod by name on each node; its pods differ, and the scheduler may take that of another`,
+      );
+  }
+  return units.filter((unit) => unit.priority < priority);
+}
+
+/** The units of all groups, and of the other pods that are below this priority. */
+function unitsToCheck(
+  priority: number,
   { snapshot, nodes, rules }: Cluster,
-  victims = rules.victims,
+  victims: VictimRules,
 ): readonly PreemptionUnit[] {
   const pods = snapshot.pods.filter(
     ({ podGroupName, nodeName = '' }) => podGroupName !== undefined && !nodes.has(nodeName),
@@ -101,9 +130,7 @@ export function unitsBelow(
     for (const pod of node.pods)
       if (pod.podGroupName !== undefined || priorityOf(pod) < priority) pods.push(pod);
   }
-  return preemptionUnits(pods, new GroupTree(snapshot, rules.groups.maxDepth), victims).filter(
-    (unit) => unit.priority < priority,
-  );
+  return preemptionUnits(pods, new GroupTree(snapshot, rules.groups.maxDepth), victims);
 }
 
 /** Whether the pod gets a node, with or without preemption. */

@@ -40,6 +40,7 @@ export class VictimSearch {
     this.#budgets = budgets;
     for (const unit of lower) {
       for (const { nodeName } of unit.pods) {
+        if ((unit.seenFrom ?? nodeName) !== nodeName) continue;
         const units = this.#lower.get(nodeName);
         if (units === undefined) this.#lower.set(nodeName, [unit]);
         else if (units.at(-1) !== unit) units.push(unit);

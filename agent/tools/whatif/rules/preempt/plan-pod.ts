@@ -15,7 +15,7 @@ import { adviceFor, gateAdvice } from './advice.ts';
 import { type Cycle, decisiveUnknowns, isPlaced, runCycle, victimsOf } from './cycle.ts';
 import { explainCycle, rejectedNodes } from './explain-cycle.ts';
 import { type PodReference, pendingPod, whyNotAttempted } from './pending-pod.ts';
-import { emptyPlan, type PlanCore, type PreemptionPlan } from './preemption-plan.ts';
+import { emptyPlan, type FeatureGate, type PlanCore, type PreemptionPlan } from './preemption-plan.ts';
 import { type QueueRun, queueOf, runQueue, withCurrentNomination } from './queue.ts';
 
 /**
@@ -74,18 +74,29 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
     ...queueUnknowns(cycle, queue, params),
     ...unmodelledIn(pod, schedulerName),
   ];
-  const bound =
-    start.rules.victims.formsGroups && 'search' in cycle
-      ? start.snapshot.pods.filter(({ nodeName }) => nodeName !== undefined)
-      : [];
   return {
     ...(decisive.length > 0 ? unknownPlan(cycle, decisive) : knownPlan(cycle, queue, params)),
     placed: decisive.length === 0 && isPlaced(cycle) ? [{ pod, node: cycle.node.name }] : [],
     queue: queue.entries,
-    featureGates: [...groupGates(bound, start.snapshot), ...tolerationGates([pod])],
+    featureGates: [...victimGates(cycle), ...tolerationGates([pod])],
     assumptions: [...cycle.filters.caveats.assumptions, ...orderAssumptions(cycle, queue, level)],
     notModelled: [...new Set([...cycle.filters.caveats.unknowns, ...decisive].map(({ subject }) => subject))],
   };
+}
+
+/** The gates that the choice of victims depends on. A group that changes neither a pod's priority nor its rank or unit needs none. */
+export function victimGates(cycle: Cycle): readonly FeatureGate[] {
+  const { snapshot, rules } = cycle.cluster;
+  if (!rules.victims.formsGroups || !('search' in cycle)) return [];
+  const tree = new GroupTree(snapshot, rules.groups.maxDepth);
+  const matters = (pod: SchedulingPod): boolean =>
+    rules.victims.groupPriorityFor !== 'none' ||
+    tree.groupsOf(pod).some(({ disruptionMode }) => disruptionMode === 'all');
+  return groupGates(
+    snapshot.pods.filter((pod) => pod.nodeName !== undefined && matters(pod)),
+    snapshot,
+    rules.victims,
+  );
 }
 
 function cycleAfter({ cluster }: QueueRun, { pod }: Params): Cycle {

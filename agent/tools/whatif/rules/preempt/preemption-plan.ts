@@ -21,7 +21,7 @@ export interface PlannedVictim {
   readonly namespace: string;
   readonly name: string;
   readonly node: string;
-  /** The effective priority. */
+  /** Its priority as a victim, which may be that of its group. */
   readonly priority: number;
   /** Whether preempting it would violate a disruption budget. */
   readonly violatesPdb: boolean;
@@ -41,6 +41,7 @@ export type VictimCriterion =
   | 'group'
   | 'size'
   | 'start'
+  | 'uid'
   | 'tie';
 
 /** A victim or a reprieved pod of the chosen plan, with all the facts that decided its rank. */
@@ -145,6 +146,8 @@ export interface PreemptionPlan {
   readonly workloadVictims?: readonly string[];
   /** Set only if the outcome is `not-known` because it depends on the order of the pods or of a rollout. */
   readonly atRisk?: VictimsAtRisk;
+  /** Set if the plan is for the resize of a running pod. */
+  readonly isResize?: true;
   readonly outcome: PreemptionOutcome;
   readonly reason: string;
   /** The node that the scheduler picks, with or without preemption. Null for groups, and if there is none. */

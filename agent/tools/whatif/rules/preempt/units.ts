@@ -2,6 +2,7 @@ import { type AnyGroup, effectivePriority, type GroupTree } from '#agent/decide/
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
 import {
   byNumber,
   byText,
@@ -25,10 +26,16 @@ export interface PreemptionUnit {
   readonly isWhole?: true;
   /** The effective priority of its pods. */
   readonly priority: number;
+  /** Set if its pods have their own priorities, and these differ. `priority` is then that of one of them. */
+  readonly isMixed?: true;
+  /** Set if it has this priority only for a preemptor on this node. */
+  readonly seenFrom?: string;
   /** Across all nodes, sorted by namespace and name. */
   readonly pods: readonly SchedulingPod[];
   /** The earliest start among its pods; absent if none has started. */
   readonly startedAt?: bigint;
+  /** The lowest UID among its pods, if the scheduler breaks ties by UID. */
+  readonly uid?: string;
 }
 
 /** The default order of pods. */
@@ -54,7 +61,8 @@ export function preemptionUnits(
       // A pod that names a group has its rank even if the group is missing.
       const rank = rules.membersOutrankPods && pod.podGroupName !== undefined ? 2 : 1;
       const { namespace, name } = pod;
-      alone.push({ namespace, name, rank, priority, pods: [pod], ...earliestStart([pod]) });
+      const uid = rules.breaksTiesByUid ? pod.uid : undefined;
+      alone.push({ namespace, name, rank, priority, pods: [pod], startedAt: pod.startedAt, uid });
     } else {
       const unit = whole.get(group) ?? { priority, pods: [] };
       unit.pods.push(pod);
@@ -63,11 +71,17 @@ export function preemptionUnits(
   }
   return [
     ...alone,
-    ...[...whole].map(([group, { priority, pods: members }]) => wholeUnit(group, priority, members)),
+    ...[...whole].map(([group, { priority, pods: members }]) => wholeUnit(group, priority, members, rules)),
   ];
 }
 
-function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingPod[]): PreemptionUnit {
+function wholeUnit(
+  group: AnyGroup,
+  priority: number,
+  pods: readonly SchedulingPod[],
+  rules: VictimRules,
+): PreemptionUnit {
+  const isMixed = rules.groupPriorityFor === 'none' && pods.some((pod) => priorityOf(pod) !== priority);
   return {
     namespace: group.namespace,
     name: group.name,
@@ -76,7 +90,22 @@ function wholeUnit(group: AnyGroup, priority: number, pods: readonly SchedulingP
     priority,
     pods: pods.toSorted(BY_NAME),
     ...earliestStart(pods),
+    ...(isMixed && { isMixed }),
+    uid: rules.breaksTiesByUid ? pods.flatMap(({ uid }) => uid ?? []).sort()[0] : undefined,
   };
+}
+
+/** For a single preemptor, a mixed unit has the priority of its first pod on the node that is tried. So it is one unit for each node. */
+export function asSeenFromNodes(unit: PreemptionUnit): readonly PreemptionUnit[] {
+  if (unit.isMixed !== true) return [unit];
+  return [...groupedBy(unit.pods, ({ nodeName }) => nodeName)].flatMap(([seenFrom, [first]]) =>
+    first === undefined ? [] : { ...unit, seenFrom, priority: priorityOf(first) },
+  );
+}
+
+/** The priority that a pod of this unit is listed with. */
+export function priorityIn(pod: SchedulingPod, { isMixed, priority }: PreemptionUnit): number {
+  return isMixed === true ? priorityOf(pod) : priority;
 }
 
 /** The earliest start among pods in nanoseconds since the epoch, as a part of a unit: empty if none has started. */
@@ -105,15 +134,17 @@ export function byStart<T>(startOf: (thing: T) => bigint | undefined): Comparato
 }
 
 /**
- * The most important unit first (scheduler 1.37: MoreImportantVictim): priority, rank, number of pods, earliest start. In
- * 1.36, where every unit is a pod of rank 1, that is MoreImportantPod. The scheduler leaves ties unordered; here they
- * break by namespace and name.
+ * The most important unit first (scheduler: MoreImportantVictim): priority, rank, number of pods, earliest start, UID. In
+ * 1.36, where every unit is a pod of rank 1, that is MoreImportantPod. Ties that the scheduler leaves unordered break by
+ * namespace and name.
  */
 export const BY_IMPORTANCE: Comparator<PreemptionUnit> = orderedBy<PreemptionUnit>(
   reversed(byNumber(({ priority }) => priority)),
   reversed(byNumber(({ rank }) => rank)),
   reversed(byNumber(({ pods }) => pods.length)),
   byStart(({ startedAt }) => startedAt),
+  whereFirst(({ uid }) => uid !== undefined),
+  byText(({ uid = '' }) => uid),
   BY_NAME,
   byText(({ pods }) => pods[0]?.name ?? ''),
 );

@@ -3,7 +3,7 @@ import type { SchedulingPod } from '#agent/model/cluster.ts';
 import type { ObstacleKind, SchedulingObstacle } from '../fit/filter.ts';
 import type { NodeVictims } from './node-victims.ts';
 import type { ExplainedPod, VictimCriterion } from './preemption-plan.ts';
-import { BY_IMPORTANCE, type PreemptionUnit } from './units.ts';
+import { BY_IMPORTANCE, type PreemptionUnit, priorityIn } from './units.ts';
 
 const DEFAULT_GRACE_SECONDS = 30;
 
@@ -81,7 +81,7 @@ function factsOf(
     namespace: pod.namespace,
     name: pod.name,
     node: pod.nodeName ?? '',
-    priority: unit.priority,
+    priority: priorityIn(pod, unit),
     violatesPdb: violatingPods.has(pod),
     budgets: violatingPods.get(pod)?.map(({ budget }) => podName(budget)) ?? [],
     group: groupName === undefined ? null : `${pod.namespace}/${groupName}`,
@@ -102,7 +102,11 @@ function reasonFor(
   preemptor: Preemptor,
 ): Reason {
   const conflicts = preemptor.conflicts?.get(unit) ?? [];
-  const lower = `its priority ${unit.priority} is below ${preemptor.priority}`;
+  const own =
+    unit.isMixed === true
+      ? `its group counts with the priority ${unit.priority} of one of its pods, which`
+      : `its priority ${unit.priority}`;
+  const lower = `${own} is below ${preemptor.priority}`;
   const text =
     conflicts.length === 0
       ? `${lower}, and its resources are needed`
@@ -135,7 +139,12 @@ function advantageOf(rival: PreemptionUnit, victim: PreemptionUnit): Reason {
     return ['group', `at equal priority ${RANK_NAMES[rival.rank]} comes before ${RANK_NAMES[victim.rank]}`];
   if (rival.pods.length !== victim.pods.length)
     return ['size', `it is larger (${rival.pods.length} pods, compared with ${victim.pods.length})`];
-  return rival.startedAt === victim.startedAt
-    ? ['tie', 'they are equal and its name comes first; the scheduler may pick either']
-    : ['start', 'it started earlier'];
+  if (rival.startedAt !== victim.startedAt) return ['start', 'it started earlier'];
+  if (rival.uid === undefined)
+    return ['tie', 'they are equal and its name comes first; the scheduler may pick either'];
+  // The scheduler takes any pod of a group for the comparison, and a pod that is yet to be created may get any UID.
+  const { uid: lowest = '' } = victim;
+  return rival.pods.every(({ uid }) => uid !== undefined && uid < lowest)
+    ? ['uid', 'they are otherwise equal and its UID is lower']
+    : ['tie', 'they are equal apart from their UIDs; the scheduler may pick either'];
 }

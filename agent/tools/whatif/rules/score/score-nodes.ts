@@ -3,6 +3,7 @@ import { imageScores, nodeAffinityScores, podAffinityScores, taintScores } from 
 import { balanceScores, leastAllocatedScores, legacyBalanceScores } from './resources.ts';
 import { rangeOf, type Scoring, sum } from './scorer.ts';
 import { spreadScores } from './spread.ts';
+import { storageScores } from './storage.ts';
 
 /** The score of a node on which the pod fits. */
 export interface NodeScore {
@@ -33,6 +34,7 @@ const PLUGINS = [
     advantage: 'preferred affinity between pods',
   },
   { name: 'NodeResourcesFit', weight: 1, score: leastAllocatedScores, advantage: 'more free cpu and memory' },
+  { name: 'VolumeBinding', weight: 1, score: storageScores, advantage: 'more free storage' },
   { name: BALANCE, weight: 1, score: balanceScores, advantage: 'a better balance of cpu and memory' },
   { name: 'ImageLocality', weight: 1, score: imageScores, advantage: 'images that it already has' },
 ] as const;
