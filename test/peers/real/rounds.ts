@@ -1,5 +1,6 @@
 import type { Api } from '#test/cluster/api.ts';
 import {
+  bestNodes,
   type CasePod,
   type GroupAnswer,
   isPending,
@@ -10,7 +11,7 @@ import {
 } from '../case.ts';
 import type { ComponentLog, LogEntry } from './component-log.ts';
 import { create, remove } from './objects.ts';
-import { ATTEMPT, BOUND, UNSCHEDULABLE } from './scheduler-answer.ts';
+import { ATTEMPT, BOUND, FINAL_SCORE, UNSCHEDULABLE } from './scheduler-answer.ts';
 import { PAUSE_POD } from './scheduler-pause.ts';
 
 const GROUP_ATTEMPT = 'Attempting to schedule pod group';
@@ -112,6 +113,7 @@ export class Rounds {
           ? [`${fields['scheduledPods'] ?? ''} of ${fields['podGroup'] ?? ''}`]
           : [],
       );
+      this.#note('equal scores', [...new Set(drawsIn(cycle))]);
       this.#note(`${podGroup ?? pod ?? ''} places`, placed);
       this.#note(`${podGroup ?? pod ?? ''} preempts`, victims);
     }
@@ -119,9 +121,10 @@ export class Rounds {
       'bound',
       bound.map(({ pod, node }) => `${pod}=${node}`),
     );
-    const error = entries.find(({ message, fields }) => message === ERROR && fields['pod'] !== PAUSE_POD)
-      ?.fields['err'];
-    if (error !== undefined) this.#note('error', [error]);
+    const errors = entries.flatMap(({ message, fields: { pod, err = '' } }) =>
+      message.startsWith('Error scheduling') && pod !== PAUSE_POD ? [err.replaceAll('\\"', "'")] : [],
+    );
+    this.#note('errors', [...new Set(errors)]);
   }
 
   /** Leaves out what says nothing, or only repeats the line before it. */
@@ -129,6 +132,19 @@ export class Rounds {
     const line = `${what}: ${items.toSorted().join(', ')}`;
     if (items.length > 0 && line !== this.#details.at(-1)) this.#details.push(line);
   }
+}
+
+/** The pods for which several nodes had the best score, also in placements that were only tried. */
+function drawsIn(cycle: readonly LogEntry[]): readonly string[] {
+  let scores: Record<string, number> = {};
+  return cycle.flatMap(({ message, fields: { pod = '', node = '', score } }, index) => {
+    if (message !== FINAL_SCORE) return [];
+    scores[node] = Number(score);
+    if (cycle[index + 1]?.message === FINAL_SCORE) return [];
+    const best = bestNodes(scores);
+    scores = {};
+    return best.length > 1 ? [`${pod}=${best.join('|')}`] : [];
+  });
 }
 
 function cyclesIn(entries: readonly LogEntry[]): readonly (readonly LogEntry[])[] {

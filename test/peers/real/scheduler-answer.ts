@@ -7,6 +7,7 @@ export const SCHEDULER_VMODULE =
 
 export const ATTEMPT = 'Attempting to schedule pod';
 export const BOUND = 'Successfully bound pod to node';
+export const FINAL_SCORE = "Calculated node's final score for pod";
 export const UNSCHEDULABLE = 'Unable to schedule pod; no fit; waiting';
 /** From 1.37 on it is the second, since a group may be preempted as a whole. */
 const POSSIBLE_VICTIMS = [
@@ -24,7 +25,7 @@ export async function firstAttempt(log: ComponentLog, pod: string): Promise<Sche
   const logged = (wanted: string): LogEntry['fields'][] =>
     cycle.filter(({ message }) => message === wanted).map(({ fields }) => fields);
   if (last.message === BOUND) {
-    const totals = logged("Calculated node's final score for pod");
+    const totals = logged(FINAL_SCORE);
     const parts = (name: string): string[] =>
       logged('Plugin scored node for pod').flatMap(({ node, plugin = '', score = '' }) =>
         node === name ? [`${plugin} ${score}`] : [],
