@@ -27,6 +27,8 @@ export interface PodTaintEntry {
   /** Null unless `noExecute` is `evict-after`. */
   readonly evictAfterSeconds: bigint | null;
   readonly decidedBy: TaintDecision | null;
+  /** Set if the pod is already deleted. No toleration gives it more time, so `noExecute` is never `evict-after`. */
+  readonly terminating?: true;
 }
 
 /**

@@ -1,4 +1,4 @@
-// Whether the LimitRanges and ResourceQuotas let the API server create the pods of a plan.
+// Whether the pods of a plan are created: by their controller, and despite the LimitRanges and ResourceQuotas.
 
 import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
@@ -46,7 +46,10 @@ function mayUsageFall(change: WorkloadChange, all: readonly WorkloadChange[]): b
   const others = all.filter((one) => one !== change && newPodsOf(one).count > 0);
   const highest = Math.max(...others.map(({ template }) => priorityOf(template)));
   return (
-    all.some(({ oldPods, surplusPods }) => oldPods.length + surplusPods.length > 0) ||
+    all.some(
+      ({ oldPods, surplusPods, leavingPods = [] }) =>
+        oldPods.length + surplusPods.length + leavingPods.length > 0,
+    ) ||
     change.snapshot.pods.some(
       (pod) =>
         pod.namespace === change.template.namespace &&
@@ -71,7 +74,7 @@ function unused(quota: ResourceQuota): ResourceQuota {
   return { ...quota, used: new Map() };
 }
 
-/** Adds a blocker if the API server does not admit all of `changes`, whose pods run at the same time. `all` is everything that is applied. */
+/** Adds a blocker if not all pods of `changes`, which run at the same time, are created. `all` is everything that is applied. */
 export function withAdmissionBlockers<Plan extends PreemptionPlan>(
   plan: Plan,
   changes: readonly WorkloadChange[],
@@ -80,10 +83,27 @@ export function withAdmissionBlockers<Plan extends PreemptionPlan>(
 ): Plan {
   const newPods = changes.filter((change) => newPodsOf(change).count > 0).map(({ template }) => template);
   const found =
+    stuckPodBlocker(plan, changes) ??
     limitRangeRejection(newPods, read) ??
     podQuotaBlocker(plan, changes, all, read) ??
     objectQuotaBlocker(plan, changes, read);
   return found === undefined ? plan : { ...plan, warnings: [...plan.warnings, found] };
+}
+
+/** The plan assumes all new pods, so its victims are not known if a controller holds back only some. */
+function stuckPodBlocker(plan: PreemptionPlan, changes: readonly WorkloadChange[]): Blocker | undefined {
+  const why = changes.flatMap(({ stuck }) => stuck?.why ?? []).join('; ');
+  if (why === '') return undefined;
+  const isHeldBack = (change: WorkloadChange): boolean =>
+    change.stuck?.holdsBackAll === true || newPodsOf(change).count === 0;
+  const mayPreempt = plan.outcome === 'not-known' || (plan.workloadVictims ?? plan.victims).length > 0;
+  return mayPreempt && !changes.every(isHeldBack)
+    ? blocker(
+        'pod-stuck-terminating',
+        'not-known',
+        `${why}; which pods the other new pods preempt is not simulated`,
+      )
+    : blocker('pod-stuck-terminating', 'not-eligible', why);
 }
 
 function podQuotaBlocker(

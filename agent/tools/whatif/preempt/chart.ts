@@ -197,8 +197,8 @@ function notPlaced(
   change: WorkloadChange,
   context: ChartContext,
 ): WorkloadOutcome | undefined {
-  const { template, snapshot, unknown, count } = change;
-  const refusal = refusalOf(listed, change, context);
+  const { template, snapshot, unknown, count, stuck } = change;
+  const refusal = stuck?.holdsBackAll === true ? stuck.why : refusalOf(listed, change, context);
   if (refusal !== undefined) return { outcome: 'not-eligible', reason: refusal, victims: [] };
   const skipped = whyNotAttempted(template, new GroupTree(snapshot));
   if (skipped !== undefined && template.podGroupName === undefined)

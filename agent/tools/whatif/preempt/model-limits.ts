@@ -7,6 +7,7 @@ import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
 import { withLimitRanges } from '#agent/observe/pods/limit-ranges.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { SnapshotRead } from '../read/read-snapshot.ts';
+import { podList } from '../rules/fit/filter.ts';
 import type { PreemptionPlan } from '../rules/preempt/preemption-plan.ts';
 import type { WorkloadChange } from '../rules/preempt/workload-change.ts';
 import { exceededQuota, exhaustedObjectQuotas } from '../rules/quota.ts';
@@ -32,6 +33,7 @@ export function withModelLimits<Plan extends PreemptionPlan>(
     ...tight.map(
       (limit) => `${limit} refuses nothing, although it may be used up: only quotas on pods are modelled`,
     ),
+    ...changes.flatMap(leavingAssumption),
     ...replacementAssumption(new Set(victims), snapshot),
     ...(victims.length > 0 && !('workloads' in plan) ? changes.flatMap(autoscalerAssumption) : []),
   ];
@@ -42,6 +44,14 @@ export function withModelLimits<Plan extends PreemptionPlan>(
 
 function withNothingCertain(atRisk: PreemptionPlan['atRisk']): PreemptionPlan['atRisk'] {
   return atRisk && { preempts: false, certain: [], possible: [...atRisk.certain, ...atRisk.possible] };
+}
+
+function leavingAssumption({ template, leavingPods = [] }: WorkloadChange): readonly string[] {
+  if (leavingPods.length === 0) return [];
+  const have = leavingPods.length === 1 ? 'has' : 'have';
+  return [
+    `${podList(leavingPods)} ${have} finished terminating, which the ${template.controllerKind ?? ''} waits for`,
+  ];
 }
 
 /** DaemonSet pods and static pods can be recreated only on the node that they were preempted from. */

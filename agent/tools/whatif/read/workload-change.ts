@@ -21,6 +21,7 @@ import {
   type TemplateState,
   type WorkloadChange,
 } from '../rules/preempt/workload-change.ts';
+import { withAwaitedPods } from './awaited-pods.ts';
 import type { SnapshotWorkload } from './collector.ts';
 import {
   hasFinished,
@@ -54,7 +55,7 @@ export function changeOf(
   const kept = own.filter((pod) => !replaced.has(pod));
   const count = object.kind === 'DaemonSet' ? 1 : Math.max(0, wanted - kept.length);
   const indexes = freeIndexes(workload, kept, Math.min(count, limit), wanted);
-  return {
+  const change: WorkloadChange = {
     ...newPodsOf(workload, snapshot, indexes, isUpdate),
     count,
     oldPods,
@@ -67,6 +68,7 @@ export function changeOf(
     bounds: object.kind === 'Deployment' ? unlessMalformed(() => boundsOf(object, wanted)) : undefined,
     isAutoscaled: wanted > Math.max(declared ?? 0, own.length),
   };
+  return withAwaitedPods(change, object);
 }
 
 /** The pods that a new template replaces, if the strategy replaces any. */
@@ -123,7 +125,7 @@ function boundsOf(object: ManifestObject, replicas: number): WorkloadChange['bou
 /** The effect of giving the workload one more pod. */
 export function oneMorePod(workload: SnapshotWorkload, snapshot: ClusterSnapshot): WorkloadChange {
   const own = runningPods(workload, snapshot);
-  return {
+  const change: WorkloadChange = {
     ...newPodsOf(workload, snapshot, freeIndexes(workload, own, 1, Infinity), false),
     count: 1,
     oldPods: [],
@@ -131,6 +133,7 @@ export function oneMorePod(workload: SnapshotWorkload, snapshot: ClusterSnapshot
     rollout: rolloutOf(workload.object, 1, 0),
     state: 'unknown',
   };
+  return withAwaitedPods(change, workload.object);
 }
 
 /** Whether the snapshot has another version of the workload, which this one would replace. */

@@ -39,7 +39,7 @@ import {
 import { type DeviceReport, deviceReport, withNewerControllerRules } from '../rules/taints/device-report.ts';
 import { addedTwice, type TaintEdits } from '../rules/taints/taint-edits.ts';
 import { matchText, type ReportedPod, type TaintReport, taintReport } from '../rules/taints/taint-report.ts';
-import { devicesTable } from './devices-table.ts';
+import { ALREADY_TERMINATING, devicesTable } from './devices-table.ts';
 
 const OPTIONS = {
   node: {
@@ -191,7 +191,8 @@ function withDeviceEviction(pod: ReportedPod, devices: DeviceReport | undefined)
 function summary({ node, taints }: TaintReport, pods: readonly ShownPod[]): string {
   if (pods.length === 0)
     return `Node ${node} has ${taints.length === 0 ? 'no taints' : counted(BigInt(taints.length), 'taint', 'taints')}.`;
-  const running = pods.filter(({ onNode }) => onNode);
+  const present = pods.filter(({ onNode }) => onNode);
+  const running = present.filter(({ terminating }) => terminating !== true);
   const evicted = running.filter((pod) => pod.noExecute !== 'stay' || pod.byDeviceAfterSeconds !== undefined);
   const later = evicted.filter(
     (pod) => pod.noExecute !== 'evict-now' && pod.byDeviceAfterSeconds !== 0n,
@@ -203,7 +204,10 @@ function summary({ node, taints }: TaintReport, pods: readonly ShownPod[]): stri
       ? 'no pod would be evicted'
       : `${evicted.length} of ${counted(BigInt(running.length), 'pod', 'pods')} would be evicted${delay}`;
   const unschedulable = barred === 0 ? '' : `, and ${barred} could not be scheduled`;
-  return `On node ${node}, ${evictions}${unschedulable}.`;
+  const deleted = present.length - running.length;
+  const others =
+    deleted === 0 ? '' : ` ${counted(BigInt(deleted), 'pod is', 'pods are')} already terminating.`;
+  return `On node ${node}, ${evictions}${unschedulable}.${others}`;
 }
 
 function driftText(what: string, taints: readonly Taint[], screen: Screen): readonly string[] {
@@ -226,7 +230,14 @@ function rows(pod: ShownPod): readonly (readonly string[])[] {
   return [[...verdicts, ...first], ...more.map((reason) => [...verdicts.map(() => ''), ...reason])];
 }
 
-function stays({ onNode, noExecute, evictAfterSeconds, byDeviceAfterSeconds }: ShownPod): string {
+function stays({
+  onNode,
+  noExecute,
+  evictAfterSeconds,
+  byDeviceAfterSeconds,
+  terminating,
+}: ShownPod): string {
+  if (terminating === true) return ALREADY_TERMINATING;
   const isDeviceFirst =
     byDeviceAfterSeconds !== undefined &&
     (noExecute === 'stay' || byDeviceAfterSeconds < (evictAfterSeconds ?? 0n));
@@ -292,7 +303,7 @@ async function simulateTaints(args: TaintsArguments, context: LoadContext): Prom
 function problemsOfNewPods(report: TaintReport, node: NodeObject, pods: readonly Pod[]): readonly Notice[] {
   return pods.flatMap((pod, index) => {
     const entry = report.pods[index];
-    if (entry === undefined || entry.onNode || !entry.schedulable) return [];
+    if (entry === undefined || entry.onNode || pod.terminating || !entry.schedulable) return [];
     return placementProblems(pod, { ...node, taints: entry.matches.map(({ taint }) => taint) });
   });
 }

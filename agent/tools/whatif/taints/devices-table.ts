@@ -12,6 +12,8 @@ import type {
 } from '../rules/taints/device-report.ts';
 import { tolerationText } from '../rules/taints/taint-report.ts';
 
+export const ALREADY_TERMINATING = 'no: already terminating';
+
 /** Tables of tainted devices, claims and pods. Empty tables are omitted. */
 export function devicesTable(report: DeviceReport, screen: Screen): string {
   const { devices, claims, pendingClaims, devicePods } = report;
@@ -71,7 +73,8 @@ function ofDevice(thing: DeviceName & { readonly taint: DeviceTaintEntry }): str
   return `${taintText(thing.taint)} of ${deviceId(thing)}`;
 }
 
-function stays({ noExecute, evictAt, evictAfterSeconds }: DevicePodEntry): string {
+function stays({ noExecute, evictAt, evictAfterSeconds, terminating }: DevicePodEntry): string {
+  if (terminating === true) return ALREADY_TERMINATING;
   if (noExecute === 'stay') return 'yes';
   return evictAt === null ? `until ${evictAfterSeconds ?? 0n} s after the taint` : `until ${evictAt}`;
 }

@@ -40,6 +40,10 @@ export interface WorkloadChange {
   readonly bounds?: { readonly surge: number; readonly unavailable: number };
   /** An autoscaler asks for some of the new pods. */
   readonly isAutoscaled?: boolean;
+  /** Terminating pods that have to be gone before the controller replaces them. `snapshot` no longer has them. */
+  readonly leavingPods?: readonly SchedulingPod[];
+  /** Set if the controller waits for a pod that cannot end, because its node is unreachable. */
+  readonly stuck?: { readonly why: string; readonly holdsBackAll: boolean };
   /** The cluster with the volume claims of the new pods. */
   readonly snapshot: ClusterSnapshot;
 }

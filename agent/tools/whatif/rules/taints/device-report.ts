@@ -54,6 +54,8 @@ export interface DevicePodEntry {
   readonly namespace: string;
   readonly name: string;
   readonly noExecute: 'stay' | 'evict';
+  /** Set if the pod is already deleted. It then has no `evictAt` and no `evictAfterSeconds`. */
+  readonly terminating?: true;
   /** RFC 3339; null with stay, or if the taint has no timeAdded. */
   readonly evictAt: string | null;
   /** The delay after the taint was added; null with stay. */
@@ -166,9 +168,11 @@ function devicePodEntry(
   });
   const first = earliest(evictions);
   const { namespace, name } = pod;
-  return first === undefined
-    ? { namespace, name, noExecute: 'stay', evictAt: null, evictAfterSeconds: null, decidedBy: null }
-    : { namespace, name, noExecute: 'evict', ...outcomeOf(first) };
+  const entry: DevicePodEntry =
+    first === undefined
+      ? { namespace, name, noExecute: 'stay', evictAt: null, evictAfterSeconds: null, decidedBy: null }
+      : { namespace, name, noExecute: 'evict', ...outcomeOf(first) };
+  return pod.terminating ? { ...entry, terminating: true, evictAt: null, evictAfterSeconds: null } : entry;
 }
 
 function isReservedFor(claim: ResourceClaim, pod: Pod): boolean {

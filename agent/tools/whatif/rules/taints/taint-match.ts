@@ -49,13 +49,17 @@ export function podTaintEntry(pod: Pod, taints: readonly Taint[]): PodTaintEntry
     (taint) =>
       (taint.effect === 'NoSchedule' || taint.effect === 'NoExecute') && !isTolerated(pod.tolerations, taint),
   );
+  const outcome = noExecuteOutcome(pod, taints);
   return {
     namespace: pod.namespace,
     name: pod.name,
     schedulable: firstUntolerated === undefined,
     firstUntolerated: firstUntolerated ?? null,
     preferNoScheduleCount: preferNoScheduleCount(pod, taints),
-    ...noExecuteOutcome(pod, taints),
+    ...outcome,
+    ...(pod.terminating && { terminating: true }),
+    ...(pod.terminating &&
+      outcome.noExecute === 'evict-after' && { noExecute: 'evict-now', evictAfterSeconds: null }),
   };
 }
 

@@ -55,7 +55,7 @@ export function taintReport(node: NodeObject, pods: readonly Pod[], edits: Taint
         ? []
         : [
             ...comingNote(coming),
-            ...unreachableNote(counted),
+            ...unreachableNote(counted, entries),
             ...defaultsNote(pods, counted),
             ...pluginNotes(pods, counted),
           ],
@@ -78,11 +78,16 @@ function comingNote(coming: readonly Taint[]): readonly string[] {
   return [`The control plane will add ${coming.map(taintText).join(', ')}; that is taken into account.`];
 }
 
-function unreachableNote(taints: readonly Taint[]): readonly string[] {
+function unreachableNote(taints: readonly Taint[], pods: readonly ReportedPod[]): readonly string[] {
   if (!taints.some(({ key, effect }) => key === 'node.kubernetes.io/unreachable' && effect === 'NoExecute'))
     return [];
+  const stuck = pods.filter(({ onNode, terminating }) => onNode && terminating === true).map(podName);
+  const until =
+    stuck.length === 0
+      ? ''
+      : ` Until then, or until the Node is deleted or tainted as out of service, ${truncatedList(stuck)} ${stuck.length === 1 ? 'stays' : 'stay'} in Terminating.`;
   return [
-    'An evicted pod may keep running on an unreachable node, since its kubelet does not learn of the deletion until it reconnects.',
+    `An evicted pod may keep running on an unreachable node, since its kubelet does not learn of the deletion until it reconnects.${until}`,
   ];
 }
 
@@ -139,6 +144,7 @@ export function taintLines(entry: PodTaintEntry): readonly string[] {
 
 function noExecuteLines(entry: PodTaintEntry): readonly string[] {
   const { decidedBy } = entry;
+  if (entry.terminating === true) return ['It is already terminating, so no toleration keeps it here.'];
   if (decidedBy === null) return [];
   const taint = taintText(decidedBy.taint);
   const by =
