@@ -57,6 +57,8 @@ export interface SchedulingPod extends Pod, PendingFields {
   readonly preemptionPolicy?: PreemptionPolicy;
   /** `startTime` in Unix nanoseconds. */
   readonly startedAt?: bigint;
+  /** When the kubelet deferred its resize, in Unix nanoseconds. */
+  readonly resizeDeferredAt?: bigint;
   readonly nodeSelector: ReadonlyMap<string, string>;
   /** Required node affinity, one of which must hold; absent if none is required. An empty list matches no node. */
   readonly requiredNodeTerms?: readonly NodeSelectorTerm[];

@@ -81,6 +81,10 @@ function readRareFields(pod: Pod, spec: ObjectFields, status: ObjectFields): Sch
   const groupsPolicy = spec.map('securityContext').text('supplementalGroupsPolicy');
   if (groupsPolicy !== undefined) read.supplementalGroupsPolicy = groupsPolicy;
   if (spec.items('resourceClaims').length > 0) read.resourceClaims = readResourceClaims(spec, status);
+  if (pod.isResizeDeferred === true) {
+    const pending = status.maps('conditions').find((one) => one.text('type') === 'PodResizePending');
+    read.resizeDeferredAt = pending && readTime(pending, 'lastTransitionTime');
+  }
   const emptied = containersWithEmptyStatus(pod, status);
   if (emptied.length > 0) read.containersWithEmptyStatus = emptied;
   return read;

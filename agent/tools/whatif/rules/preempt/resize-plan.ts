@@ -58,7 +58,9 @@ function answer(
 }
 
 function planDeferred(pod: SchedulingPod, start: Cluster, release: SchedulerRelease): PreemptionPlan {
-  const { cluster, entries } = runQueue(queueOf(pod, start).ahead, start);
+  // A resize enters the queue when it is deferred.
+  const { ahead } = queueOf({ ...pod, createdAt: pod.resizeDeferredAt ?? pod.startedAt }, start);
+  const { cluster, entries } = runQueue(ahead, start);
   const host = cluster.nodes.get(pod.nodeName ?? '');
   if (host === undefined)
     return answer('not-known', 'the snapshot does not contain that Node (add: kubectl get nodes -o json)', [

@@ -19,7 +19,14 @@ const deferred = (name: string, cpu: number, parts: ClusterPodParts = {}): Plain
   running(name, cpu, {
     priority: 100,
     status: {
-      conditions: [{ type: 'PodResizePending', status: 'True', reason: 'Deferred' }],
+      conditions: [
+        {
+          type: 'PodResizePending',
+          status: 'True',
+          reason: 'Deferred',
+          lastTransitionTime: '2026-03-01T10:00:00Z',
+        },
+      ],
       containerStatuses: [
         { name: 'main', allocatedResources: { cpu: '1' }, resources: { requests: { cpu: '1' } } },
       ],
@@ -152,6 +159,17 @@ describe('a deferred resize under 1.38', () => {
     const plan = planOf(...objects);
     expect([plan?.outcome, namesOf(plan?.victims ?? [])]).toEqual([outcome, victims]);
   });
+
+  it.each([
+    ['2026-03-01T09:00:00Z', ['w']],
+    ['2026-03-01T11:00:00Z', []],
+  ])(
+    'is queued by the time of its deferral, so a pod created at %s leaves %j ahead',
+    (creationTimestamp, ahead) => {
+      const other = podNamed('w', { priority: 100, metadata: { creationTimestamp } });
+      expect(namesOf(planOf(N, P, V, other)?.queue ?? [])).toEqual(ahead);
+    },
+  );
 
   it('says what it asks for, and what the node lacks', () => {
     expect(planOf(N, P, V)).toMatchObject({
