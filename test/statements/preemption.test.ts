@@ -155,7 +155,7 @@ describe('pod priority and preemption', () => {
     expect(plan.ok).toBe(false);
   });
 
-  it('preemption for a deferred resize is not modelled, and is refused with a message', () => {
+  it('a running pod with a deferred resize is not planned as a pending one', () => {
     const sized = (name: string, cpu: string, allocated: string, priority: number): PlainRecord =>
       podNamed(name, {
         priority,
