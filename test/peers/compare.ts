@@ -28,10 +28,10 @@ import {
   type TaintCase,
   type TemplateCase,
 } from './case.ts';
-import { ordersOfEqualPods, preemptionCost } from './ties.ts';
+import { preemptionCost, reorderings } from './ties.ts';
 
 /**
- * `tie`: nodeqos gives exactly the scheduler's answer once pods of equal priority and start are in another order, or lists it as
+ * `tie`: nodeqos gives exactly the scheduler's answer once equal pods or budgets are in another order, or lists it as
  * another result of the scheduler's random choices. `not known`: it says that it cannot tell what happens.
  */
 export interface Comparison {
@@ -43,8 +43,8 @@ export interface Comparison {
 export function compare(recorded: Case): Comparison {
   const comparison = compareAsListed(recorded);
   if (comparison.verdict !== 'different' || !('pod' in recorded || 'group' in recorded)) return comparison;
-  const isTie = ordersOfEqualPods(recorded).some((pods) =>
-    ['same', 'tie'].includes(compareAsListed({ ...recorded, pods }).verdict),
+  const isTie = reorderings(recorded).some((reordered) =>
+    ['same', 'tie'].includes(compareAsListed(reordered).verdict),
   );
   return isTie ? { ...comparison, verdict: 'tie' } : comparison;
 }

@@ -1,13 +1,34 @@
-import { type CasePod, type GroupCase, type PodCase, releaseOf } from './case.ts';
+import { type CasePod, type GroupCase, type Manifest, type PodCase, releaseOf } from './case.ts';
+
+/** The case once for each order of the things that the scheduler leaves unordered. Empty if there are none. */
+export function reorderings<T extends PodCase | GroupCase>(recorded: T): readonly T[] {
+  const cases = ordersOfBudgets(recorded).flatMap((objects) =>
+    ordersOfEqualPods(recorded).map((pods) => ({ ...recorded, objects, pods })),
+  );
+  return cases.length > 1 ? cases : [];
+}
+
+/**
+ * From 1.37 on, a pod consumes its budgets only up to the first that it exceeds, and the scheduler lists them in random order. The
+ * names stay in their places, so that each order is also the order by name.
+ */
+function ordersOfBudgets(recorded: PodCase | GroupCase): readonly (readonly Manifest[])[] {
+  const { objects } = recorded;
+  if (releaseOf(recorded) === '1.36') return [objects];
+  const budgets = objects.filter(({ kind }) => kind === 'PodDisruptionBudget');
+  return permutations(budgets).map((order) =>
+    objects.map((object) => ({ ...(order[budgets.indexOf(object)] ?? object), metadata: object.metadata })),
+  );
+}
 
 /**
  * Before 1.38, the scheduler leaves victims unordered if their priority and start are equal. It compares those of one node for a
  * pod, and those of the whole cluster for a group. Returns the pods once for each order of those, which is fixed by moving their
- * starts milliseconds apart. Empty if no pods are equal.
+ * starts milliseconds apart.
  */
-export function ordersOfEqualPods(recorded: PodCase | GroupCase): readonly (readonly CasePod[])[] {
-  if (releaseOf(recorded) === '1.38') return [];
+function ordersOfEqualPods(recorded: PodCase | GroupCase): readonly (readonly CasePod[])[] {
   const { pods } = recorded;
+  if (releaseOf(recorded) === '1.38') return [pods];
   const classes = new Map<string, CasePod[]>();
   for (const pod of pods.filter(({ start }) => start !== undefined)) {
     const key = ['pod' in recorded ? pod.node : '', pod.priority, pod.start].join();
@@ -19,7 +40,7 @@ export function ordersOfEqualPods(recorded: PodCase | GroupCase): readonly (read
       permutations(equals).map((order) => all.map((pod) => delayed(pod, order.indexOf(pod)))),
     );
   }
-  return orders.length > 1 ? orders : [];
+  return orders;
 }
 
 function delayed(pod: CasePod, delayMs: number): CasePod {

@@ -79,15 +79,22 @@ function grow(dice: Dice, pod: CasePod, condition: object): void {
     cpu: String(Number(given?.['cpu']) + dice.one([0.5, 1, 1, 2, 3])),
     ...(given?.['memory'] !== undefined && dice.chance(0.3) && { memory: dice.one(['3Gi', '6Gi']) }),
   };
-  pod.status = { containerStatuses: [status], conditions: [{ status: 'True', ...condition }] };
+  pod.status = {
+    containerStatuses: [status],
+    conditions: [{ status: 'True', lastTransitionTime: timestamp(50), ...condition }],
+  };
 }
 
 const DEFERRED = { type: 'PodResizePending', reason: 'Deferred' };
 
-/** Turns the pending pod into one that runs on the first node, and whose resize is deferred. */
+/** Turns the pending pod into one that runs on the first node, and whose resize was deferred before any pending pod arrived. */
 export function deferredResize({ dice, nodes, wanted, running, pending }: Draft): void {
   for (const { name, allocatable } of nodes.slice(0, 1)) {
-    Object.assign(wanted, { node: name, start: timestamp(30) });
+    Object.assign(wanted, {
+      node: name,
+      start: timestamp(30),
+      metadata: { creationTimestamp: timestamp(30) },
+    });
     const cpu = Number(allocatable['cpu']) + Number(wanted.requests?.['cpu']);
     Object.assign(allocatable, { cpu: String(cpu), pods: '110' });
   }
