@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import type { SchedulerRelease } from '#agent/tools/whatif/rules/releases.ts';
 
 export type Labels = Record<string, string>;
@@ -106,6 +106,15 @@ export interface TemplateCase extends RecordedCluster {
 export type Case = PodCase | GroupCase | TaintCase | ManifestCase | TemplateCase;
 
 export const HOSTNAME = 'kubernetes.io/hostname';
+
+export const FIXTURES = 'test/fixtures/scheduler';
+
+/** The files of recorded cases. The recent ones have their release in their name. */
+export function recordings(): Record<'recent' | 'older', readonly string[]> {
+  const paths = readdirSync(FIXTURES).map((file) => `${FIXTURES}/${file}`);
+  const recent = paths.filter((path) => /-1\.\d+\.jsonl$/.test(path));
+  return { recent, older: paths.filter((path) => !recent.includes(path)) };
+}
 
 /** Reads a file with one case per line. */
 export function readCases(path: string): readonly Case[] {

@@ -1,12 +1,9 @@
-import { readdirSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { readCases } from './case.ts';
+import { FIXTURES, readCases, recordings } from './case.ts';
 import { compare } from './compare.ts';
 
-const FOLDER = 'test/fixtures/scheduler';
-
-describe.each(readdirSync(FOLDER))('the recorded answers in %s', (file) => {
-  it.for(readCases(`${FOLDER}/${file}`))('$name', (recorded) => {
+describe.each(recordings().older)('the recorded answers in %s', (path) => {
+  it.for(readCases(path))('$name', (recorded) => {
     expect(compare(recorded).differences, recorded.about).toEqual([]);
   });
 });
@@ -18,7 +15,7 @@ it.each([
 ])(
   'the recorded %s has %i cases, of which at most %i have the verdict "not known"',
   (family, count, most) => {
-    const verdicts = readCases(`${FOLDER}/${family}.jsonl`).map((recorded) => compare(recorded).verdict);
+    const verdicts = readCases(`${FIXTURES}/${family}.jsonl`).map((recorded) => compare(recorded).verdict);
     expect(verdicts).toHaveLength(count);
     expect(verdicts.filter((verdict) => verdict === 'not known').length).toBeLessThanOrEqual(most);
   },
