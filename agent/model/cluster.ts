@@ -134,6 +134,8 @@ interface SchedulingGroup {
   readonly name: string;
   /** spec.parentCompositePodGroupName, of the same namespace. */
   readonly parent?: string;
+  /** spec.workloadRef.workloadName */
+  readonly workloadName?: string;
   /** Absent if the object declares none. */
   readonly policy?: GroupPolicy;
   /** Absent reads as single. */

@@ -175,14 +175,8 @@ interface Result {
   readonly victims: readonly string[];
 }
 
-/** The fields that only the plan for a group has. */
-interface GroupFields extends Partial<Pick<GroupPreemptionPlan, 'placement'>> {
-  readonly otherResults?: readonly Result[];
-  readonly isPlacementRandom?: true;
-}
-
 /** Answers as the command does, with its blockers. If it refuses the input, the pod or group counts as not placed. */
-function simulated(recorded: PodCase | GroupCase): PreemptionPlan & GroupFields {
+function simulated(recorded: PodCase | GroupCase): PreemptionPlan & Partial<GroupPreemptionPlan> {
   const release = releaseOf(recorded);
   const read = readSnapshotTexts([{ file: recorded.name, text: snapshotText(recorded) }]);
   const params: PreemptionParams =

@@ -128,7 +128,7 @@ function replaced(
     pods: onlyPlaced.pods.map((pod) => ({ ...pod, preemptionPolicy: 'Never' as const })),
   };
   const again = groupPlanFor(never, { placement });
-  return again.placement.map(({ name }) => name);
+  return again.placement.map(({ name }) => name).sort();
 }
 
 const plans = (release: SchedulerRelease) =>
@@ -198,9 +198,10 @@ describe('preemption for a group', () => {
   it('fits all placed pods beside the spared ones, and would not fit them if any victim were spared', () => {
     fc.assert(
       fc.property(plans('1.37'), ({ snapshot, plan }) => {
-        if (plan?.outcome !== 'planned') return;
+        // A child group that fails has victims too in 1.37.
+        if (plan?.outcome !== 'planned' || plan.shortfalls?.length) return;
         const gone = new Set(plan.victims.map(({ name }) => name));
-        const names = plan.placement.map(({ name }) => name);
+        const names = plan.placement.map(({ name }) => name).sort();
         expect(gone.size).toBeGreaterThan(0);
         expect(replaced(snapshot, plan, gone)).toEqual(names);
         for (const { pods } of unitsThatGo(snapshot, gone)) {
@@ -219,7 +220,7 @@ describe('preemption for a group', () => {
         const plan = planOf(snapshot, { release: '1.36' });
         if (plan?.outcome !== 'planned') return;
         const gone = new Set(plan.victims.map(({ name }) => name));
-        expect(replaced(snapshot, plan, gone)).toEqual(plan.placement.map(({ name }) => name));
+        expect(replaced(snapshot, plan, gone)).toEqual(plan.placement.map(({ name }) => name).sort());
       }),
     );
   });

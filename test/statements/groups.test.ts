@@ -89,8 +89,8 @@ describe('groups that preempt', () => {
     ).toEqual(['higher', 'composite', 'large-group', 'old-group', 'young-group', 'pod']);
   });
 
-  it('the first placement that fits is used, even if another has fewer victims', () => {
-    // Both members would fit on the large node if only its one pod went; first fit takes the nodes by name.
+  it('the placement with the best scores is used, even if another has fewer victims', () => {
+    // Both members would fit on the large node if only its one pod went; the second scores better on an empty one.
     const cluster = [
       ...job(2, 'high'),
       roomy('a', 1),
@@ -100,7 +100,7 @@ describe('groups that preempt', () => {
       run('on-b', 'b'),
       counted('on-c', { node: 'c', cpu: 2, priority: 0 }),
     ];
-    expect(outline(...cluster)).toEqual(['planned', ['m1=a', 'm2=b'], ['on-a', 'on-b']]);
+    expect(outline(...cluster)).toEqual(['planned', ['m1=c', 'm2=a'], ['on-a', 'on-c']]);
   });
 
   it('pods under a disruption budget are spared first, then pods of higher priority', () => {

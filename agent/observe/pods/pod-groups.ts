@@ -38,7 +38,7 @@ function commonOf(group: ObjectFields, kind: string, minimum: Minimum): Omit<Pod
     parent,
     policy,
     disruptionMode,
-    ...defined({ priorityClassName }),
+    ...defined({ priorityClassName, workloadName: spec.map('workloadRef').text('workloadName') }),
     ...(priority === undefined ? {} : { priority: Number(priority) }),
     ...readPreemptionPolicy(spec),
     ...topologyOf(spec.map('schedulingConstraints')),

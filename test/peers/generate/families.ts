@@ -33,6 +33,7 @@ import {
   neverPreemptingGroup,
   nominatedMembers,
   otherPendingPods,
+  repellingPods,
   runningMembers,
   type Shape,
   victimGroups,
@@ -283,6 +284,10 @@ export const FAMILIES: readonly Family[] = [
     [0.7, memberAffinity],
     [0.45, memberSpread],
     [0.15, memberPorts],
+  ]),
+  groupFamily('repelled-groups', 40, { levels: [1, 1, 2], gangShare: 0.7, topologyShare: 0.1 }, [
+    [1, repellingPods],
+    [0.4, memberAffinity],
   ]),
   groupFamily('group-queue', 80, { levels: [1, 1, 1, 2], gangShare: 0.7, topologyShare: 0.1 }, [
     [1, otherPendingPods],

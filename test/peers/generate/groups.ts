@@ -205,6 +205,18 @@ export function memberAffinity(draft: GroupDraft): void {
   });
 }
 
+/** Running pods that keep the members of a group away, whether or not those have an affinity of their own. */
+export function repellingPods(draft: GroupDraft): void {
+  const { dice } = draft;
+  const [group] = dice.one([...draft.members]);
+  for (const pod of dice.some(loners(draft), 1, 3)) {
+    const labelSelector = { matchLabels: { role: group.name } };
+    setAffinity(pod, 'podAntiAffinity', {
+      [REQUIRED]: [{ labelSelector, topologyKey: dice.one([HOSTNAME, ZONE]) }],
+    });
+  }
+}
+
 export function memberSpread(draft: GroupDraft): void {
   const { dice } = draft;
   forSomeGroups(draft, (pods, group) => {

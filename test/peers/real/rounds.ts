@@ -44,6 +44,7 @@ export class Rounds {
   readonly #victims = new Set<string>();
   readonly #placement = new Map<string, string>();
   readonly #details: string[] = [];
+  #wasIdle = false;
 
   constructor(api: Api, group: string, pods: readonly CasePod[]) {
     this.#api = api;
@@ -66,7 +67,12 @@ export class Rounds {
       'nominated',
       [...nominations].flatMap(([name, node]) => (node === undefined ? [] : `${name}=${node}`)),
     );
-    const hasMoved = entries.some(({ message }) => [BOUND, PREEMPTED].includes(message));
+    const hasActed = entries.some(({ message }) => [BOUND, PREEMPTED].includes(message));
+    // A preemption without victims only nominates. That counts once, since the scheduler may repeat it for ever.
+    const isTerminating = stored.some(({ metadata }) => 'deletionTimestamp' in metadata);
+    const isNominated = !isTerminating && [...nominations.values()].some((node) => node !== undefined);
+    const hasMoved = hasActed || (isNominated && !this.#wasIdle);
+    this.#wasIdle = !hasActed && !isTerminating;
     const ending = hasMoved ? [] : stored.filter(({ metadata }) => 'deletionTimestamp' in metadata);
     const next = this.#pods.filter((pod) => isPending(pod) && nominations.has(pod.name));
     if (!next.some(isPendingMember) || (!hasMoved && ending.length === 0)) {

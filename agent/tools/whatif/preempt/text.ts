@@ -39,6 +39,7 @@ export function preemptionText(
     ...problemSentences(problemsIn(plan.warnings)).map(line),
     line(`Reason: ${plan.reason}.`),
     ...atRiskLines(plan).map(line),
+    ...('placement' in plan ? otherResultLines(plan) : []).map(line),
     ...summaryLines(plan).map(line),
     list(
       'Other changes that would help:',
@@ -109,6 +110,24 @@ function atRiskLines({ atRisk }: PreemptionPlan): readonly string[] {
     ...(possible.length === 0
       ? []
       : [`${certain.length === 0 ? 'At' : 'Also at'} risk: ${possible.join(', ')}.`]),
+  ];
+}
+
+/** Names every pod that is a victim only after other choices, since the reader may be looking for one in particular. */
+function otherResultLines({ otherResults = [], outcome, victims }: GroupPreemptionPlan): readonly string[] {
+  if (otherResults.length === 0) return [];
+  const shown = new Set(victims.map(podName));
+  const atRisk = new Set(otherResults.flatMap((one) => one.victims).filter((name) => !shown.has(name)));
+  const outcomes = new Set(
+    otherResults.map((one) => one.outcome).filter((one) => one !== outcome && one !== 'planned'),
+  );
+  const effects = [
+    ...(atRisk.size > 0 ? [`may preempt ${[...atRisk].sort().join(', ')}`] : []),
+    ...[...outcomes].map((one) => (isSuccess(one) ? 'may need no preemption' : 'may stay pending')),
+  ];
+  const effect = effects.length === 0 ? 'preempts only some of these victims' : effects.join(', or ');
+  return [
+    `The scheduler chooses at random between equally good nodes. After another choice, the group ${effect}.`,
   ];
 }
 

@@ -3,10 +3,11 @@
 
 import { isFinished } from '#agent/decide/pods/pod.ts';
 import { isReplicaOf } from '#agent/decide/pods/templates.ts';
-import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import type { SchedulingPod } from '#agent/model/cluster.ts';
 import { type ManifestObject, unlessMalformed } from '#agent/observe/files/manifest-objects.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { podList } from '../rules/fit/filter.ts';
+import { strandsPods } from '../rules/fit/node-fit.ts';
 import { daemonWorkOf } from '../rules/preempt/daemon-set.ts';
 import { type WorkloadChange, withoutPods } from '../rules/preempt/workload-change.ts';
 import { specOf } from './rollout-holds.ts';
@@ -58,13 +59,6 @@ function replacesOnlyFailedPods(job: ManifestObject): boolean {
   const read = (): boolean =>
     specOf(job).plain('podReplacementPolicy') === 'Failed' || specOf(job).has('podFailurePolicy');
   return unlessMalformed(read) ?? false;
-}
-
-/** The control plane removes the terminating pods of an unreachable node once that is tainted as out of service. */
-function strandsPods({ conditions, taints }: ClusterNode): boolean {
-  const hasTaint = (name: string): boolean => taints.some(({ key }) => key === `node.kubernetes.io/${name}`);
-  const isUnknown = conditions.some(({ type, status }) => type === 'Ready' && status === 'Unknown');
-  return (isUnknown || hasTaint('unreachable')) && !hasTaint('out-of-service');
 }
 
 /** Whether the controller creates none of the new pods while these pods exist. */

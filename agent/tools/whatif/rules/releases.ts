@@ -19,6 +19,8 @@ export interface SchedulerRules {
   readonly scoresStorage: boolean;
   /** Whether a pod with limits.pids needs a node that declares the feature PerPodPIDLimit. */
   readonly filtersByPidLimit: boolean;
+  /** Whether a victim that is already terminating is marked as preempted too, so that pods nominated to its node wait for it. */
+  readonly marksTerminatingVictims: boolean;
   readonly requests: RequestRules;
   /** How victims are formed when a single pod preempts. */
   readonly victims: VictimRules;
@@ -56,19 +58,29 @@ export interface VictimRules {
 export interface GroupRules {
   /** How many levels a hierarchy may have. With one, there are no composite groups, and parents are ignored. */
   readonly maxDepth: number;
+  /** How many levels the scheduler places in fact, unless the root has a topology constraint. */
+  readonly maxScheduledDepth: number;
   /** The highest priority that the API server accepts for a group. */
   readonly highestPriority: number;
   /** Whether members have to agree with their root group. The group's own priority then places it in the queue. */
   readonly validatesMembers: boolean;
-  /** Whether child groups have to agree with their parent and their root. */
+  /** Whether child groups have to agree with their parent and their root, and only a gang may have the disruption mode `all`. */
   readonly validatesHierarchy: boolean;
   /** Whether gang scheduling and preemption for groups have feature gates of their own. */
   readonly hasSeparateGates: boolean;
+  /** Whether a group has a preemption policy only with the feature gate PodGroupPreemptionPolicy. */
+  readonly hasGateForPolicy: boolean;
   readonly preemptsWithTopology: boolean;
   /** Whether a group does not preempt again while its earlier victims are terminating. */
   readonly waitsForVictims: boolean;
+  /** Whether the answer goes beyond a group's first preemption. For 1.36, no later one was compared with a real scheduler. */
+  readonly simulatesLaterPreemptions: boolean;
   /** Whether a member takes the node with the cheapest possible victims, whatever its score. */
   readonly ranksNodesByVictims: boolean;
+  /** Whether the domain with the nominated nodes of a group's members is taken if they fit there, whatever its score. */
+  readonly prefersNominatedDomain: boolean;
+  /** Whether a child group that misses its minimum still has victims, for the members that it had placed until then. */
+  readonly makesRoomForFailedGroups: boolean;
   /** Whether a pod is reprieved if the group's minimum fits when placed anew, and not only if every member keeps its node. */
   readonly movesMembersToReprieve: boolean;
   /** How victims are formed when a group preempts. */
@@ -82,6 +94,7 @@ const OF_1_36: SchedulerRules = {
   spreadsByEmptySelector: false,
   scoresStorage: false,
   filtersByPidLimit: false,
+  marksTerminatingVictims: true,
   requests: { compares: 'containers', countsOverheadTwice: false, podLevelNeedsActuated: false },
   victims: {
     formsGroups: false,
@@ -93,13 +106,18 @@ const OF_1_36: SchedulerRules = {
   },
   groups: {
     maxDepth: 1,
+    maxScheduledDepth: 1,
     highestPriority: HIGHEST_USER_PRIORITY,
     validatesMembers: false,
     validatesHierarchy: false,
     hasSeparateGates: true,
+    hasGateForPolicy: true,
     preemptsWithTopology: false,
     waitsForVictims: false,
+    simulatesLaterPreemptions: false,
     ranksNodesByVictims: false,
+    prefersNominatedDomain: false,
+    makesRoomForFailedGroups: false,
     movesMembersToReprieve: true,
     victims: {
       formsGroups: true,
@@ -122,15 +140,19 @@ const OF_1_37: SchedulerRules = {
   mayUseLegacyScores: false,
   gatedPodsKeepNomination: true,
   scoresStorage: true,
+  marksTerminatingVictims: false,
   requests: { compares: 'totals', countsOverheadTwice: true, podLevelNeedsActuated: true },
   victims: VICTIMS_OF_1_37,
   groups: {
     ...OF_1_36.groups,
     maxDepth: 4,
+    maxScheduledDepth: 5,
     validatesMembers: true,
     hasSeparateGates: false,
     preemptsWithTopology: true,
     waitsForVictims: true,
+    simulatesLaterPreemptions: true,
+    makesRoomForFailedGroups: true,
     movesMembersToReprieve: false,
     victims: VICTIMS_OF_1_37,
   },
@@ -155,7 +177,10 @@ const OF_1_38: SchedulerRules = {
     maxDepth: 5,
     highestPriority: HIGHEST_PRIORITY,
     validatesHierarchy: true,
+    hasGateForPolicy: false,
     ranksNodesByVictims: true,
+    prefersNominatedDomain: true,
+    makesRoomForFailedGroups: false,
     victims: VICTIMS_OF_1_38,
   },
 };

@@ -98,6 +98,37 @@ describe('a group whose members disagree', () => {
     expect((await answer(cluster, '--group', 'all', '--compat', '1.38')).result).toBe('1 not-eligible');
   });
 
+  const ofWorkload = (workloadName: string) => ({ workloadRef: { workloadName, templateName: 't' } });
+
+  it.each([
+    ['a gang has a basic child', {}, { schedulingPolicy: { basic: {} } }, 'make that child a gang'],
+    [
+      'only the parent is disrupted as a whole',
+      { disruptionMode: { all: {} } },
+      {},
+      'give that child the mode all',
+    ],
+    ['the child belongs to another Workload', ofWorkload('a'), ofWorkload('b'), 'the same workloadRef'],
+    [
+      'a new basic group is disrupted as a whole',
+      { schedulingPolicy: { basic: {} }, disruptionMode: { all: {} } },
+      { disruptionMode: { all: {} } },
+      'the API rejects',
+    ],
+  ])('is rejected from 1.38 if %s', async (_, parent, child, reason) => {
+    const cluster = [
+      ...CROWDED,
+      composite('all', parent),
+      group({ ...child, parentCompositePodGroupName: 'all' }),
+      member('m'),
+    ];
+    expect((await answer(cluster, '--group', 'all', '--compat', '1.37')).result).toBe('0 planned low');
+    expect(await answer(cluster, '--group', 'all', '--compat', '1.38')).toMatchObject({
+      result: '1 not-eligible',
+      reason: expect.stringContaining(reason),
+    });
+  });
+
   it("follows its pods' preemption policy if the group has none", async () => {
     const objects = [group({}, CREATED), member('m', NEVER)];
     expect(await ofGang(objects)).toMatchObject({

@@ -104,13 +104,14 @@ This assumes that:
 `);
   });
 
-  it("shows where a group's members are placed, and that the placement is assumed", async () => {
+  it("shows where a group's members are placed, and what another random choice would cost", async () => {
     const { status, stdout } = await preempt('all.json', '--group', 'default/job');
     expect(status).toBe(0);
     expect(stdout).toBe(`\
 Group default/job preempts 2 pods.
-Reason: room is made for 2 members of PodGroup default/job, and 2 pods are preempted; the assumed
-  placement is first fit, with nodes sorted by name.
+Reason: room is made for 2 members of PodGroup default/job, and 2 pods are preempted.
+The scheduler chooses at random between equally good nodes. After another choice, the group may
+  preempt default/cache.
 The resources are freed within 30 s, the longest grace period of the pods that it waits for.
 
 Victims, most important first:
@@ -213,8 +214,7 @@ describe('preempt -o json', () => {
       apiVersion: 'nodeqos.dev/v1alpha1',
       kind: 'PreemptionPlan',
       outcome: 'planned',
-      reason:
-        'room is made for 2 members of PodGroup default/job, and 2 pods are preempted; the assumed placement is first fit, with nodes sorted by name',
+      reason: 'room is made for 2 members of PodGroup default/job, and 2 pods are preempted',
       nominatedNode: null,
       tiedNodes: [],
       victims: [

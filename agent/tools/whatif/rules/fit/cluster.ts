@@ -1,5 +1,7 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import { priorityOf } from '#agent/decide/pods/priority.ts';
 import type { ClusterSnapshot, SchedulingPod } from '#agent/model/cluster.ts';
+import { groupedBy } from '#agent/text/grouped-by.ts';
 import { SCHEDULER_RULES, type SchedulerRelease, type SchedulerRules } from '../releases.ts';
 import { Loads, resourcesOf, scoredRequest } from './load.ts';
 import { type OccupiedNode, occupiedNodes } from './node-fit.ts';
@@ -48,10 +50,50 @@ export function withPodBound(cluster: Cluster, pod: SchedulingPod, nodeName: str
 
 /** The cluster after some of its pods have terminated. */
 export function withPodsGone(cluster: Cluster, gone: readonly SchedulingPod[]): Cluster {
+  const isGone = new Set(gone);
   return withNodes(
     cluster,
     gone.map(({ nodeName }) => nodeName),
-    ({ pods }) => ({ pods: pods.filter((one) => !gone.includes(one)) }),
+    ({ pods }) => ({ pods: pods.filter((one) => !isGone.has(one)) }),
+  );
+}
+
+/** Undoes `withPodsGone` for these pods. */
+export function withPodsBack(cluster: Cluster, back: readonly SchedulingPod[]): Cluster {
+  const byNode = groupedBy(back, ({ nodeName }) => nodeName);
+  return withNodes(cluster, [...byNode.keys()], ({ node, pods }) => ({
+    pods: [...pods, ...(byNode.get(node.name) ?? [])],
+  }));
+}
+
+/** The cluster after the scheduler has deleted these victims, which keep their resources until they have terminated. */
+export function withPodsTerminating(cluster: Cluster, victims: readonly SchedulingPod[]): Cluster {
+  const isVictim = new Set(
+    victims.filter(({ terminating }) => !terminating || cluster.rules.marksTerminatingVictims),
+  );
+  return withNodes(
+    cluster,
+    victims.map(({ nodeName }) => nodeName),
+    ({ pods }) => ({
+      pods: pods.map((one) =>
+        isVictim.has(one) ? { ...one, terminating: true, isPreemptedByScheduler: true } : one,
+      ),
+    }),
+  );
+}
+
+/** The cluster with the nominations of some pods replaced by those of their new versions. A bound pod has none. */
+export function withNominations(cluster: Cluster, pods: readonly SchedulingPod[]): Cluster {
+  const names = new Set(pods.map(podName));
+  const isReplaced = (pod: SchedulingPod): boolean => names.has(podName(pod));
+  const added = groupedBy(pods, (pod) => (pod.nodeName === undefined ? pod.nominatedNodeName : undefined));
+  const former = [...cluster.nodes.values()].filter(({ nominated }) => nominated.some(isReplaced));
+  return withNodes(
+    cluster,
+    [...former.map(({ node }) => node.name), ...added.keys()],
+    ({ node, nominated }) => ({
+      nominated: [...nominated.filter((pod) => !isReplaced(pod)), ...(added.get(node.name) ?? [])],
+    }),
   );
 }
 
@@ -70,17 +112,17 @@ export function withPreemption(
   nodeName: string,
   victims: readonly SchedulingPod[],
 ): Cluster {
-  const marked = withNodes(
-    cluster,
-    victims.map((victim) => victim.nodeName),
-    ({ pods }) => ({
-      pods: pods.map((one) =>
-        victims.includes(one) ? { ...one, terminating: true, isPreemptedByScheduler: true } : one,
-      ),
-    }),
-  );
-  return withNodes(withNomination(marked, pod, nodeName), [nodeName], ({ nominated }) => ({
-    nominated: nominated.filter((one) => priorityOf(one) >= priorityOf(pod)),
+  const marked = withPodsTerminating(cluster, victims);
+  return withoutLowerNominations(withNomination(marked, pod, nodeName), [nodeName], priorityOf(pod));
+}
+
+export function withoutLowerNominations(
+  cluster: Cluster,
+  nodeNames: readonly string[],
+  priority: number,
+): Cluster {
+  return withNodes(cluster, nodeNames, ({ nominated }) => ({
+    nominated: nominated.filter((one) => priorityOf(one) >= priority),
   }));
 }
 

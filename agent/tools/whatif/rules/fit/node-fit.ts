@@ -49,6 +49,13 @@ export function untoleratedTaints(pod: SchedulingPod, { taints }: ClusterNode): 
   );
 }
 
+/** Whether terminating pods stay on a node, because it is unreachable. Once it is tainted as out of service, they are removed. */
+export function strandsPods({ conditions, taints }: ClusterNode): boolean {
+  const hasTaint = (name: string): boolean => taints.some(({ key }) => key === `node.kubernetes.io/${name}`);
+  const isUnknown = conditions.some(({ type, status }) => type === 'Ready' && status === 'Unknown');
+  return (isUnknown || hasTaint('unreachable')) && !hasTaint('out-of-service');
+}
+
 /** Whether a pod waits in the queue of a scheduler; undefined names the default one. */
 export function isQueued(pod: SchedulingPod, schedulerName: string | undefined): boolean {
   return isPendingFor(pod, schedulerName) && pod.schedulingGates === undefined;

@@ -67,14 +67,6 @@ export class NodeResources {
     );
   }
 
-  /** How many copies of a load fit, up to `most`. Reserves nothing. */
-  countFitting(load: Load, most: number): number {
-    let times = 0;
-    for (; times < most && this.fits(load); times += 1) this.add(load);
-    for (let left = times; left > 0; left -= 1) this.remove(load);
-    return times;
-  }
-
   /** Everything that is insufficient for a load, in a fixed order; empty if it fits. */
   shortages(load: Load): readonly NodeFitShortage[] {
     const slots: readonly NodeFitShortage[] = this.#hasPodSlot()

@@ -14,21 +14,29 @@ import { volumeFilters } from './volumes.ts';
  * recomputing anything; the cluster itself does not change.
  */
 export class PodFilters {
-  readonly caveats = new Caveats();
+  readonly caveats: Caveats;
   /** In the scheduler's order, since the first failure decides whether preemption is tried. */
   readonly #filters: readonly Filter[];
   readonly #resources: ResourceFilter;
+  readonly #podAffinity: PodAffinityFilter;
   readonly #nominated = new Map<ClusterNode, readonly SchedulingPod[]>();
 
   /** `reservesCapacity` selects the nominated pods that count: by default all others of the same or a higher priority. */
-  constructor(pod: SchedulingPod, cluster: Cluster, reservesCapacity = outranks(pod)) {
+  constructor(
+    pod: SchedulingPod,
+    cluster: Cluster,
+    reservesCapacity = outranks(pod),
+    caveats = new Caveats(),
+  ) {
+    this.caveats = caveats;
+    this.#podAffinity = new PodAffinityFilter(pod, cluster, caveats);
     this.#resources = new ResourceFilter(pod, cluster);
     this.#filters = [
       { check: (node) => nodeFailures(pod, node) },
       this.#resources,
       ...volumeFilters(pod, cluster, this.caveats),
       ...spreadFilters(pod, cluster, this.caveats),
-      new PodAffinityFilter(pod, cluster, this.caveats),
+      this.#podAffinity,
       ...deviceFilters(pod, cluster, this.caveats),
       ...pidLimitFilters(pod, cluster),
     ];
@@ -43,6 +51,10 @@ export class PodFilters {
     for (const { node, nominated } of cluster.nodes.values()) {
       if (nominated.some(reservesCapacity)) this.#nominated.set(node, nominated.filter(reservesCapacity));
     }
+  }
+
+  get skipsPodAffinity(): boolean {
+    return this.#podAffinity.isSkipped;
   }
 
   add(pod: SchedulingPod, node: ClusterNode): void {

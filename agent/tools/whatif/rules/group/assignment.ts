@@ -1,112 +1,132 @@
-import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { SpreadConstraint } from '#agent/model/selector.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
+import type { ObstacleKind, SchedulingObstacle } from '../fit/filter.ts';
+import { matchesLabelSelector } from '../fit/selectors.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
-import { tryGroup } from './attempt.ts';
-import { branchesOf, type GroupBranch, pendingMembersOf } from './hierarchy.ts';
-import { IncrementalFirstFit } from './incremental-first-fit.ts';
-import type { ClusterPlacer, Conflict, PlacedMember } from './placement.ts';
+import { type AddedPod, withAdded } from './member-filters.ts';
+import type { MemberPlacer, PlacedMember } from './placement.ts';
 
-/** The assignment of members to nodes while units are reprieved one by one. */
+/** The assignment of members to nodes while the removed units are reprieved one by one. */
 export interface MemberAssignment {
-  /** Whether enough members still fit, now that this unit has been added back. */
-  readonly fitsAfterReprieve: (unit: PreemptionUnit) => boolean;
-  /** The current assignment, in placement order. */
-  readonly placed: () => readonly PlacedMember[];
+  /** Adds a unit back if enough members still fit then, and says whether it did. */
+  readonly tryReprieve: (unit: PreemptionUnit) => boolean;
+  /** The nodes that the members have now. */
+  readonly current: () => FixedAssignment;
 }
+
+/** A placed member that no longer fits, and why. */
+export interface Conflict {
+  readonly member: PlacedMember;
+  readonly obstacles: readonly SchedulingObstacle[];
+}
+
+/** The obstacles that any pod can be to the members on its own node. */
+const LOCAL_OBSTACLES: readonly ObstacleKind[] = ['resource', 'pods', 'port'];
 
 /** An assignment in which every member keeps its node. */
 export class FixedAssignment implements MemberAssignment {
-  readonly #placer: ClusterPlacer;
-  readonly #placed: readonly PlacedMember[];
-  readonly #byNode: ReadonlyMap<string, readonly PlacedMember[]>;
-  readonly #claims: ReadonlySet<string>;
+  readonly #placer: MemberPlacer;
+  /** In placement order. */
+  readonly placed: readonly PlacedMember[];
+  readonly #byNode: ReadonlyMap<string | undefined, readonly PlacedMember[]>;
+  /** Set if the members conflict with each other, as those of a failed child group can with its siblings. The scheduler then reprieves nothing at all. */
+  readonly ownConflict: Conflict | undefined;
+  /** The first victim that the scheduler may reprieve by mistake. */
+  doubtful: PreemptionUnit | undefined;
+  /** The reprieved pods that can matter to a member. */
+  #reprieved: AddedPod | undefined;
 
-  constructor(placer: ClusterPlacer, placed: readonly PlacedMember[]) {
+  /** `placed` were placed by `placer`, whose cluster lacks the removed units. */
+  constructor(placer: MemberPlacer, placed: readonly PlacedMember[]) {
     this.#placer = placer;
-    this.#placed = placed;
-    this.#byNode = groupedBy(placed, ({ host }) => host.occupied.node.name);
-    this.#claims = new Set(placed.flatMap(({ pod }) => claimNames(pod)));
+    this.placed = placed;
+    this.#byNode = groupedBy(placed, ({ node }) => node.name);
+    this.ownConflict = firstConflict(placed, undefined, isChecked);
   }
 
-  placed(): readonly PlacedMember[] {
-    return this.#placed;
+  current(): FixedAssignment {
+    return this;
   }
 
-  fitsAfterReprieve(unit: PreemptionUnit): boolean {
-    return this.conflictWith(unit) === undefined;
+  tryReprieve(unit: PreemptionUnit): boolean {
+    const { conflict, added } = this.#withUnit(unit);
+    if (conflict === undefined) this.#reprieved = added;
+    else if (this.doubtful === undefined && this.#mayMisjudgeSpread(conflict, added)) this.doubtful = unit;
+    return conflict === undefined;
   }
 
-  /** The first member that a reprieved unit displaces. Most units can only affect the members on their own nodes. */
-  conflictWith({ pods }: PreemptionUnit): Conflict | undefined {
-    const { filters } = this.#placer;
-    const claims = pods.flatMap(claimNames);
-    const affectsTopology = pods.some((pod) => filters.affectsTopology(pod));
-    const members =
-      affectsTopology || claims.some((claim) => this.#claims.has(claim))
-        ? this.#placed
-        : [...new Set(pods.map(({ nodeName = '' }) => nodeName))].flatMap(
-            (node) => this.#byNode.get(node) ?? [],
-          );
-    return this.#placer.firstConflict(members, (pod) => [
-      ...(affectsTopology ? filters.topologyFilters(pod) : []),
-      ...(claims.length > 0 ? filters.volumeUseFilters(pod) : []),
-    ]);
+  /**
+   * Whether only a spread constraint rules a unit out, and the scheduler may not notice. It follows just two of the emptiest domains,
+   * chosen at random, and takes the skew for smaller than it is if both have got pods back.
+   */
+  #mayMisjudgeSpread({ member, obstacles }: Conflict, added: AddedPod | undefined): boolean {
+    if (obstacles.some(({ kind }) => kind !== 'spread')) return false;
+    const nodes = [...this.#placer.start.cluster.nodes.values()];
+    const isRefilled = ({ topologyKey, selector, isRequired }: SpreadConstraint): boolean => {
+      if (!isRequired || selector === undefined) return false;
+      const refilled = new Set<string | undefined>();
+      for (let one = added; one !== undefined; one = one.below) {
+        if (one.pod.namespace === member.pod.namespace && matchesLabelSelector(selector, one.pod.labels))
+          refilled.add(one.node.labels.get(topologyKey));
+      }
+      refilled.delete(undefined);
+      return refilled.size > 1 && groupedBy(nodes, ({ node }) => node.labels.get(topologyKey)).size > 2;
+    };
+    return (
+      member.pod.spreadConstraints?.some(isRefilled) === true &&
+      firstConflict(this.placed, added, (one, other) => one.kind !== 'spread' && isChecked(one, other)) ===
+        undefined
+    );
+  }
+
+  /** The first member that a unit would displace. */
+  conflictWith(unit: PreemptionUnit): Conflict | undefined {
+    return this.#withUnit(unit).conflict;
+  }
+
+  #withUnit({ pods }: PreemptionUnit): {
+    readonly conflict: Conflict | undefined;
+    readonly added?: AddedPod;
+  } {
+    if (this.ownConflict !== undefined) return { conflict: this.ownConflict };
+    const { context, start } = this.#placer;
+    const interacts = pods.some((pod) => context.members.interactsWith(pod));
+    let added = this.#reprieved;
+    if (!interacts && !pods.some(({ nodeName }) => this.#byNode.has(nodeName)))
+      return { conflict: undefined, added };
+    const neighbours = new Set<readonly PlacedMember[]>();
+    for (const pod of pods) {
+      const members = this.#byNode.get(pod.nodeName);
+      const host =
+        members !== undefined || interacts ? start.cluster.nodes.get(pod.nodeName ?? '') : undefined;
+      if (members !== undefined) neighbours.add(members);
+      if (host !== undefined) added = withAdded(added, pod, host.node);
+    }
+    const conflict = interacts
+      ? firstConflict(this.placed, added, isChecked)
+      : firstConflict([...neighbours].flat(), added, ({ kind }) => LOCAL_OBSTACLES.includes(kind));
+    return { conflict, added };
   }
 }
 
-function claimNames({ namespace, volumeClaims = [] }: SchedulingPod): readonly string[] {
-  return volumeClaims.map((name) => `${namespace}/${name}`);
+/** A member keeps the filters with which it was placed, so it overlooks a reprieved pod's anti-affinity if it had no use for that filter. */
+function isChecked({ kind }: SchedulingObstacle, { skipsPodAffinity }: PlacedMember): boolean {
+  return !(skipsPodAffinity && kind === 'existing-anti-affinity');
 }
 
-/** The conditions under which members may move to make way for a reprieved unit. */
-export interface Mobility {
-  readonly root: GroupBranch;
-  /** How many members have to stay placed. */
-  readonly required: number;
-  /** Members stop moving once the placer has taken this many steps. */
-  readonly maxSteps: number;
-}
-
-/**
- * An assignment whose members may move. It is updated incrementally if only each node's resources matter and no child group can
- * drop out, and recomputed otherwise.
- */
-export function movingAssignment(
-  placer: ClusterPlacer,
-  placed: readonly PlacedMember[],
-  mobility: Mobility,
-): MemberAssignment {
-  const { root, required } = mobility;
-  const pending = pendingMembersOf(root);
-  const isPlainFirstFit =
-    placer.filters.isEmpty &&
-    pending.every(({ nominatedNodeName }) => nominatedNodeName === undefined) &&
-    branchesOf(root).every(({ group }) => group.topologyKey === undefined) &&
-    (root.group.kind === 'PodGroup' || required === pending.length);
-  if (!isPlainFirstFit) return recomputedAssignment(placer, placed, mobility);
-  const firstFit = new IncrementalFirstFit(pending, placed, placer);
-  return {
-    fitsAfterReprieve: ({ pods }) => firstFit.fitsAfterReprieve(placer.hostsOf(pods), required),
-    placed: () => (firstFit.hasMoved ? tryGroup(root, placer).placed : placed),
-  };
-}
-
-/** Works for any group: places all members again when they no longer fit. */
-export function recomputedAssignment(
-  placer: ClusterPlacer,
-  placedAtFirst: readonly PlacedMember[],
-  { root, required, maxSteps }: Mobility,
-): MemberAssignment {
-  let current = new FixedAssignment(placer, placedAtFirst);
-  return {
-    fitsAfterReprieve: (unit) => {
-      if (current.fitsAfterReprieve(unit)) return true;
-      if (placer.steps > maxSteps) return false;
-      const { placed } = tryGroup(root, placer);
-      if (placed.length < required) return false;
-      current = new FixedAssignment(placer, placed);
-      return true;
-    },
-    placed: () => current.placed(),
-  };
+/** Adds the members in order, so that each sees only those before it, and returns the first that does not fit. */
+function firstConflict(
+  members: readonly PlacedMember[],
+  reprieved: AddedPod | undefined,
+  counts: (obstacle: SchedulingObstacle, member: PlacedMember) => boolean,
+): Conflict | undefined {
+  let added = reprieved;
+  for (const member of members) {
+    const filters = member.filters.with(added);
+    const all = filters.fits(member.node) ? [] : filters.obstacles(member.node);
+    const obstacles = all.filter((one) => counts(one, member));
+    if (obstacles.length > 0) return { member, obstacles };
+    added = withAdded(added, member.bound, member.node);
+  }
+  return undefined;
 }

@@ -1,7 +1,9 @@
-import { groupedBy } from '#agent/text/grouped-by.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
+import { chooseDomain, domainsOf, isSplit } from './domains.ts';
 import type { GroupShortfall } from './group-plan.ts';
-import { type GroupBranch, minimumOf, pendingMembersOf, runningMembersOf } from './hierarchy.ts';
-import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts';
+import { type GroupBranch, minimumOf } from './hierarchy.ts';
+import type { Placing } from './member-filters.ts';
+import type { MemberPlacer, PlacedMember } from './placement.ts';
 
 /**
  * The status of a scheduling cycle for a group. Only after `unschedulable` does the scheduler try to preempt for its
@@ -9,75 +11,112 @@ import type { CandidateNode, ClusterPlacer, PlacedMember } from './placement.ts'
  */
 export type GroupVerdict = 'success' | 'wait' | 'unschedulable' | 'unresolvable';
 
-/** The result of one scheduling cycle for a group. */
+/** The result of one attempt to place a group. */
 export interface GroupAttempt {
   readonly verdict: GroupVerdict;
   /** In placement order; empty if the group failed. */
   readonly placed: readonly PlacedMember[];
-  /** The number of the group's members (pods or child groups) that are running or found a node. */
-  readonly scheduled: number;
+  /** All members that had found a node when the scheduler finished or gave up their group. */
+  readonly proposed: readonly PlacedMember[];
+  readonly after: Placing;
   readonly shortfalls: readonly GroupShortfall[];
+  /** The first member that found no node, and the cluster at that time. */
+  readonly unplaced: { readonly pod: SchedulingPod; readonly placing: Placing } | undefined;
 }
 
-type Nodes = readonly CandidateNode[];
+type Nodes = readonly ClusterNode[];
 
 /**
  * Places the pending pods of a group one by one: all that fit, even beyond the minimum. Running members count towards the minimum.
- * A child group that misses its own minimum frees its resources for its siblings. Leaves the placer unchanged.
+ * A child group that misses its own minimum frees its resources for its siblings.
  */
-export function tryGroup(root: GroupBranch, placer: ClusterPlacer): GroupAttempt {
-  const attempt = attemptGroup(root, placer, placer.nodes);
-  placer.free(attempt.placed);
-  return attempt;
+export function tryGroup(placer: MemberPlacer): GroupAttempt {
+  const { context, start } = placer;
+  const nodes = [...start.cluster.nodes.values()].map(({ node }) => node);
+  return attemptGroup(context.root, placer, start, isSplit(context.root, start.cluster) ? [] : nodes);
 }
 
-/** Places a group. With a topology constraint it tries each domain, and picks the first of those that take the most pods. */
-function attemptGroup(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): GroupAttempt {
-  const [first = [], ...others] = domainsOf(branch, placer, within);
-  const waiting = pendingMembersOf(branch).length;
-  let best = attemptWithin(branch, placer, first);
-  for (const domain of others) {
-    if (best.placed.length === waiting) break;
-    placer.free(best.placed);
-    const attempt = attemptWithin(branch, placer, domain);
-    placer.free(attempt.placed);
-    if ((attempt.placed.length - best.placed.length || attempt.scheduled - best.scheduled) > 0)
-      best = attempt;
-    placer.occupy(best.placed);
-  }
-  return best;
+function attemptGroup(
+  branch: GroupBranch,
+  placer: MemberPlacer,
+  before: Placing,
+  within: Nodes,
+): GroupAttempt {
+  const attemptIn = (nodes: Nodes): GroupAttempt => attemptWithin(branch, placer, before, nodes);
+  if (branch.group.topologyKey === undefined) return attemptIn(within);
+  const domains = domainsOf(branch, before.cluster, within);
+  return (
+    chooseDomain({ branch, domains, cluster: before.cluster }, placer.context, attemptIn) ?? attemptIn([])
+  );
 }
 
-/** The sets of nodes that a group may use. Members that already run fix its domain (scheduler: TopologyPlacement). */
-function domainsOf(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): readonly Nodes[] {
-  const { topologyKey } = branch.group;
-  if (topologyKey === undefined) return [within];
-  const domainOf = ({ occupied }: CandidateNode): string | undefined => occupied.node.labels.get(topologyKey);
-  const inUse = [...placer.hostsOf(runningMembersOf(branch))].map(domainOf);
-  return [...groupedBy(within, domainOf)]
-    .filter(([domain]) => inUse.every((other) => other === domain))
-    .map(([, nodes]) => nodes);
-}
-
-/**
- * Places a group's pods or child groups (it never has both) on these nodes. Every unplaced pod counts as one that preemption might
- * help.
- */
-function attemptWithin(branch: GroupBranch, placer: ClusterPlacer, within: Nodes): GroupAttempt {
-  const pods = branch.pending.flatMap((pod) => placer.take(pod, within) ?? []);
-  const children = branch.children.map((child) => attemptGroup(child, placer, within));
-  const count = (wanted: GroupVerdict): number => children.filter(({ verdict }) => verdict === wanted).length;
+/** Places a group's pods or child groups (it never has both) on these nodes. */
+function attemptWithin(
+  branch: GroupBranch,
+  placer: MemberPlacer,
+  before: Placing,
+  within: Nodes,
+): GroupAttempt {
   const minimum = minimumOf(branch.group);
-  const scheduled = branch.running.length + pods.length + count('success');
-  const unschedulable = branch.pending.length - pods.length + count('unschedulable');
-  const verdict = groupVerdict({ minimum, scheduled, remaining: 0, unschedulable });
-  const placed = [...pods, ...children.flatMap((child) => child.placed)];
-  const shortfalls = children.flatMap((child) => child.shortfalls);
-  if (verdict === 'success') return { verdict, placed, scheduled, shortfalls };
-  placer.free(placed);
+  const remaining = branch.pending.length + branch.children.length;
+  const counts = { minimum, scheduled: branch.running.length, remaining, unschedulable: 0 };
+  const parts: GroupAttempt[] = [];
+  const proposed: PlacedMember[] = [];
+  let placing = before;
+  // The scheduler gives up once the minimum is out of reach. The rest is only tried to say how many members would fit.
+  const isGivenUp = (): boolean => counts.scheduled + counts.remaining < minimum;
+  const add = (part: GroupAttempt): void => {
+    if (!isGivenUp()) proposed.push(...part.proposed);
+    parts.push(part);
+    placing = part.after;
+    counts.remaining -= 1;
+    if (part.verdict === 'success') counts.scheduled += 1;
+    if (part.verdict === 'unschedulable') counts.unschedulable += 1;
+  };
+  for (const pod of branch.pending) {
+    const isHopeless =
+      pod.nominatedNodeName === undefined ? failsLike(parts.at(-1), pod, placer) : isGivenUp();
+    add(attemptPod(pod, placer, placing, isHopeless ? [] : within));
+  }
+  for (const child of branch.children) add(attemptGroup(child, placer, placing, within));
+  const verdict = within.length === 0 && counts.scheduled >= minimum ? 'unschedulable' : groupVerdict(counts);
+  const shortfalls = parts.flatMap((part) => part.shortfalls);
+  const common = {
+    verdict,
+    proposed,
+    unplaced: parts.find(({ unplaced }) => unplaced !== undefined)?.unplaced,
+  };
+  if (verdict === 'success')
+    return { ...common, placed: parts.flatMap(({ placed }) => placed), after: placing, shortfalls };
   const { kind, namespace, name, topologyKey = null } = branch.group;
-  const own = { kind, namespace, name, minimum, scheduled, topologyKey };
-  return { verdict, placed: [], scheduled, shortfalls: [own, ...shortfalls] };
+  const own = { kind, namespace, name, minimum, scheduled: counts.scheduled, topologyKey };
+  return {
+    ...common,
+    placed: [],
+    after: before,
+    shortfalls: [...(own.scheduled < minimum ? [own] : []), ...shortfalls],
+  };
+}
+
+/** Whether an equivalent member has just failed, so that the nodes need not be searched again. */
+function failsLike(last: GroupAttempt | undefined, pod: SchedulingPod, { context }: MemberPlacer): boolean {
+  const failed = last?.unplaced?.pod;
+  const { members, given } = context;
+  return failed !== undefined && given === undefined && members.classOf(failed) === members.classOf(pod);
+}
+
+/** Every unplaced pod counts as one that preemption might help. */
+function attemptPod(pod: SchedulingPod, placer: MemberPlacer, placing: Placing, within: Nodes): GroupAttempt {
+  const found = placer.place(pod, placing, within);
+  const placed = found === undefined ? [] : [found.member];
+  return {
+    verdict: found === undefined ? 'unschedulable' : 'success',
+    placed,
+    proposed: placed,
+    after: found?.after ?? placing,
+    shortfalls: [],
+    unplaced: found === undefined ? { pod, placing } : undefined,
+  };
 }
 
 /** A group's minimum and its members (pods or child groups) by status. Unresolvable members are not counted. */

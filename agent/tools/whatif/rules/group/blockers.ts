@@ -23,14 +23,15 @@ export function groupBlockers(
   const rejections = groups.flatMap((group) => apiRejection(group, classes, rules) ?? []);
   if (rejections.length > 0 || !rules.validatesMembers) return rejections;
   const { parent } = root.group;
+  // A group from the cluster shows whether the gate is on, but a manifest whose policy comes from its class does not.
+  const dependsOnGate = rules.hasGateForPolicy && !isFromCluster(root.group) && classes.length > 0;
   if (parent !== undefined) return [missingParent(root.group, parent, snapshot)];
   return [
     ...memberSchedulers(root),
     ...memberPriorities(root),
-    ...memberPolicies(root, classes),
-    ...(rules.validatesHierarchy
-      ? groups.flatMap((group) => childDisagreement(group, root.group, classes))
-      : []),
+    ...memberPolicies(root, dependsOnGate),
+    ...(rules.validatesHierarchy ? groups.flatMap((group) => childDisagreement(group, root.group)) : []),
+    ...(rules.validatesHierarchy ? branchesOf(root).flatMap(invalidChildren) : []),
   ];
 }
 
@@ -49,6 +50,11 @@ function apiRejection(
     blocker(code, 'not-eligible', `the API rejects ${groupLabel(group)}, because ${why}`);
   if (group.policy === undefined)
     return rejected('policy-unknown', 'it has no schedulingPolicy; add basic or gang');
+  if (rules.validatesHierarchy && group.policy.kind === 'basic' && group.disruptionMode === 'all')
+    return rejected(
+      'mode-without-gang',
+      'the disruption mode all requires the policy gang; change one of them',
+    );
   if (hasUnresolvedClass(group) && !classes.some(({ name }) => name === priorityClassName)) {
     const message = `the input has no PriorityClass ${priorityClassName ?? ''}, and the API rejects ${groupLabel(group)} unless that class exists; correct the name, or add the output of kubectl get priorityclasses -o yaml`;
     return blocker(
@@ -119,7 +125,7 @@ function policyOf({ preemptionPolicy }: Pick<AnyGroup, 'preemptionPolicy'>): Pre
 }
 
 /** Checks the preemption policies. The pods must always agree with each other, and with the group too if it has a policy. */
-function memberPolicies(root: GroupBranch, classes: readonly PriorityClass[]): readonly Blocker[] {
+function memberPolicies(root: GroupBranch, dependsOnGate: boolean): readonly Blocker[] {
   const [first, ...others] = validatedMembers(root).filter((pod) => !hasUnresolvedClass(pod));
   if (first === undefined) return [];
   const { group } = root;
@@ -131,29 +137,46 @@ function memberPolicies(root: GroupBranch, classes: readonly PriorityClass[]): r
   }
   return group.preemptionPolicy === undefined || group.preemptionPolicy === policyOf(first)
     ? []
-    : [policyBlocker(group, `${ofPod} and the group has ${group.preemptionPolicy}`, classes)];
+    : [policyBlocker(group, `${ofPod} and the group has ${group.preemptionPolicy}`, dependsOnGate)];
 }
 
 /** From 1.38, every child group must have the same priority and preemption policy as the root. */
-function childDisagreement(
-  child: AnyGroup,
-  root: AnyGroup,
-  classes: readonly PriorityClass[],
-): readonly Blocker[] {
+function childDisagreement(child: AnyGroup, root: AnyGroup): readonly Blocker[] {
   if (priorityOf(child) !== priorityOf(root)) {
     const message = `the scheduler rejects ${groupLabel(root)}, because it has priority ${priorityOf(root)} and its ${groupLabel(child)} has ${priorityOf(child)}; create all its groups with the same priorityClassName`;
     return [blocker('member-priority-differs', 'not-eligible', message)];
   }
   const difference = `it has the preemption policy ${policyOf(root)} and its ${groupLabel(child)} has ${policyOf(child)}`;
-  return policyOf(child) === policyOf(root) ? [] : [policyBlocker(root, difference, classes)];
+  return policyOf(child) === policyOf(root) ? [] : [policyBlocker(root, difference, false)];
 }
 
-/**
- * A group has a preemption policy only with the gate PodGroupPreemptionPolicy. A group from the cluster shows whether that gate is
- * on, but a manifest whose policy comes from its class does not.
- */
-function policyBlocker(root: AnyGroup, difference: string, classes: readonly PriorityClass[]): Blocker {
-  const dependsOnGate = !isFromCluster(root) && classes.length > 0;
+/** From 1.38, a child group has to belong to its parent's workload, and may not be less strict than its parent. */
+function invalidChildren({ group: parent, children }: GroupBranch): readonly Blocker[] {
+  return children.flatMap(({ group: child }) => {
+    const problem = childProblem(parent, child);
+    return problem === undefined
+      ? []
+      : blocker(
+          'invalid-hierarchy',
+          'not-eligible',
+          `the scheduler rejects ${groupLabel(parent)}, because ${problem}`,
+        );
+  });
+}
+
+function childProblem(parent: AnyGroup, child: AnyGroup): string | undefined {
+  const its = `its ${groupLabel(child)}`;
+  if (parent.policy?.kind === 'gang' && child.policy?.kind === 'basic')
+    return `it is a gang and ${its} is basic; make that child a gang too`;
+  if (parent.disruptionMode === 'all' && child.disruptionMode !== 'all')
+    return `it has the disruption mode all and ${its} has single; give that child the mode all too`;
+  const { workloadName = child.workloadName } = parent;
+  return child.workloadName === undefined || child.workloadName === workloadName
+    ? undefined
+    : `it belongs to the Workload ${workloadName ?? ''} and ${its} to ${child.workloadName}; give them the same workloadRef.workloadName`;
+}
+
+function policyBlocker(root: AnyGroup, difference: string, dependsOnGate: boolean): Blocker {
   const condition = dependsOnGate ? 'if the feature gate PodGroupPreemptionPolicy is on, ' : '';
   const message = `${condition}the scheduler rejects ${groupLabel(root)}, because ${difference}; create the group and all its members with the same priorityClassName`;
   return blocker('member-policy-ignored', dependsOnGate ? 'not-known' : 'not-eligible', message);

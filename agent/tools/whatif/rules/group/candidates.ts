@@ -1,39 +1,45 @@
 import { podName } from '#agent/decide/pods/pod.ts';
-import type { SchedulingPod } from '#agent/model/cluster.ts';
+import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { listed, truncatedList } from '#agent/text/sentences.ts';
 import { obstaclesText, podList, type SchedulingObstacle } from '../fit/filter.ts';
 import { feasible, infeasible } from '../preempt/candidate.ts';
+import type { NodeVictims } from '../preempt/node-victims.ts';
 import type { ExplainedPod, PreemptionCandidate } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import { explainReprieved } from '../preempt/victim-reasons.ts';
-import { tryGroup } from './attempt.ts';
-import type { ClusterVictims } from './cluster-victims.ts';
-import { branchesOf, groupLabel, pendingMembersOf, runningMembersOf } from './hierarchy.ts';
-import type { CandidateNode, ClusterPlacer } from './placement.ts';
+import type { GroupAttempt } from './attempt.ts';
+import type { GroupContext } from './context.ts';
+import { domainOf, domainsInUse } from './domains.ts';
+import { branchesOf, groupLabel, pendingMembersOf } from './hierarchy.ts';
+import type { MemberPlacer, PlacedMember } from './placement.ts';
 
 /**
  * Lists each node with the members, victims and reprieved pods that a placement gives it. For a node that gets no member, the
- * reason is based on its victims and on the obstacles for the first placed member.
+ * reason is based on its victims and on the obstacles for the first member.
  */
 export function placedCandidates(
-  placer: ClusterPlacer,
-  found: ClusterVictims,
+  placer: MemberPlacer,
+  placed: readonly PlacedMember[],
+  found: NodeVictims,
   explained: readonly ExplainedPod[],
 ): readonly PreemptionCandidate[] {
-  const members = groupedBy(found.placed, ({ host }) => host.occupied.node.name);
+  const members = groupedBy(placed, ({ node }) => node.name);
   const units = unitsByNode(found.victims);
   const victims = groupedBy(explained, ({ node }) => node);
   const spared = groupedBy(explainReprieved(found), ({ node }) => node);
-  const [first] = found.placed;
-  const obstacles = first === undefined ? [] : placer.obstacles(first.pod);
-  return placer.nodes.map(({ index, occupied }) => {
-    const { name } = occupied.node;
+  const [first] = placer.context.pending;
+  const filters = first && placer.filtersFor(first, placer.start);
+  return [...placer.start.cluster.nodes].map(([name, { node }]) => {
     const cost = feasible(name, { ...found, victims: units.get(name) ?? [], spared: [] });
     const candidate = { ...cost, victims: victims.get(name) ?? [] };
     const here = members.get(name)?.map(({ pod }) => pod.name);
     return here === undefined
-      ? { ...candidate, feasible: false, reason: unusedNodeReason(candidate.victims, obstacles[index] ?? []) }
+      ? {
+          ...candidate,
+          feasible: false,
+          reason: unusedNodeReason(candidate.victims, filters?.obstacles(node) ?? []),
+        }
       : {
           ...candidate,
           spared: spared.get(name) ?? [],
@@ -61,40 +67,39 @@ function unusedNodeReason(
  * Why the first member that cannot be placed fails on each node, with the earlier members placed. `despite` ends the sentence about
  * obstacles that preemption could remove.
  */
-export function infeasibleCandidates(placer: ClusterPlacer, despite: string): readonly PreemptionCandidate[] {
-  const { context, given } = placer;
-  let candidates: readonly PreemptionCandidate[] | undefined;
-  placer.onUnplaced = (pod) => {
-    if (candidates !== undefined) return;
-    const all = placer.obstacles(pod);
-    const outsideDomain = domainCheck(pod, placer);
-    candidates = placer.nodes.map((host) => {
-      const { name } = host.occupied.node;
-      const obstacles = all[host.index] ?? [];
-      const reason =
-        given === undefined || given.get(podName(pod)) === name
-          ? (outsideDomain(host) ?? failureReason(pod, host, obstacles, despite))
-          : `the placement does not put ${pod.name} there`;
-      return { ...infeasible(name, reason), obstacles };
-    });
-  };
-  tryGroup(context.root, placer);
-  placer.onUnplaced = undefined;
-  return candidates ?? [];
+export function infeasibleCandidates(
+  placer: MemberPlacer,
+  { unplaced }: GroupAttempt,
+  despite: string,
+): readonly PreemptionCandidate[] {
+  if (unplaced === undefined) return [];
+  const { pod, placing } = unplaced;
+  const { given } = placer.context;
+  const filters = placer.filtersFor(pod, placing);
+  const outsideDomain = domainCheck(pod, placer.context);
+  return [...placing.cluster.nodes].map(([name, { node }]) => {
+    const obstacles = filters.obstacles(node);
+    const reason =
+      given === undefined || given.get(podName(pod)) === name
+        ? (outsideDomain(node) ?? failureReason(pod, filters.nominatedOn(node), obstacles, despite))
+        : `the placement does not put ${pod.name} there`;
+    return { ...infeasible(name, reason), obstacles };
+  });
 }
 
 /** Gives the reason why a topology constraint of the pod's groups rules out a node, if one does. */
-function domainCheck(pod: SchedulingPod, placer: ClusterPlacer): (host: CandidateNode) => string | undefined {
-  const constraints = branchesOf(placer.context.root).flatMap((branch) => {
+function domainCheck(
+  pod: SchedulingPod,
+  { root, cluster }: GroupContext,
+): (node: ClusterNode) => string | undefined {
+  const constraints = branchesOf(root).flatMap((branch) => {
     const { topologyKey: key } = branch.group;
     if (key === undefined || !pendingMembersOf(branch).includes(pod)) return [];
-    const hosts = [...placer.hostsOf(runningMembersOf(branch))];
-    const inUse = [...new Set(hosts.map(({ occupied }) => occupied.node.labels.get(key)))];
-    return { key, inUse, group: groupLabel(branch.group) };
+    return { branch, key, inUse: domainsInUse(branch, cluster), group: groupLabel(branch.group) };
   });
-  return ({ occupied: { node } }) => {
-    for (const { key, inUse, group } of constraints) {
-      const domain = node.labels.get(key);
+  return (node) => {
+    for (const { branch, key, inUse, group } of constraints) {
+      const domain = domainOf(branch, node);
       if (domain === undefined)
         return `it lacks the label ${key}, which the topology constraint of ${group} needs`;
       if (inUse.every((other) => other === domain)) continue;
@@ -107,7 +112,7 @@ function domainCheck(pod: SchedulingPod, placer: ClusterPlacer): (host: Candidat
 
 function failureReason(
   pod: SchedulingPod,
-  { occupied: { nominated } }: CandidateNode,
+  nominated: readonly SchedulingPod[],
   obstacles: readonly SchedulingObstacle[],
   despite: string,
 ): string {

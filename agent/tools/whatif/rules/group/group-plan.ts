@@ -14,6 +14,13 @@ export interface CheaperPlacement {
   readonly victims: readonly PlannedVictim[];
 }
 
+/** What the scheduler does for a group in the end. */
+export interface GroupResult {
+  readonly outcome: PreemptionOutcome;
+  /** As `namespace/name`, sorted. */
+  readonly victims: readonly string[];
+}
+
 /** A group that misses its minimum. The members of a CompositePodGroup are its child groups. */
 export interface GroupShortfall {
   readonly kind: string;
@@ -32,8 +39,12 @@ export interface GroupShortfall {
  */
 export interface GroupPreemptionPlan extends PreemptionPlan {
   readonly nominatedNode: null;
-  /** In placement order; empty if the group is not placed. */
+  /** All members that get a node in the end, in the order of binding. */
   readonly placement: readonly MemberPlacement[];
+  /** Set if the scheduler chooses at random between equally good nodes or domains. The plan shows one of its choices. */
+  readonly isPlacementRandom?: true;
+  /** The results of other choices, as far as they were tried and differ from the plan. */
+  readonly otherResults?: readonly GroupResult[];
   readonly cheaperPlacement?: CheaperPlacement;
   /** Parents come before their children. */
   readonly shortfalls?: readonly GroupShortfall[];
@@ -46,9 +57,9 @@ export function emptyGroupPlan(outcome: PreemptionOutcome, reason: string): Grou
 }
 
 export function placementOf(placed: readonly PlacedMember[]): readonly MemberPlacement[] {
-  return placed.map(({ pod: { namespace, name }, host }) => ({
+  return placed.map(({ pod: { namespace, name }, node }) => ({
     namespace,
     name,
-    node: host.occupied.node.name,
+    node: node.name,
   }));
 }

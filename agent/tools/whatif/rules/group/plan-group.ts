@@ -3,18 +3,33 @@ import { podName } from '#agent/decide/pods/pod.ts';
 import { whyCreationIsRefused } from '#agent/decide/pods/priority.ts';
 import { type ClusterSnapshot, DEFAULT_SCHEDULER, type SchedulingPod } from '#agent/model/cluster.ts';
 import { type Parsed, parsed, refused } from '#config/result.ts';
+import { defined } from '#config/text/defined.ts';
 import { featureGatesOf } from '../feature-gates.ts';
 import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
-import { BACKOFF_ASSUMPTION, inputWarnings, unmodelledIn } from '../preempt/plan-pod.ts';
+import {
+  BACKOFF_ASSUMPTION,
+  inputWarnings,
+  MIN_SCHEDULER_SAMPLE_SIZE,
+  SAMPLE_ASSUMPTION,
+  unmodelledIn,
+} from '../preempt/plan-pod.ts';
 import { queueOf, runQueue } from '../preempt/queue.ts';
 import { SCHEDULER_RULES, type SchedulerRelease } from '../releases.ts';
 import { groupBlockers } from './blockers.ts';
-import { groupContext } from './context.ts';
+import { cheaperPlacement } from './cheaper-placement.ts';
+import { type GroupContext, groupContext } from './context.ts';
+import { withEachDraw } from './draws.ts';
+import { explainRun, outcomeOf } from './explain-run.ts';
 import { checkPlacement, type GivenPlacement } from './given-placement.ts';
-import { runGroupCycle } from './group-cycle.ts';
-import { emptyGroupPlan, type GroupPlanCore, type GroupPreemptionPlan } from './group-plan.ts';
+import { type GroupRun, type OtherPods, runGroupCycles } from './group-cycles.ts';
+import {
+  emptyGroupPlan,
+  type GroupPlanCore,
+  type GroupPreemptionPlan,
+  type GroupResult,
+} from './group-plan.ts';
 import {
   branchesOf,
   findPreemptorGroup,
@@ -29,7 +44,7 @@ import {
 export interface GroupParams {
   readonly group: PodReference;
   readonly release: SchedulerRelease;
-  /** Node names by member name; absent means first fit. Members not listed are not placed. */
+  /** Node names by member name; absent means the scheduler's choice. Members not listed are not placed. */
   readonly placement?: ReadonlyMap<string, string>;
   /** The name of a scheduler that is known to follow the default rules. */
   readonly schedulerName?: string;
@@ -39,8 +54,8 @@ type Answer = Omit<GroupPreemptionPlan, 'warnings'>;
 
 /**
  * Plans workload-aware preemption for a group with pending pods: no victims if enough members fit or the group may not
- * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The placement is first fit by
- * node name unless given. Rejects an unknown group, one without pending pods, a placement of other pods, and a snapshot
+ * preempt, otherwise the victims across the cluster. Only the root of a hierarchy preempts. The plan covers all
+ * cycles until nothing moves. Rejects an unknown group, one without pending pods, a placement of other pods, and a snapshot
  * without nodes.
  */
 export function planGroupPreemption(
@@ -49,14 +64,15 @@ export function planGroupPreemption(
 ): Parsed<GroupPreemptionPlan> {
   const rules = SCHEDULER_RULES[params.release].groups;
   const snapshot = rules.maxDepth === 1 ? { ...whole, compositePodGroups: [] } : whole;
-  const tree = new GroupTree(snapshot, rules.maxDepth);
+  const tree = new GroupTree(snapshot, rules.maxScheduledDepth);
   const wanted = findPreemptorGroup(whole, params.group, tree);
   if (!wanted.ok) return wanted;
   const top = tree.withAncestors(wanted.value).at(-1) ?? wanted.value;
-  const root = hierarchyOf(top, snapshot, rules.maxDepth);
+  const maxDepth = top.topologyKey === undefined ? rules.maxScheduledDepth : rules.maxDepth;
+  const root = hierarchyOf(top, snapshot, maxDepth);
   const pending = pendingMembersOf(root);
   const rejection =
-    tooDeepText(root, rules.maxDepth) ?? pending.flatMap((pod) => whyCreationIsRefused(pod) ?? [])[0];
+    tooDeepText(root, maxDepth) ?? pending.flatMap((pod) => whyCreationIsRefused(pod) ?? [])[0];
   if (rejection !== undefined) return refused(rejection);
   const answer =
     top === wanted.value
@@ -108,6 +124,9 @@ interface Preemptor {
   readonly given: GivenPlacement | undefined;
 }
 
+/** Bounds the time for the other pending pods between a group's cycles. This allows 3 of them at 30,000 pods. */
+const MAX_POD_VISITS_PER_TURN = 100_000;
+
 const QUEUE = 'pods ahead in the queue';
 
 function planAfterQueue(
@@ -122,12 +141,23 @@ function planAfterQueue(
     ? { ...first, priority: root.group.priority ?? 0 }
     : first;
   const ahead = queueOf(queued, start).ahead.filter((pod) => !members.has(pod));
-  const { cluster, entries, uncertain, untried } = runQueue(ahead, start);
-  const plan = runGroupCycle(groupContext(root, cluster, caveats), given);
+  const limit = Math.floor(MAX_POD_VISITS_PER_TURN / snapshot.pods.length);
+  const last = { ...first, priority: Number.NEGATIVE_INFINITY };
+  const behind = queueOf(last, start)
+    .ahead.filter((pod) => pod.podGroupName === undefined && !ahead.includes(pod))
+    .slice(0, limit);
+  const queue = runQueue(ahead, start);
+  const { entries, uncertain, untried, ambiguous } = queue;
+  const context = { ...groupContext(root, queue.cluster, caveats), given };
+  const plan = planWithDraws(context, { ahead: ahead.slice(0, Math.min(entries.length, limit)), behind });
   if (uncertain.length > 0) {
     const certain = ahead.filter((pod) => pod.podGroupName === undefined && !uncertain.includes(pod));
-    const without = groupContext(root, runQueue(certain, start).cluster, caveats);
-    if (summaryOf(runGroupCycle(without, given)) !== summaryOf(plan)) {
+    const { cluster } = runQueue(certain, start);
+    const without = runGroupCycles(
+      { ...context, cluster, draw: (options) => options[0] },
+      { ahead: certain.slice(0, limit), behind },
+    );
+    if (resultKey(resultOf(without)) !== resultKey({ ...plan, victims: plan.victims.map(podName).sort() })) {
       caveats.unknown(
         QUEUE,
         `the result depends on ${podList(uncertain)}, ahead in the queue (simulate those first)`,
@@ -138,13 +168,52 @@ function planAfterQueue(
   if (untried > 0)
     caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
   if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
+  if (ambiguous.length > 0)
+    caveats.assumptions.add(
+      `the pods ahead of it get the nodes shown; the scheduler may pick another for ${podList(ambiguous)}`,
+    );
   for (const { subject, detail } of unmodelledIn(first, schedulerName))
     caveats.unknown(subject, detail, 'either');
   return { ...withCaveats(plan, caveats), queue: entries };
 }
 
-function summaryOf({ outcome, victims }: GroupPlanCore): string {
-  return [outcome, ...victims.map(podName)].join();
+/** Bounds the time for trying the scheduler's other choices to a fraction of a second. A large cluster uses this up in one run. */
+const MAX_DRAW_STEPS = 100_000;
+/** What a run costs in a cluster of any size. */
+const STEPS_PER_RUN = 200;
+
+/** The plan for the first of the scheduler's equally good choices, with the results of the others. */
+function planWithDraws(context: GroupContext, queue: OtherPods): GroupPlanCore {
+  const { effort, caveats, rules, given, pending, cluster } = context;
+  const { first, others, isRandom, isComplete } = withEachDraw(
+    (draw) => runGroupCycles({ ...context, draw }, queue),
+    () => (effort.steps += STEPS_PER_RUN) < MAX_DRAW_STEPS,
+  );
+  const results = new Map(others.map(resultOf).map((result) => [resultKey(result), result]));
+  results.delete(resultKey(resultOf(first)));
+  if (!isComplete && results.size === 0 && (first.victims.length > 0 || first.bound.length < pending.length))
+    caveats.assumptions.add(
+      'of equally good nodes, the scheduler picks those shown; another choice may have other victims',
+    );
+  if (given === undefined && cluster.nodes.size > MIN_SCHEDULER_SAMPLE_SIZE)
+    caveats.assumptions.add(SAMPLE_ASSUMPTION);
+  const isSearched = given === undefined && !rules.movesMembersToReprieve;
+  return {
+    ...explainRun(first, context),
+    ...defined({
+      isPlacementRandom: isRandom || undefined,
+      otherResults: results.size > 0 ? [...results.values()] : undefined,
+      cheaperPlacement: isSearched ? cheaperPlacement(context, queue, first) : undefined,
+    }),
+  };
+}
+
+function resultOf(run: GroupRun): GroupResult {
+  return { outcome: outcomeOf(run), victims: run.victims };
+}
+
+function resultKey({ outcome, victims }: GroupResult): string {
+  return [outcome, ...victims].join();
 }
 
 /** Only the first few unknowns are listed, since each member may have its own. */

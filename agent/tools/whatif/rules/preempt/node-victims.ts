@@ -25,27 +25,35 @@ export function reprieveInTurn(
   return { victims: victims.sort(BY_IMPORTANCE), spared, violatingPods };
 }
 
+export type UnitsByNode = ReadonlyMap<string | undefined, readonly PreemptionUnit[]>;
+
+/** Indexes units by every node that they have pods on, keeping their order. */
+export function unitsOnEachNode(units: readonly PreemptionUnit[]): UnitsByNode {
+  const byNode = new Map<string | undefined, PreemptionUnit[]>();
+  for (const unit of units) {
+    for (const { nodeName } of unit.pods) {
+      if ((unit.seenFrom ?? nodeName) !== nodeName) continue;
+      const onNode = byNode.get(nodeName);
+      if (onNode === undefined) byNode.set(nodeName, [unit]);
+      else if (onNode.at(-1) !== unit) onNode.push(unit);
+    }
+  }
+  return byNode;
+}
+
 /** Tries preemption for one pod, node by node. Every method leaves the filters as it found them. */
 export class VictimSearch {
   readonly #filters: PodFilters;
   readonly #cluster: Cluster;
   readonly #budgets: Budgets;
-  /** Potential victims, indexed by every node that they have pods on. */
-  readonly #lower = new Map<string | undefined, PreemptionUnit[]>();
+  readonly #lower: UnitsByNode;
 
   /** `lower` are the units of a lower effective priority than the preemptor. */
   constructor(filters: PodFilters, cluster: Cluster, lower: readonly PreemptionUnit[], budgets: Budgets) {
     this.#filters = filters;
     this.#cluster = cluster;
     this.#budgets = budgets;
-    for (const unit of lower) {
-      for (const { nodeName } of unit.pods) {
-        if ((unit.seenFrom ?? nodeName) !== nodeName) continue;
-        const units = this.#lower.get(nodeName);
-        if (units === undefined) this.#lower.set(nodeName, [unit]);
-        else if (units.at(-1) !== unit) units.push(unit);
-      }
-    }
+    this.#lower = unitsOnEachNode(lower);
   }
 
   lowerOn(node: ClusterNode): readonly PreemptionUnit[] {

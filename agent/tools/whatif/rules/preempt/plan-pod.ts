@@ -34,7 +34,7 @@ export function planPodPreemption(
   const pod = found.value;
   const warnings = inputWarnings([pod], snapshot);
   const start = clusterOf(snapshot, release, pod.schedulerName);
-  const groups = new GroupTree(snapshot, start.rules.groups.maxDepth);
+  const groups = new GroupTree(snapshot, start.rules.groups.maxScheduledDepth);
   const skipReason = whyNotAttempted(pod, groups);
   if (skipReason !== undefined) {
     const advice = gateAdvice(pod, start);
@@ -88,7 +88,7 @@ function planFor(params: Params, schedulerName: string): Omit<PreemptionPlan, 'w
 export function victimGates(cycle: Cycle): readonly FeatureGate[] {
   const { snapshot, rules } = cycle.cluster;
   if (!rules.victims.formsGroups || !('search' in cycle)) return [];
-  const tree = new GroupTree(snapshot, rules.groups.maxDepth);
+  const tree = new GroupTree(snapshot, rules.groups.maxScheduledDepth);
   const matters = (pod: SchedulingPod): boolean =>
     rules.victims.groupPriorityFor !== 'none' ||
     tree.groupsOf(pod).some(({ disruptionMode }) => disruptionMode === 'all');

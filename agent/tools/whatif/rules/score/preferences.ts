@@ -1,9 +1,10 @@
 import type { ClusterNode, SchedulingPod } from '#agent/model/cluster.ts';
 import type { PodAffinityTerm } from '#agent/model/selector.ts';
 import { increase } from '#agent/text/grouped-by.ts';
+import type { OccupiedNode } from '../fit/node-fit.ts';
 import { termMatcher } from '../fit/pod-affinity.ts';
 import { matchesNodeTerms } from '../fit/selectors.ts';
-import { avoidanceScores, podTaintEntry } from '../taints/taint-match.ts';
+import { avoidanceScores, preferNoScheduleCount } from '../taints/taint-match.ts';
 import { MAX_SCORE, rangeOf, type Scores, type Scoring, sum } from './scorer.ts';
 
 function relativeToBest(values: readonly number[]): readonly number[] {
@@ -13,9 +14,9 @@ function relativeToBest(values: readonly number[]): readonly number[] {
 
 /** Fewer untolerated PreferNoSchedule taints score higher. */
 export function taintScores({ pod, nodes }: Scoring): Scores {
-  return avoidanceScores(
-    nodes.map(({ node }) => BigInt(podTaintEntry(pod, node.taints).preferNoScheduleCount)),
-  ).map(Number);
+  return avoidanceScores(nodes.map(({ node }) => BigInt(preferNoScheduleCount(pod, node.taints)))).map(
+    Number,
+  );
 }
 
 export function nodeAffinityScores({ pod: { preferredNodeTerms }, nodes }: Scoring): Scores {
@@ -29,6 +30,19 @@ export function nodeAffinityScores({ pod: { preferredNodeTerms }, nodes }: Scori
 
 /** The weight of a running pod's required affinity to the incoming pod (hardPodAffinityWeight). */
 const REQUIRED_AFFINITY_WEIGHT = 1;
+
+const PODS_THAT_SCORE = new WeakMap<OccupiedNode, readonly SchedulingPod[]>();
+
+/** A node's pods whose own affinity can count for the score of another pod. Kept, since every member of a group asks for them. */
+function podsThatScore(occupied: OccupiedNode): readonly SchedulingPod[] {
+  const pods =
+    PODS_THAT_SCORE.get(occupied) ??
+    occupied.pods.filter(
+      ({ podAffinity: own }) => own !== undefined && own.preferred.length + own.required.length > 0,
+    );
+  PODS_THAT_SCORE.set(occupied, pods);
+  return pods;
+}
 
 /** The pod's preferences about running pods, and theirs about it, summed by topology domain. */
 export function podAffinityScores({ pod, nodes, cluster, caveats }: Scoring): Scores {
@@ -49,8 +63,10 @@ export function podAffinityScores({ pod, nodes, cluster, caveats }: Scoring): Sc
     for (const { term, weight } of owner.podAffinity.preferred)
       if (matches(term, owner, target)) add(term, node, weight);
   };
-  for (const { node, pods } of cluster.nodes.values()) {
-    for (const other of pods) {
+  const hasPreferences = (pod.podAffinity?.preferred.length ?? 0) > 0;
+  for (const occupied of cluster.nodes.values()) {
+    const { node, pods } = occupied;
+    for (const other of hasPreferences ? pods : podsThatScore(occupied)) {
       addPreferences(pod, other, node);
       addPreferences(other, pod, node);
       for (const term of other.podAffinity?.required ?? [])

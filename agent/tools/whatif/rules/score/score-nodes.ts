@@ -64,6 +64,18 @@ export function scoreNodes(scoring: Scoring): readonly NodeScore[] {
     );
 }
 
+/** The nodes with the highest total, in their given order. This is faster than `scoreNodes`, which keeps each plugin's points. */
+export function bestScored(scoring: Scoring): Scoring['nodes'] {
+  const totals = scoring.nodes.map(() => 0);
+  for (const { weight, score } of PLUGINS) {
+    score(scoring)?.forEach((points, at) => {
+      totals[at] = (totals[at] ?? 0) + weight * points;
+    });
+  }
+  const { max } = rangeOf(totals);
+  return scoring.nodes.filter((_, at) => totals[at] === max);
+}
+
 /** The names of the nodes with the highest score, sorted. */
 export function bestNodes(scores: readonly NodeScore[], by: 'total' | 'legacyTotal'): readonly string[] {
   const { max } = rangeOf(scores.map((score) => score[by]));

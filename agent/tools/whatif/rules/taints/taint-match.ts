@@ -68,7 +68,7 @@ function isTolerated(tolerations: readonly Toleration[], taint: Taint): boolean 
 }
 
 /** Counts the untolerated PreferNoSchedule taints. Tolerations for other effects do not apply to them. */
-function preferNoScheduleCount(pod: Pod, taints: readonly Taint[]): number {
+export function preferNoScheduleCount(pod: Pod, taints: readonly Taint[]): number {
   const considered = pod.tolerations.filter(({ effect }) => effect === '' || effect === 'PreferNoSchedule');
   return taints.filter((taint) => taint.effect === 'PreferNoSchedule' && !isTolerated(considered, taint))
     .length;

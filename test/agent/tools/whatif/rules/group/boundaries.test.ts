@@ -24,7 +24,9 @@ describe('edge cases of preemption for a group', () => {
       run('a', 'n1'),
       run('b', 'n1'),
     );
-    expect(namesOf(groupPlanFor(snapshot, { release: '1.36' }).victims)).toEqual(['b']);
+    const plan = groupPlanFor(snapshot, { release: '1.36' });
+    expect(namesOf(plan.victims)).toEqual(['b']);
+    expect(plan.reason).toContain('a later one may have more victims');
   });
 
   it("in 1.36 too, a group preempts another group as a whole, by that group's priority", () => {

@@ -39,18 +39,25 @@ describe('composite groups', () => {
     ).toEqual(['planned', ['a1=n1', 'b1=n2'], ['v1', 'v2']]);
   });
 
-  it('need no more child groups than their minimum, and a child that fails frees its resources', () => {
-    expect(
-      outline(
-        composite(gangOfGroups(1)),
-        leaf('a', 3),
-        leaf('b', 1),
-        ...['a1', 'a2', 'a3'].map((name) => wait(name, 'a')),
-        wait('b1', 'b'),
-        ...full,
-      ),
-    ).toEqual(['planned', ['b1=n1'], ['v1']]);
-  });
+  it.each([
+    ['1.38', ['v1']],
+    // That scheduler also makes room for the members that the failed child had placed, and finds no pod that may stay.
+    ['1.37', ['v1', 'v2']],
+  ] as const)(
+    'need no more child groups than their minimum, and a child that fails frees its resources (%s)',
+    (release, victims) => {
+      const members = [...['a1', 'a2', 'a3'].map((name) => wait(name, 'a')), wait('b1', 'b')];
+      const plan = groupPlanFor(
+        snapshotOf(composite(gangOfGroups(1)), leaf('a', 3), leaf('b', 1), ...members, ...full),
+        { release },
+      );
+      expect([plan.outcome, plan.placement.map(({ name }) => name), namesOf(plan.victims)]).toEqual([
+        'planned',
+        ['b1'],
+        victims,
+      ]);
+    },
+  );
 
   it('are not eligible to preempt if they need two child groups and one of the two has too few pods', () => {
     const plan = groupPlanFor(
@@ -102,34 +109,6 @@ describe('composite groups', () => {
       'planned',
       ['a1=n2'],
       ['v2'],
-      [],
-    ]);
-  });
-
-  it('need no victim if they fit in a placement that first fit misses', () => {
-    const pod = (name: string, group: string, requests: PlainRecord) =>
-      podNamed(name, { priority: 1000, requests, spec: { schedulingGroup: { podGroupName: group } } });
-    const memory = (name: string, cpu: string) => nodeNamed(name, { allocatable: { cpu, memory: '2' } });
-    const plan = groupPlanFor(
-      snapshotOf(
-        composite(gangOfGroups(2)),
-        leaf('a', 2),
-        leaf('b', 1),
-        leaf('c', 1),
-        // As things are, a takes what b and c need; without the pod on n0 a gets in its own way there and gives up.
-        pod('a1', 'a', { cpu: '1', memory: '1' }),
-        pod('a2', 'a', { memory: '2' }),
-        pod('b1', 'b', { memory: '2' }),
-        pod('c1', 'c', { cpu: '1', memory: '1' }),
-        memory('n0', '1'),
-        nodeNamed('n1', { allocatable: { cpu: '1', memory: '1' } }),
-        run('low', 'n0'),
-      ),
-    );
-    expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
-      'not-needed',
-      '2 members would fit without preemption, although first fit does not find that placement; the assumed placement is first fit, with nodes sorted by name',
-      ['b1=n0', 'c1=n1'],
       [],
     ]);
   });

@@ -52,16 +52,30 @@ describe('affinity and spread of members', () => {
     ]);
   });
 
+  const hostile = counted('hostile', { node: 'n2', spec: required('podAntiAffinity') });
+
   it.each([planOf, planOf136])(
     'a pod on another node of the zone is preempted for its anti-affinity',
     (plan) => {
-      const hostile = counted('hostile', { node: 'n2', spec: required('podAntiAffinity') });
-      const { victims, candidates } = plan(...webJob(1, {}), ...ZONES.slice(0, 2), hostile);
+      const { victims, candidates } = plan(
+        ...webJob(1, required('podAntiAffinity')),
+        ...ZONES.slice(0, 2),
+        hostile,
+      );
       expect(victims).toMatchObject([{ name: 'hostile', decidedBy: 'conflict' }]);
       expect(victims[0]?.why).toContain('keeps the pod out of zone=a (for m1 on n1)');
       expect(candidates[1]?.reason).toContain('block members on other nodes');
     },
   );
+
+  it("from 1.37 the scheduler overlooks that pod's anti-affinity if the members have no affinity of their own", () => {
+    const objects = [...webJob(1, {}), ...ZONES.slice(0, 2), hostile];
+    expect(planOf136(...objects).victims).toMatchObject([{ name: 'hostile' }]);
+    expect(planOf(...objects)).toMatchObject({
+      outcome: 'no-candidate',
+      reason: 'the scheduler keeps nominating nodes without preempting the pods that are in the way',
+    });
+  });
 
   it('nobody is preempted for a gang that needs more zones than there are', () => {
     const plan = planOf(...webJob(3, required('podAntiAffinity')), ...ZONES, run('low', 'n2'));
@@ -109,10 +123,10 @@ describe('the topology constraint of a group', () => {
     const root = compositeNamed('job', { ...gangOfGroups(2), ...within('zone'), priority: 1000 });
     const nodes = [inZone('n1', 'a', 3), inZone('n2', 'a'), inZone('n3', 'b', 3), inZone('n4', 'b', 2)];
     expect(placesOf(planOf(root, ...child('x'), ...child('y'), ...nodes))).toEqual([
-      'x1=n3',
-      'x2=n3',
-      'y1=n4',
-      'y2=n4',
+      'x1=n4',
+      'x2=n4',
+      'y1=n3',
+      'y2=n3',
     ]);
   });
 });

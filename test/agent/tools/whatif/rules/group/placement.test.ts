@@ -21,7 +21,7 @@ describe('members of a group and their minimum', () => {
     const plan = groupPlanFor(snapshotOf(...job(2, 'high'), roomy('n2', 1), roomy('n1', 1)));
     expect([plan.outcome, plan.reason, placesOf(plan), plan.candidates]).toEqual([
       'not-needed',
-      '2 of 2 pending members fit without preemption, and that is enough; the assumed placement is first fit, with nodes sorted by name',
+      '2 of 2 pending members fit without preemption, and that is enough',
       ['m1=n1', 'm2=n2'],
       [],
     ]);
@@ -36,10 +36,10 @@ describe('members of a group and their minimum', () => {
         wait('m2'),
         roomy('n1', 2),
         roomy('n2', 1),
-        run('low', 'n2'),
+        run('high', 'n2', undefined, 1000),
       );
     expect(minimum(2)).toEqual(['not-needed', ['m1=n1'], []]);
-    expect(minimum(3)).toEqual(['planned', ['m1=n1', 'm2=n2'], ['low']]);
+    expect(minimum(3)).toEqual(['no-candidate', [], []]);
   });
 
   it('a gang that already has its minimum preempts for its remaining members', () => {
@@ -48,17 +48,17 @@ describe('members of a group and their minimum', () => {
     ).toEqual(['planned', ['m1=n1'], ['low']]);
   });
 
-  it('a cycle that binds a member does not preempt for the others', () => {
-    expect(
-      outline(
-        jobOf(gang(1)),
-        run('r', 'n1', 'job', 1000),
-        wait('m1'),
-        wait('m2'),
-        roomy('n1', 3),
-        run('low', 'n1'),
-      ),
-    ).toEqual(['not-needed', ['m1=n1'], []]);
+  it('a group starts with the members that fit, and preempts for the others in its next cycle', () => {
+    const members = ['m1', 'm2', 'm3'].map((name) => wait(name));
+    const plan = groupPlanFor(snapshotOf(jobOf(gang(1)), ...members, roomy('n1', 2), run('low', 'n1')));
+    expect([plan.outcome, placesOf(plan), namesOf(plan.victims)]).toEqual([
+      'planned',
+      ['m1=n1', 'm2=n1'],
+      ['low'],
+    ]);
+    expect(plan.reason).toBe(
+      'PodGroup default/job starts with 1 member, without the rest; then 1 pod is preempted to make room for 1 of them; m3 stays pending, because no pod in the cluster has a lower priority',
+    );
   });
 
   it('no pod is preempted if preemption would place no further member', () => {
@@ -74,7 +74,7 @@ describe('members of a group and their minimum', () => {
     );
     expect([plan.outcome, plan.reason]).toEqual([
       'no-candidate',
-      'no more of its members would fit even if all lower-priority pods were preempted; the assumed placement is first fit, with nodes sorted by name',
+      'no more of its members would fit even if all lower-priority pods were preempted',
     ]);
     expect(plan.candidates.map(({ node, feasible, reason }) => [node, feasible, reason])).toEqual([
       ['n1', false, 'cpu: 9 requested, 2 free even if the node were empty: preemption would not help'],
@@ -82,10 +82,14 @@ describe('members of a group and their minimum', () => {
     ]);
   });
 
-  it('a basic group places the members that fit, and preempts only if none does', () => {
+  it('a basic group places the members that fit, and then preempts for the others', () => {
     const basic = jobOf({ schedulingPolicy: { basic: {} } });
     const cluster = [roomy('n1', 1), roomy('n2', 1), run('low', 'n1')];
-    expect(outline(basic, wait('m1'), wait('m2'), ...cluster)).toEqual(['not-needed', ['m1=n2'], []]);
+    expect(outline(basic, wait('m1'), wait('m2'), ...cluster)).toEqual([
+      'planned',
+      ['m1=n2', 'm2=n1'],
+      ['low'],
+    ]);
     expect(outline(basic, wait('m1'), ...cluster, run('high', 'n2', undefined, 1000))).toEqual([
       'planned',
       ['m1=n1'],
@@ -203,21 +207,53 @@ describe('the placement', () => {
     expect(placesOf(plan)).toEqual(['m1=n2', 'm2=n1']);
   });
 
-  it('is first fit, also for members of different sizes', () => {
+  it('follows the scores, even if the gang would fit in another way', () => {
     const sized = (name: string, cpu: number) => counted(name, { group: 'job', priority: 1000, cpu });
-    const plan = groupPlanFor(
-      snapshotOf(
-        jobOf(gang(4)),
-        sized('m1', 2),
-        sized('m2', 1),
-        sized('m3', 2),
-        sized('m4', 1),
-        roomy('n1', 1),
-        roomy('n2', 3),
-        roomy('n3', 2),
-      ),
+    const nodes = [roomy('n1', 1), roomy('n2', 4)];
+    expect(outline(jobOf(gang(2)), sized('m1', 1), sized('m2', 2), ...nodes)).toEqual([
+      'not-needed',
+      ['m1=n2', 'm2=n2'],
+      [],
+    ]);
+    expect(outline(jobOf(gang(2)), sized('m1', 1), sized('m2', 4), ...nodes)).toEqual([
+      'no-candidate',
+      [],
+      [],
+    ]);
+  });
+
+  it('needs no victim if the attempt without the possible victims finds a way beside them', () => {
+    const sized = (name: string, cpu: number) => counted(name, { group: 'job', priority: 1000, cpu });
+    const objects = [jobOf(gang(2)), sized('m1', 1), sized('m2', 4), roomy('n1', 5), roomy('n2', 4)];
+    const low = counted('low', { node: 'n1', cpu: 3, priority: 0 });
+    expect(outline(...objects, low)).toEqual(['not-needed', ['m1=n1', 'm2=n2'], []]);
+  });
+
+  it('takes the node with the cheapest possible victims from 1.38 on, whatever its score', () => {
+    const dear = counted('dear', { node: 'n1', cpu: 8, priority: 100 });
+    const snapshot = snapshotOf(...job(1, 'high'), roomy('n1', 8), roomy('n2', 1), dear, run('cheap', 'n2'));
+    const victimsIn = (release: '1.37' | '1.38') => namesOf(groupPlanFor(snapshot, { release }).victims);
+    expect([victimsIn('1.37'), victimsIn('1.38')]).toEqual([['dear'], ['cheap']]);
+  });
+
+  it('lists the victims of the other choices between equally good nodes', () => {
+    const plan = groupPlanFor(snapshotOf(...job(1, 'high'), ...cluster));
+    expect(plan).toMatchObject({
+      isPlacementRandom: true,
+      otherResults: [{ outcome: 'planned', victims: ['default/low'] }],
+    });
+    expect(groupPlanFor(snapshotOf(...job(1, 'high'), ...cluster), { release: '1.38' })).not.toHaveProperty(
+      'isPlacementRandom',
     );
-    expect(placesOf(plan)).toEqual(['m1=n2', 'm2=n1', 'm3=n3', 'm4=n2']);
+  });
+
+  it('says that other choices may have other victims if the cluster is too large to try them', () => {
+    const names = Array.from({ length: 300 }, (_, at) => `n${at}`);
+    const pods = names.flatMap((name) => Array.from({ length: 100 }, (_, at) => run(`${name}-${at}`, name)));
+    const plan = groupPlanFor(
+      snapshotOf(...job(2, 'high'), ...names.map((name) => roomy(name, 100)), ...pods),
+    );
+    expect(plan.assumptions?.join()).toContain('another choice may have other victims');
   });
 
   it('puts no two members on one host port', () => {

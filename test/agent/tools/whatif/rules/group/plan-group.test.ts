@@ -42,9 +42,7 @@ describe('the victims of a group', () => {
     ]);
     expect(plan.nominatedNode).toBeNull();
     expect(plan.placement).toEqual([{ namespace: 'default', name: 'm1', node: 'n1' }]);
-    expect(plan.reason).toBe(
-      'room is made for 1 member of PodGroup default/job, and 1 pod is preempted; the assumed placement is first fit, with nodes sorted by name',
-    );
+    expect(plan.reason).toBe('room is made for 1 member of PodGroup default/job, and 1 pod is preempted');
   });
 
   it('in a group that is disrupted pod by pod, the younger pod is preempted', () => {
@@ -245,7 +243,7 @@ describe('the victims of a group', () => {
     );
     expect([plan.outcome, plan.reason, plan.victims, plan.candidates]).toEqual([
       'no-candidate',
-      'no pod in the cluster has a lower priority; the assumed placement is first fit, with nodes sorted by name',
+      'no pod in the cluster has a lower priority',
       [],
       [],
     ]);
@@ -329,6 +327,17 @@ describe("a group's eligibility to preempt", () => {
   it("a group waits while a preempted pod is terminating on a member's nominated node", () => {
     const plan = groupPlanFor(snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1')));
     expect([plan.outcome, plan.reason]).toEqual([
+      'not-needed',
+      '1 of 1 pending member fits without preemption once default/ending has terminated, and that is enough',
+    ]);
+  });
+
+  it('a group waits for ever if that node is unreachable', () => {
+    const dead = roomy('n1', 1, {
+      spec: { taints: [{ key: 'node.kubernetes.io/unreachable', effect: 'NoExecute' }] },
+    });
+    const plan = groupPlanFor(snapshotOf(...job(1, 'high', nominated), dead, ending('n1')));
+    expect([plan.outcome, plan.reason]).toEqual([
       'not-eligible',
       'n1 is already nominated for its pod m1: pod default/ending was preempted and is still terminating',
     ]);
@@ -359,7 +368,7 @@ describe("a group's eligibility to preempt", () => {
       lower,
       ending('n1', { priority: 'high', group: 'lower' }),
     );
-    expect(groupPlanFor(snapshot).outcome).toBe('not-eligible');
+    expect(groupPlanFor(snapshot)).toMatchObject({ outcome: 'not-needed', victims: [] });
   });
 
   it("a terminating pod of low priority does not make the group wait if its own group's priority is higher", () => {

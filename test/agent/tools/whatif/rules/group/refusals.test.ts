@@ -62,15 +62,16 @@ describe('planning for a group refuses', () => {
         compositeNamed('a', below('b')),
         compositeNamed('b', below('c')),
         compositeNamed('c', below('d')),
-        compositeNamed('d'),
+        compositeNamed('d', below('e')),
+        compositeNamed('e'),
       ],
-      'the parents of PodGroup default/job exceed the limit of 4 levels; correct parentCompositePodGroupName',
+      'the parents of PodGroup default/job exceed the limit of 5 levels; correct parentCompositePodGroupName',
     ],
     [
-      'too many levels below the group',
+      'five levels below a topology constraint in 1.37',
       [
         node,
-        compositeNamed('job'),
+        compositeNamed('job', { schedulingConstraints: { topology: [{ key: 'zone' }] } }),
         compositeNamed('a', below('job')),
         compositeNamed('b', below('a')),
         compositeNamed('c', below('b')),
@@ -89,7 +90,8 @@ describe('planning for a group refuses', () => {
       compositeNamed('job', { priority: 5 }),
       compositeNamed('a', below('job')),
       compositeNamed('b', below('a')),
-      podGroupNamed('leaf', below('b')),
+      compositeNamed('c', below('b')),
+      podGroupNamed('leaf', below('c')),
       counted('m', { group: 'leaf' }),
     ];
     expect(refusal(objects)).toContain('1 of 1 pending member fits without preemption');
