@@ -144,6 +144,8 @@ const PREEMPTION_PLAN = fields({
     .optional(),
   rejectedNodes: z.array(fields({ node: text, reason: text, obstacles })).optional(),
   roomFreeAfterSeconds: z.int().optional(),
+  isPlacementRandom: z.literal(true).optional(),
+  otherResults: z.array(fields({ outcome, victims: z.array(text) })).optional(),
   cheaperPlacement: fields({ placement, victims }).optional(),
   advice: z
     .array(

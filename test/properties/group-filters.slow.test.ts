@@ -17,6 +17,8 @@ const GROUP = { namespace: 'a', name: 'job' };
 /** Turns the pending pod into a gang of its replicas. */
 function asGang(params: Params, size: number): ClusterSnapshot {
   const pods = params.pods.flatMap((pod) => {
+    // The answer would depend on when a terminating pod ends.
+    if (pod.metadata?.['deletionTimestamp'] !== undefined) return [];
     if (pod.name !== WANTED) return [pod];
     const spec = { ...pod.spec, schedulingGroup: { podGroupName: GROUP.name } };
     return Array.from({ length: size }, (_, index) => ({ ...pod, name: `a/m${index}`, spec, status: {} }));
@@ -38,7 +40,7 @@ function holds(
 ): boolean {
   const gone = victims.map(podName);
   let cluster = clusterOf(
-    { ...snapshot, pods: snapshot.pods.filter((pod) => !pod.terminating && !gone.includes(podName(pod))) },
+    { ...snapshot, pods: snapshot.pods.filter((pod) => !gone.includes(podName(pod))) },
     release,
   );
   return placement.every((place) => {

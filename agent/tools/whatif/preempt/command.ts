@@ -19,6 +19,7 @@ import {
   snapshotFiles,
 } from '../read/read-snapshot.ts';
 import { parsePlacement } from '../rules/group/given-placement.ts';
+import { preemptsInVain } from '../rules/group/group-plan.ts';
 import { type Notice, noticeFields, remark, remarksIn } from '../rules/notice.ts';
 import type { PodReference } from '../rules/preempt/pending-pod.ts';
 import { isSuccess } from '../rules/preempt/preemption-plan.ts';
@@ -118,7 +119,7 @@ async function runPreempt(args: PreemptArguments, io: Io): Promise<ExitStatus> {
     ...noticeFields(plan.warnings),
   };
   printDocument(io, args.output, document, () => preemptionText(params, plan, io));
-  return isSuccess(plan.outcome) ? EXIT.ok : EXIT.no;
+  return isSuccess(plan.outcome) && !preemptsInVain(plan) ? EXIT.ok : EXIT.no;
 }
 
 /**

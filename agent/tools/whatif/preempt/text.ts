@@ -5,7 +5,12 @@ import { truncatedList } from '#agent/text/sentences.ts';
 import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
 import { problemClause, problemSentences } from '../problem-text.ts';
 import type { ChartPlan } from '../rules/chart/plan-chart.ts';
-import type { CheaperPlacement, GroupPreemptionPlan, GroupShortfall } from '../rules/group/group-plan.ts';
+import {
+  type CheaperPlacement,
+  type GroupPreemptionPlan,
+  type GroupShortfall,
+  preemptsInVain,
+} from '../rules/group/group-plan.ts';
 import { problemsIn } from '../rules/notice.ts';
 import { CHEAPEST_FIRST } from '../rules/preempt/candidate.ts';
 import {
@@ -79,6 +84,7 @@ export function preemptionText(
 
 function headline(params: PreemptionParams, plan: PreemptionPlan): string {
   const sentence = `${preemptorText(params, plan)} ${verdictText(plan)}`;
+  if (preemptsInVain(plan)) return `${sentence}, but stays pending.`;
   if (!isSuccess(plan.outcome)) return `${sentence}.`;
   const isOnePod = params.kind !== 'chart' && params.kind !== 'group' && (plan.replica?.of ?? 1) === 1;
   return `${sentence}${problemClause(isOnePod ? 'it' : 'a pod', problemsIn(plan.warnings))}.`;

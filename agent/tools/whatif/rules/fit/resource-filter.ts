@@ -45,7 +45,7 @@ export class ResourceFilter implements Filter {
 }
 
 /** `resources` is undefined if the node's allocatable is unknown. */
-export function resourceFailures(load: Load, resources: NodeResources | undefined): readonly FilterFailure[] {
+function resourceFailures(load: Load, resources: NodeResources | undefined): readonly FilterFailure[] {
   if (resources === undefined)
     return [unresolvable('resource', () => 'its status reports no allocatable resources')];
   if (resources.fits(load)) return [];

@@ -44,7 +44,7 @@ export class FixedAssignment implements MemberAssignment {
     this.ownConflict = firstConflict(placed, undefined, isChecked);
   }
 
-  current(): FixedAssignment {
+  current(): this {
     return this;
   }
 

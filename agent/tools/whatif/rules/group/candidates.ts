@@ -23,6 +23,7 @@ export function placedCandidates(
   placed: readonly PlacedMember[],
   found: NodeVictims,
   explained: readonly ExplainedPod[],
+  nominated: ReadonlySet<string>,
 ): readonly PreemptionCandidate[] {
   const members = groupedBy(placed, ({ node }) => node.name);
   const units = unitsByNode(found.victims);
@@ -38,7 +39,10 @@ export function placedCandidates(
       ? {
           ...candidate,
           feasible: false,
-          reason: unusedNodeReason(candidate.victims, filters?.obstacles(node) ?? []),
+          reason:
+            nominated.has(name) && candidate.victims.length > 0
+              ? 'its victims made room for a member that ends up elsewhere or stays pending'
+              : unusedNodeReason(candidate.victims, filters?.obstacles(node) ?? []),
         }
       : {
           ...candidate,

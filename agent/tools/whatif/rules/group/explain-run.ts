@@ -1,12 +1,14 @@
 // Turns the scheduling cycles of a group into its plan.
 
+import { podName } from '#agent/decide/pods/pod.ts';
 import type { SchedulingPod } from '#agent/model/cluster.ts';
+import { byNumber, reversed } from '#agent/text/ordered-by.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { podList, type SchedulingObstacle } from '../fit/filter.ts';
 import type { ExplainedPod, PreemptionOutcome } from '../preempt/preemption-plan.ts';
 import type { PreemptionUnit } from '../preempt/units.ts';
 import { explainVictims, roomFreeAfterSeconds } from '../preempt/victim-reasons.ts';
-import type { Conflict } from './assignment.ts';
+import { type Conflict, FixedAssignment } from './assignment.ts';
 import { infeasibleCandidates, placedCandidates } from './candidates.ts';
 import type { GroupContext } from './context.ts';
 import {
@@ -37,24 +39,48 @@ export function explainRun(run: GroupRun, context: GroupContext): GroupPlanCore 
     placement: placementOf(run.bound),
     shortfalls,
   });
-  if (outcome === 'planned')
-    return { ...plan(preemptingReason(run, context)), ...victimFields(run, context) };
+  if (outcome === 'no-candidate' || outcome === 'not-eligible')
+    return { ...plan(whyStuck(run)), ...nodeFields(run.last) };
+  const awaited = awaitedPods(run);
+  const waits = awaited.length === 0 ? '' : `; it waits for ${podList(awaited)} to terminate`;
+  const seconds = roomFreeAfterSeconds(awaited);
   if (outcome === 'not-needed')
-    return {
-      ...plan(fittingReason(run, context)),
-      roomFreeAfterSeconds: roomFreeAfterSeconds(run.awaited),
-    };
-  return { ...plan(whyStuck(run.last)), ...nodeFields(run.last) };
+    return { ...plan(`${fittingReason(run, context)}${waits}`), roomFreeAfterSeconds: seconds };
+  const fields = victimFields(run, context);
+  return {
+    ...plan(`${preemptingReason(run, context)}${waits}`),
+    ...fields,
+    roomFreeAfterSeconds: Math.max(seconds, fields.roomFreeAfterSeconds ?? 0),
+    ...(run.bound.length === 0 && {
+      candidates: [],
+      roomFreeAfterSeconds: undefined,
+      ...nodeFields(run.last),
+    }),
+  };
+}
+
+/** The terminating pods, other than the group's own victims, that would have been in the way of a member. */
+function awaitedPods({ endedBefore, victims }: GroupRun): readonly SchedulingPod[] {
+  const own = new Set(victims);
+  const awaited = [...endedBefore].flatMap(([{ placer, attempt }, ended]) => {
+    const others = ended.filter((pod) => !own.has(podName(pod)));
+    if (others.length === 0) return [];
+    const assignment = new FixedAssignment(
+      placer,
+      attempt.placed.map((one) => ({ ...one, skipsPodAffinity: false })),
+    );
+    // Of pods that only block a member together, it waits for those that end first.
+    return others
+      .sort(reversed(byNumber((pod) => roomFreeAfterSeconds([pod]))))
+      .filter((pod) => !assignment.tryReprieve({ ...pod, rank: 1, priority: 0, pods: [pod] }));
+  });
+  return [...new Set(awaited)];
 }
 
 function fittingReason(run: GroupRun, context: GroupContext): string {
   const [placed, waiting] = [run.bound.length, context.pending.length];
   const who = `${placed} of ${waiting} pending ${waiting === 1 ? 'member' : 'members'}`;
-  const when =
-    run.awaited.length === 0
-      ? ''
-      : ` once ${podList(run.awaited)} ${run.awaited.length === 1 ? 'has' : 'have'} terminated`;
-  return `${who} ${placed === 1 ? 'fits' : 'fit'} without preemption${when}, and that is enough${restText(run, context)}`;
+  return `${who} ${placed === 1 ? 'fits' : 'fit'} without preemption, and that is enough${restText(run, context)}`;
 }
 
 function preemptingReason(run: GroupRun, context: GroupContext): string {
@@ -76,7 +102,7 @@ function preemptingReason(run: GroupRun, context: GroupContext): string {
         ? `${preempted} for ${group} in vain`
         : `room is made for ${members(bound.length)} of ${group}, and ${preempted}`
       : `${group} starts with ${members(early)}, without the rest; then ${room}`;
-  return `${story}${excessText(run)}${restText(run, context)}`;
+  return `${story}${excessText(run)}${newcomersText(run)}${restText(run, context)}`;
 }
 
 /** Says so if the scheduler preempts pods that are in no member's way. */
@@ -86,20 +112,34 @@ function excessText({ cycles }: GroupRun): string {
     : '; the scheduler reprieves no pod of lower priority on any node, since the members that it tries to make room for do not fit together';
 }
 
+/** Names the victims that have no node in the snapshot. */
+function newcomersText(run: GroupRun): string {
+  const victims = new Set(run.victims);
+  const pods = run.last.placer.start.cluster.assumed.filter((pod) => victims.has(podName(pod)));
+  if (pods.length === 0) return '';
+  return `; ${podList(pods)} ${pods.length === 1 ? 'is still pending, but gets' : 'are still pending, but get'} a node before that`;
+}
+
 /** Names the members that stay pending, with the reason. */
-function restText({ bound, last }: GroupRun, { pending }: GroupContext): string {
-  const placed = new Set(bound.map(({ pod }) => pod.name));
-  const rest = pending.map(({ name }) => name).filter((name) => !placed.has(name));
+function restText(run: GroupRun, { pending, given }: GroupContext): string {
+  const placed = new Set(run.bound.map(({ pod }) => pod.name));
+  const rest = pending.filter(({ name }) => !placed.has(name));
   if (rest.length === 0) return '';
-  return `; ${truncatedList(rest)} ${rest.length === 1 ? 'stays' : 'stay'} pending, because ${whyStuck(last)}`;
+  const isLeftOut = given !== undefined && rest.every((pod) => !given.has(podName(pod)));
+  const why = isLeftOut ? `the placement gives ${rest.length === 1 ? 'it' : 'them'} no node` : whyStuck(run);
+  return `; ${truncatedList(rest.map(({ name }) => name))} ${rest.length === 1 ? 'stays' : 'stay'} pending, because ${why}`;
 }
 
 const DESPITE = 'even if all lower-priority pods were preempted';
 
-function whyStuck({ placer, attempt, whyNotEligible, preemption }: GroupCycle): string {
+function whyStuck({ last, victims }: GroupRun): string {
+  const { placer, attempt, whyNotEligible, preemption } = last;
   if (attempt.verdict === 'unresolvable')
     return `it has fewer members than its minimum size, so preemption cannot help${gatedText(placer.context)}`;
-  if (preemption === undefined) return whyNotEligible ?? 'no pod in the cluster has a lower priority';
+  if (preemption === undefined)
+    return (
+      whyNotEligible ?? `no ${victims.length > 0 ? 'other pod' : 'pod in the cluster'} has a lower priority`
+    );
   if (preemption.found !== undefined)
     return 'the scheduler keeps nominating nodes without preempting the pods that are in the way';
   const who =
@@ -131,7 +171,7 @@ function victimFields(run: GroupRun, { members: all, priority }: GroupContext): 
   const [first] = preemptions;
   return {
     victims,
-    candidates: first === undefined ? [] : placedCandidates(first.placer, run.bound, found, victims),
+    candidates: first === undefined ? [] : placedCandidates(first.placer, run.bound, found, victims, nodes),
     roomFreeAfterSeconds: roomFreeAfterSeconds(found.victims.flatMap(({ pods }) => pods).filter(isAwaited)),
   };
 }

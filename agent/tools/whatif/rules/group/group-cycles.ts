@@ -48,8 +48,8 @@ export interface GroupRun {
   readonly bound: readonly PlacedMember[];
   /** The names of all victims, sorted. */
   readonly victims: readonly string[];
-  /** The pods that had terminated by the time that the last member was bound. */
-  readonly awaited: readonly SchedulingPod[];
+  /** The pods that had ended before each cycle that bound members. */
+  readonly endedBefore: ReadonlyMap<GroupCycle, readonly SchedulingPod[]>;
 }
 
 /** The other pending pods, in the order of the queue. */
@@ -66,7 +66,7 @@ export interface OtherPods {
 export function runGroupCycles(start: GroupContext, others: OtherPods): GroupRun {
   const cycles: GroupCycle[] = [];
   const ended: SchedulingPod[] = [];
-  let awaited: readonly SchedulingPod[] = [];
+  const endedBefore = new Map<GroupCycle, readonly SchedulingPod[]>();
   let context = start;
   let { ahead, behind } = others;
   let lastProgress = progressOf(start.cluster);
@@ -79,14 +79,14 @@ export function runGroupCycles(start: GroupContext, others: OtherPods): GroupRun
     if (found !== undefined) context = afterPreemption(context, found);
     if (last.attempt.placed.length > 0) {
       context = afterBinding(context, last.attempt);
-      awaited = [...ended];
-      if (context.pending.length === 0) return runOf(cycles, last, awaited);
+      endedBefore.set(last, [...ended]);
+      if (context.pending.length === 0) return runOf(cycles, last, endedBefore);
       continue;
     }
     const turns = takeTurns(behind, context.cluster);
     const hasMoved = isNominated || progressOf(turns.cluster) !== lastProgress;
     const ending = hasMoved ? [] : endingPods(turns.cluster);
-    if (!hasMoved && ending.length === 0) return runOf(cycles, last, awaited);
+    if (!hasMoved && ending.length === 0) return runOf(cycles, last, endedBefore);
     ended.push(...ending);
     const cleared = withPodsGone(turns.cluster, ending);
     lastProgress = progressOf(cleared);
@@ -95,7 +95,11 @@ export function runGroupCycles(start: GroupContext, others: OtherPods): GroupRun
   }
 }
 
-function runOf(cycles: readonly GroupCycle[], last: GroupCycle, awaited: readonly SchedulingPod[]): GroupRun {
+function runOf(
+  cycles: readonly GroupCycle[],
+  last: GroupCycle,
+  endedBefore: GroupRun['endedBefore'],
+): GroupRun {
   const units = cycles.flatMap(({ preemption }) => preemption?.found?.victims ?? []);
   const victims = new Set(units.flatMap(({ pods }) => pods.map(podName)));
   return {
@@ -103,7 +107,7 @@ function runOf(cycles: readonly GroupCycle[], last: GroupCycle, awaited: readonl
     last,
     bound: cycles.flatMap(({ attempt }) => attempt.placed),
     victims: [...victims].sort(),
-    awaited,
+    endedBefore,
   };
 }
 

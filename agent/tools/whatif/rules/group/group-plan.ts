@@ -56,6 +56,11 @@ export function emptyGroupPlan(outcome: PreemptionOutcome, reason: string): Grou
   return { outcome, reason, nominatedNode: null, tiedNodes: [], victims: [], candidates: [], placement: [] };
 }
 
+/** Whether a group has victims, and no member gets a node all the same. */
+export function preemptsInVain(plan: PreemptionPlan | GroupPreemptionPlan): boolean {
+  return 'placement' in plan && plan.outcome === 'planned' && plan.placement.length === 0;
+}
+
 export function placementOf(placed: readonly PlacedMember[]): readonly MemberPlacement[] {
   return placed.map(({ pod: { namespace, name }, node }) => ({
     namespace,

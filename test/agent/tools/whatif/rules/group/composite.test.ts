@@ -1,13 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { PlainRecord } from '#config/text/plain-value.ts';
-import {
-  compositeNamed,
-  namesOf,
-  nodeNamed,
-  podGroupNamed,
-  podNamed,
-  snapshotOf,
-} from '#test/fakes/cluster/cluster.ts';
+import { compositeNamed, namesOf, podGroupNamed, snapshotOf } from '#test/fakes/cluster/cluster.ts';
 import {
   gang,
   gangOfGroups,

@@ -57,7 +57,7 @@ describe('members of a group and their minimum', () => {
       ['low'],
     ]);
     expect(plan.reason).toBe(
-      'PodGroup default/job starts with 1 member, without the rest; then 1 pod is preempted to make room for 1 of them; m3 stays pending, because no pod in the cluster has a lower priority',
+      'PodGroup default/job starts with 1 member, without the rest; then 1 pod is preempted to make room for 1 of them; m3 stays pending, because no other pod has a lower priority',
     );
   });
 
@@ -224,7 +224,7 @@ describe('the placement', () => {
 
   it('needs no victim if the attempt without the possible victims finds a way beside them', () => {
     const sized = (name: string, cpu: number) => counted(name, { group: 'job', priority: 1000, cpu });
-    const objects = [jobOf(gang(2)), sized('m1', 1), sized('m2', 4), roomy('n1', 5), roomy('n2', 4)];
+    const objects = [jobOf(gang(2)), sized('m1', 1), sized('m2', 4), roomy('n1', 4.5), roomy('n2', 4)];
     const low = counted('low', { node: 'n1', cpu: 3, priority: 0 });
     expect(outline(...objects, low)).toEqual(['not-needed', ['m1=n1', 'm2=n2'], []]);
   });
@@ -267,6 +267,13 @@ describe('the placement', () => {
       snapshotOf(jobOf(gang(2)), web('m1'), web('m2'), roomy('n1', 1), roomy('n2', 1)),
     );
     expect(placesOf(plan)).toEqual(['m1=n1', 'm2=n2']);
+  });
+
+  it('given with --placement is named as the reason why the other members stay pending', () => {
+    const objects = [jobOf(gang(1)), wait('m1'), wait('m2'), ...cluster];
+    expect(groupPlanFor(snapshotOf(...objects), { placement: placed({ m1: 'n1' }) }).reason).toContain(
+      'm2 stays pending, because the placement gives it no node',
+    );
   });
 
   it('given with --placement leaves out the members that it does not name', () => {

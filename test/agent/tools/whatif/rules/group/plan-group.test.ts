@@ -328,7 +328,20 @@ describe("a group's eligibility to preempt", () => {
     const plan = groupPlanFor(snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1')));
     expect([plan.outcome, plan.reason]).toEqual([
       'not-needed',
-      '1 of 1 pending member fits without preemption once default/ending has terminated, and that is enough',
+      '1 of 1 pending member fits without preemption, and that is enough; it waits for default/ending to terminate',
+    ]);
+  });
+
+  it('a group waits only for the terminating pods that are in its way', () => {
+    const slow = ending('n2', { spec: { terminationGracePeriodSeconds: 3600 } });
+    const elsewhere = { ...slow, metadata: { ...slow.metadata, name: 'slow' } };
+    const cordoned = roomy('n2', 1, { spec: { unschedulable: true } });
+    const plan = groupPlanFor(
+      snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1'), cordoned, elsewhere),
+    );
+    expect([plan.reason.split('; ')[1], plan.roomFreeAfterSeconds]).toEqual([
+      'it waits for default/ending to terminate',
+      30,
     ]);
   });
 
