@@ -158,7 +158,7 @@ This assumes that:
       'm1=n1,m2=n2',
     );
     expect(status).toBe(0);
-    expect(stdout).toContain('preempted; the placement\n  comes from --placement.\n');
+    expect(stdout).toContain('; the placement comes from --placement.\n');
     expect(stdout).toContain('default/m1  n1\ndefault/m2  n2\n');
     expect(stdout).toContain(
       'default/web  n1           0  1970-01-01T00:01:00Z  the preemptor still fits; it was tried first because of its PDB',

@@ -174,7 +174,8 @@ function planAfterQueue(
     );
   for (const { subject, detail } of unmodelledIn(first, schedulerName))
     caveats.unknown(subject, detail, 'either');
-  return { ...withCaveats(plan, caveats), queue: entries };
+  const isRandom = ambiguous.length > 0 && plan.placement.length > 0;
+  return { ...withCaveats(isRandom ? { ...plan, isPlacementRandom: true } : plan, caveats), queue: entries };
 }
 
 /** Bounds the time for trying the scheduler's other choices to a fraction of a second. A large cluster uses this up in one run. */

@@ -334,7 +334,7 @@ describe("a group's eligibility to preempt", () => {
 
   it('a group waits only for the terminating pods that are in its way', () => {
     const slow = ending('n2', { spec: { terminationGracePeriodSeconds: 3600 } });
-    const elsewhere = { ...slow, metadata: { ...slow.metadata, name: 'slow' } };
+    const elsewhere = { ...slow, metadata: { ...slow.metadata, name: 'slow', uid: 'slow' } };
     const cordoned = roomy('n2', 1, { spec: { unschedulable: true } });
     const plan = groupPlanFor(
       snapshotOf(...job(1, 'high', nominated), roomy('n1', 1), ending('n1'), cordoned, elsewhere),
