@@ -77,7 +77,7 @@ export function preemptFor(context: GroupContext, searchSteps?: number): GroupPr
     searchSteps === undefined
       ? {
           required: Math.max(1, minimumOf(root.group) - root.running.length),
-          maxSteps: effort.steps + MAX_STEPS,
+          maxSteps: context.given === undefined ? effort.steps + MAX_STEPS : Number.POSITIVE_INFINITY,
         }
       : { required: attempt.placed.length, maxSteps: effort.steps + searchSteps };
   const assignment =

@@ -84,25 +84,19 @@ function fittingReason(run: GroupRun, context: GroupContext): string {
 }
 
 function preemptingReason(run: GroupRun, context: GroupContext): string {
-  const { cycles, bound, victims } = run;
+  return `${preemptionText(run, context)}${excessText(run)}${newcomersText(run)}${restText(run, context)}`;
+}
+
+function preemptionText({ cycles, bound, victims }: GroupRun, context: GroupContext): string {
   const group = groupLabel(context.root.group);
   const preempted = victims.length === 1 ? '1 pod is preempted' : `${victims.length} pods are preempted`;
-  const beforeVictims = cycles.slice(
-    0,
-    cycles.findIndex(({ preemption }) => (preemption?.found?.victims.length ?? 0) > 0),
-  );
-  const early = beforeVictims.flatMap(({ attempt }) => attempt.placed).length;
-  const room =
-    bound.length === early
-      ? `${preempted} for them in vain`
-      : `${preempted} to make room for ${bound.length - early} of them`;
-  const story =
-    early === 0
-      ? bound.length === 0
-        ? `${preempted} for ${group} in vain`
-        : `room is made for ${members(bound.length)} of ${group}, and ${preempted}`
-      : `${group} starts with ${members(early)}, without the rest; then ${room}`;
-  return `${story}${excessText(run)}${newcomersText(run)}${restText(run, context)}`;
+  if (bound.length === 0) return `${preempted} for ${group} in vain`;
+  const firstWithVictims = cycles.findIndex(({ preemption }) => (preemption?.found?.victims.length ?? 0) > 0);
+  const early = cycles.slice(0, firstWithVictims).flatMap(({ attempt }) => attempt.placed).length;
+  if (early === 0) return `room is made for ${members(bound.length)} of ${group}, and ${preempted}`;
+  const effect =
+    bound.length === early ? 'for them in vain' : `to make room for ${bound.length - early} of them`;
+  return `${group} starts with ${members(early)}, without the rest; then ${preempted} ${effect}`;
 }
 
 /** Says so if the scheduler preempts pods that are in no member's way. */

@@ -83,6 +83,7 @@ export function runGroupCycles(start: GroupContext, others: OtherPods): GroupRun
       if (context.pending.length === 0) return runOf(cycles, last, endedBefore);
       continue;
     }
+    context.effort.steps += (ahead.length + behind.length) * context.cluster.snapshot.pods.length;
     const turns = takeTurns(behind, context.cluster);
     const hasMoved = isNominated || progressOf(turns.cluster) !== lastProgress;
     const ending = hasMoved ? [] : endingPods(turns.cluster);

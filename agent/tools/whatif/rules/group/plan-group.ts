@@ -9,9 +9,9 @@ import { clusterOf } from '../fit/cluster.ts';
 import { Caveats, podList } from '../fit/filter.ts';
 import type { PodReference } from '../preempt/pending-pod.ts';
 import {
-  BACKOFF_ASSUMPTION,
   inputWarnings,
   MIN_SCHEDULER_SAMPLE_SIZE,
+  queueAssumptions,
   SAMPLE_ASSUMPTION,
   unmodelledIn,
 } from '../preempt/plan-pod.ts';
@@ -142,9 +142,9 @@ function planAfterQueue(
     : first;
   const ahead = queueOf(queued, start).ahead.filter((pod) => !members.has(pod));
   const limit = Math.floor(MAX_POD_VISITS_PER_TURN / snapshot.pods.length);
-  const last = { ...first, priority: Number.NEGATIVE_INFINITY };
-  const behind = queueOf(last, start)
-    .ahead.filter((pod) => pod.podGroupName === undefined && !ahead.includes(pod))
+  const wholeQueue = queueOf({ ...first, priority: Number.NEGATIVE_INFINITY }, start).ahead;
+  const behind = wholeQueue
+    .filter((pod) => pod.podGroupName === undefined && !ahead.includes(pod))
     .slice(0, limit);
   const queue = runQueue(ahead, start);
   const { entries, uncertain, untried, ambiguous } = queue;
@@ -167,11 +167,7 @@ function planAfterQueue(
   }
   if (untried > 0)
     caveats.unknown(QUEUE, `the queue is too long to simulate, and ${untried} more pods are ahead of it`);
-  if (entries.length > 0) caveats.assumptions.add(BACKOFF_ASSUMPTION);
-  if (ambiguous.length > 0)
-    caveats.assumptions.add(
-      `the pods ahead of it get the nodes shown; the scheduler may pick another for ${podList(ambiguous)}`,
-    );
+  for (const assumption of queueAssumptions(queue)) caveats.assumptions.add(assumption);
   for (const { subject, detail } of unmodelledIn(first, schedulerName))
     caveats.unknown(subject, detail, 'either');
   const isRandom = ambiguous.length > 0 && plan.placement.length > 0;

@@ -174,19 +174,15 @@ export const BACKOFF_ASSUMPTION =
 export const MIN_SCHEDULER_SAMPLE_SIZE = 100;
 export const SAMPLE_ASSUMPTION = `all nodes are compared; the scheduler takes the best of a sample of ${MIN_SCHEDULER_SAMPLE_SIZE} or more`;
 
-function orderAssumptions(
-  cycle: Cycle,
-  { entries, ambiguous, untried }: QueueRun,
-  level: readonly SchedulingPod[],
-): readonly string[] {
-  const assumptions: string[] = [];
-  if (entries.length > 0) {
-    assumptions.push(BACKOFF_ASSUMPTION);
-  }
-  if (ambiguous.length > 0)
-    assumptions.push(
-      `the pods ahead of it get the nodes shown; the scheduler may pick another for ${podList(ambiguous)}`,
-    );
+/** What the results of the pods ahead in the queue rest on. */
+export function queueAssumptions({ entries, ambiguous }: QueueRun): readonly string[] {
+  const others = `the pods ahead of it get the nodes shown; the scheduler may pick another for ${podList(ambiguous)}`;
+  return [...(entries.length > 0 ? [BACKOFF_ASSUMPTION] : []), ...(ambiguous.length > 0 ? [others] : [])];
+}
+
+function orderAssumptions(cycle: Cycle, queue: QueueRun, level: readonly SchedulingPod[]): readonly string[] {
+  const assumptions = [...queueAssumptions(queue)];
+  const { untried } = queue;
   if (untried > 0)
     assumptions.push(`${untried} more pods ahead of it, which were not simulated, do not affect the result`);
   if (!isPlaced(cycle)) return assumptions;
