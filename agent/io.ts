@@ -1,4 +1,4 @@
-import type { Warning } from '../cgroup/warning.ts';
+import { SUBJECT, type Subject, type Warning } from '../cgroup/warning.ts';
 
 /** A command's access to its process: data is written to `out`, diagnostics to `err` or `warn`. */
 export interface Io {
@@ -8,8 +8,10 @@ export interface Io {
   outBytes?(bytes: Uint8Array): void;
   /** Writes to stderr, as it is. */
   err(text: string): void;
-  /** Logs a warning on stderr, once per distinct message. */
-  warn(message: string): void;
+  /** Logs a warning on stderr, once per distinct message. One with a subject is left out unless the command has that subject. */
+  warn(message: string, subject?: Subject): void;
+  /** Adds a subject that the answer has turned out to depend on, and logs its earlier warnings. Absent if nothing is left out. */
+  alsoWarnAbout?(subject: Subject): void;
   /** Forgets the warnings that were not given since the previous call, so that they are logged again if they return. */
   expireWarnings?(): void;
   /** Prefixes all further warnings with a timestamp, like the agent's other log lines. */
@@ -87,5 +89,5 @@ export async function interruptibly<T>(
 
 /** Logs each warning on stderr. */
 export function reportWarnings(io: Pick<Io, 'warn'>, warnings: readonly Warning[]): void {
-  for (const { message } of warnings) io.warn(message);
+  for (const { message, [SUBJECT]: subject } of warnings) io.warn(message, subject);
 }

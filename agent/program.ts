@@ -1,5 +1,6 @@
 import { type AnyCommand, commandName } from './cli/console/command.ts';
 import { LateWarnings, printDiagnostic } from './cli/console/late-warnings.ts';
+import { warningOnlyAbout } from './cli/console/relevant-warnings.ts';
 import { optimiseOnlyHotCode } from './cli/console/short-process.ts';
 import type { Invocation } from './cli/parser.ts';
 import { EXIT, type ExitStatus, Failure } from './exit.ts';
@@ -78,7 +79,9 @@ async function dispatch(argv: readonly string[], io: Io, warnings: LateWarnings)
   const isOngoing = ONGOING.includes(commandName(command)) || args['watch'] === true;
   const isShort = !isOngoing && !CPU_BOUND.includes(commandName(command));
   if (isShort && io.signals !== undefined) optimiseOnlyHotCode();
-  return await command.run(args as never, isOngoing ? io : warnings.bufferingIo());
+  const ownIo = isOngoing ? io : warnings.bufferingIo();
+  const { subjects } = command;
+  return await command.run(args as never, subjects === undefined ? ownIo : warningOnlyAbout(subjects, ownIo));
 }
 
 /** Parses the command line. This is a separate function so that the parser can be garbage-collected while the command runs. */

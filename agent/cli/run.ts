@@ -16,6 +16,7 @@ import {
 export const runCommand = defineCommand({
   signature: 'run',
   summary: 'Run the agent: watch the node, write Memory QoS, evict under pressure; dry-run by default',
+  subjects: ['memory-qos', 'own-eviction', 'agent'],
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,

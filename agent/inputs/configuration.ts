@@ -26,6 +26,7 @@ import { missingKubeletFiles } from './named-files.ts';
 import { type ConfigurationFiles, type LoadContext, type NodeParams } from './params.ts';
 import { knowsApi } from './remote-clients.ts';
 import { type InputRoot } from './root.ts';
+import { commonSubjectOf, subjectOf } from './setting-subjects.ts';
 
 export interface Configuration {
   readonly kubelet: KubeletSettings;
@@ -75,8 +76,11 @@ export function loadConfiguration(
   const effective = effectiveKubelet({ files, root, nodeqos }, node, 'lenient');
   const kubelet = validSettings(effective.settings, effective.errors);
 
-  for (const note of unannounced(effective.notes ?? [], files)) context.warn(note.message);
-  for (const diagnostic of [...warnings, ...effective.warnings]) context.warn(formatDiagnostic(diagnostic));
+  const configured = { root, nodeqos, nodeObject: node };
+  for (const { message, fields = [] } of unannounced(effective.notes ?? [], files))
+    context.warn(message, commonSubjectOf(fields, configured));
+  for (const diagnostic of [...warnings, ...effective.warnings])
+    context.warn(formatDiagnostic(diagnostic), subjectOf(diagnostic.path, configured));
   if (missing === undefined && assumesDefaults(effective)) context.warn(NO_KUBELET_CONFIGURATION);
   const { inputs, nodeCheck } = effective;
   return {

@@ -1,6 +1,6 @@
 import { unthrottleRemedy } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
-import { type Warning, warning } from '#cgroup/warning.ts';
+import { about, type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
@@ -103,7 +103,7 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
   return [
     ...(isUnthrottled ? [warning('throttling-needs-agent', throttling)] : []),
     ...(whatIf.protection === 'kubelet' ? [warning('half-profile', protection)] : []),
-  ];
+  ].map((one) => about('memory-qos', one));
 }
 
 /**

@@ -1,16 +1,18 @@
 // Removes configured amounts that exceed the node's capacity, so that they cause no eviction and affect no derived value.
 
-import { type Warning, warning } from '#cgroup/warning.ts';
+import { about, type Warning, warning } from '#cgroup/warning.ts';
 import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
 import { type Capacities, type SettingProblem, withinCapacity } from '#config/eviction/capacity.ts';
 import { kubeletDiagnostic } from '#config/kubelet/read.ts';
 import { nodeqosDiagnostic } from '#config/nodeqos/read.ts';
 import type { Signal } from '#config/signal.ts';
+import { formatPath } from '#config/text/position.ts';
 import { signalReadings } from '../decide/signals/signals.ts';
 import type { Readings } from '../model/node.ts';
 import { readNodeCounters } from '../observe/node/node-counters.ts';
 import type { Configuration } from './configuration.ts';
 import type { NodeSetup } from './node-setup.ts';
+import { subjectOf } from './setting-subjects.ts';
 
 /** Reads the machine's capacity for each signal. Never throws. */
 export function readCapacities({
@@ -60,9 +62,15 @@ export function locatedProblem(
   return diagnostic.file === '' ? { ...diagnostic, file: UNNAMED[problem.configuration] } : diagnostic;
 }
 
-export function impossibleAmountWarnings({ amounts, texts }: NodeSetup): readonly Warning[] {
+export function impossibleAmountWarnings(node: NodeSetup): readonly Warning[] {
+  const { amounts, texts, kubelet } = node;
+  // A threshold can be dropped together with the reservations, which affect every answer.
+  const keepsReservations = kubelet.kubeReserved === amounts?.configured.kubelet.kubeReserved;
   return (amounts?.impossible ?? []).map((problem) =>
-    warning('impossible-amount', impossibleAmountText(problem, texts)),
+    about(
+      keepsReservations ? subjectOf(formatPath(problem.path), node) : undefined,
+      warning('impossible-amount', impossibleAmountText(problem, texts)),
+    ),
   );
 }
 

@@ -5,9 +5,20 @@ import type { ConfigProblem } from '../diagnostic.ts';
 import { isRecord, type PlainValue } from '../text/plain-value.ts';
 import { DEFAULT_EVICTION_HARD } from './defaults.ts';
 import { type Layers, mergeLayers } from './merge.ts';
+import { distributionOwning } from './rancher.ts';
 
-/** `isConfigz`: the main layer is a kubelet's /configz, which does not show whether a file or a flag set a field. */
-export function lostDefaults(layers: Layers, minor: number, isConfigz: boolean): readonly ConfigProblem[] {
+interface Origin {
+  /** The main layer is a kubelet's /configz, which does not show whether a file or a flag set a field. */
+  readonly isConfigz: boolean;
+  /** The last file that sets evictionHard. */
+  readonly file: string | undefined;
+}
+
+export function lostDefaults(
+  layers: Layers,
+  minor: number,
+  { isConfigz, file }: Origin,
+): readonly ConfigProblem[] {
   const path = ['evictionHard'];
   const hard = hardThresholds(layers, minor);
   if (hard === null) {
@@ -17,6 +28,11 @@ export function lostDefaults(layers: Layers, minor: number, isConfigz: boolean):
   }
   const lost = missingFrom(hard);
   if (lost.length === 0) return [];
+  const distribution = 'evictionHard' in layers.flags ? undefined : distributionOwning(file);
+  if (distribution !== undefined) {
+    const message = `${distribution} leaves out the kubelet's default thresholds for ${lost.join(', ')}; if you want them, list every signal in kubelet-arg: eviction-hard=… in /etc/rancher/${distribution}/config.yaml`;
+    return [{ path, message }];
+  }
   const remedy = isConfigz ? "add them to the kubelet's file or flag that sets it" : remedyFor(layers, minor);
   const message = `setting evictionHard disables the defaults that it does not list: ${lost.join(', ')}; ${remedy}`;
   return [{ path, message }];

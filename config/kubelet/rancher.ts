@@ -38,6 +38,11 @@ export function dropInDirectory(node: Omit<RancherNode, 'kubeletArguments'>): st
   return `${agentDirectory(node)}${DROP_INS}`;
 }
 
+/** The distribution that rewrites this drop-in at every start; undefined for any other file. */
+export function distributionOwning(file: string | undefined): RancherDistribution | undefined {
+  return RANCHER_DISTRIBUTIONS.find((name) => file?.endsWith(`/00-${name}-defaults.conf`));
+}
+
 /** The root of the embedded containerd, if these drop-ins are in a data directory of k3s or RKE2. */
 export function embeddedRuntimeRoot(dropInDir: string | undefined): string | undefined {
   return dropInDir?.endsWith(`/agent${DROP_INS}`) === true

@@ -1,5 +1,5 @@
 import type { ConfigProblem, ConfigProblems, Diagnostic, TextFile } from '../diagnostic.ts';
-import { diagnosticIn, type Source, sortDiagnostics } from '../source.ts';
+import { diagnosticIn, positionIn, type Source, sortDiagnostics } from '../source.ts';
 import { defined } from '../text/defined.ts';
 import type { PlainRecord } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
@@ -31,6 +31,8 @@ export interface KubeletNote {
   readonly message: string;
   /** Set if the note says that the main file is a wrapper, such as a response of /configz. */
   readonly isAboutWrapper?: true;
+  /** The fields that the note is about; absent if it is about a whole file. */
+  readonly fields?: readonly string[];
 }
 
 export interface KubeletReading {
@@ -90,7 +92,8 @@ export function readKubeletConfiguration(
     mustContinue,
   };
   const whole = derivedFor(reader, layers, [...sources.map(({ record }) => record), layers.flags]);
-  const warnings = [...lostDefaults(layers, minor, isConfigz), ...whole.warnings];
+  const origin = { isConfigz, file: positionIn(sources, ['evictionHard'])?.file };
+  const warnings = [...lostDefaults(layers, minor, origin), ...whole.warnings];
   const derived = { ...whole, ...adjustedForPatch({ ...whole, warnings }, mainFile) };
   const startup = adjustedForPatch(
     startupProblems(layers, { version, isLenient, isRunning, isRedacted }),
@@ -131,7 +134,7 @@ export function readKubeletConfiguration(
       ],
       [...derived.warnings, ...startup.warnings, ...downgraded.map((problem) => asWarning(problem, reader))],
     ),
-    notes: [...wrapperNotes(mainFile), ...flagNotes(flags).map((message) => ({ message }))],
+    notes: [...wrapperNotes(mainFile), ...flagNotes(flags)],
     ...(errors.length === 0 ? { settings: withOrigin(derived.settings, version, isConfigz) } : {}),
   };
 }
@@ -239,11 +242,9 @@ function wrapperNotes({ source, wrapper }: CheckedFile): readonly KubeletNote[] 
   return [{ message: `${source.file}: using ${wrapper.description}${caveat}`, isAboutWrapper: true }];
 }
 
-function flagNotes(flags: KubeletFlags | undefined): readonly string[] {
+function flagNotes(flags: KubeletFlags | undefined): readonly KubeletNote[] {
   const fields = Object.keys(flags?.fields ?? {}).sort();
-  return flags === undefined || fields.length === 0
-    ? []
-    : [
-        `${flags.file}: using ${fields.join(', ')} from the running kubelet's flags, which override its files`,
-      ];
+  if (flags === undefined || fields.length === 0) return [];
+  const message = `${flags.file}: using ${fields.join(', ')} from the running kubelet's flags, which override its files`;
+  return [{ message, fields }];
 }

@@ -33,16 +33,20 @@ function podOn(nodeName: string, name: string): string {
 }
 
 describe('the commands and the agent', () => {
-  it.each(['check', ...WRITERS])('give the same warnings about settings: %s', async (command) => {
-    configure(
-      `${GATE_OFF}\nmemoryThrottlingFactor: 0.9\nkubeReserved: {memory: "2048"}`,
-      'eviction: {thresholds: {hard: {memory.available: 90%}}}',
-    );
-    const text = await said(command);
-    expect(text).toMatch(/nodeqos.yaml:3:\d+: eviction.thresholds.hard.memory.available: 90% has to stay/);
-    expect(text).toMatch(/config.yaml:4:1: memoryThrottlingFactor: nodeqos throttles .* delete this field/);
-    expect(text).toContain('did you mean 2048Mi?');
-  });
+  it.each(['check', ...WRITERS])(
+    'give the same warnings about the settings that affect them: %s',
+    async (command) => {
+      configure(
+        `${GATE_OFF}\nmemoryThrottlingFactor: 0.9\nkubeReserved: {memory: "2048"}`,
+        'eviction: {thresholds: {hard: {memory.available: 90%}}}',
+      );
+      const text = await said(command);
+      const ofThreshold = /nodeqos.yaml:3:\d+: eviction.thresholds.hard.memory.available: 90% has to stay/;
+      expect(ofThreshold.test(text)).toBe(!/^(?:plan|apply)/.test(command));
+      expect(text).toMatch(/config.yaml:4:1: memoryThrottlingFactor: nodeqos throttles .* delete this field/);
+      expect(text).toContain('did you mean 2048Mi?');
+    },
+  );
 
   it.each(WRITERS)('give the same warnings about a plan: %s', async (command) => {
     configure('memoryReservationPolicy: TieredReservation');

@@ -1,6 +1,7 @@
 import type { InferredOptionTypes, Options } from 'yargs';
 import type { ExitStatus } from '#agent/exit.ts';
 import type { Io } from '#agent/io.ts';
+import type { Subject } from '#cgroup/warning.ts';
 
 type OptionTable = Readonly<Record<string, Options>>;
 
@@ -22,6 +23,8 @@ export interface Command<O extends OptionTable = OptionTable, P extends OptionTa
   /** As in the usage line: `explain <pod>`. */
   readonly signature: string;
   readonly summary: string;
+  /** The subjects of the settings that affect its answer. It prints no warning about any other. Absent means all of them. */
+  readonly subjects?: readonly Subject[];
   readonly positionals: P;
   readonly options: O;
   /** Whether a repeated `--pods` adds its files. Otherwise the last one counts. */

@@ -2,7 +2,7 @@ import { ANNOTATION_PREFIX, type Pod } from '#agent/model/pod.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import { visible } from '#agent/text/visible.ts';
 import { whyUnusableHigh } from '#cgroup/memory-qos/throttling-overrides.ts';
-import { podWarning, type Warning } from '#cgroup/warning.ts';
+import { about, podWarning, type Warning } from '#cgroup/warning.ts';
 import { EVICT_VALUES, type OverrideName } from '#config/nodeqos/overrides.ts';
 import { type MemoryQosPolicy } from '#config/policy.ts';
 import { protectsRequests } from '#config/scheme.ts';
@@ -18,23 +18,23 @@ const KEYS = OVERRIDE_NAMES.map((name) => ANNOTATION_PREFIX + name);
 export function annotationWarnings(pods: readonly Pod[], policy: MemoryQosPolicy): readonly Warning[] {
   return pods
     .filter(({ annotations }) => annotations !== undefined)
-    .flatMap((pod) =>
-      problemsOf(pod, policy).map((problem) =>
-        podWarning('annotation-ignored', podName(pod), visible(`pod ${podName(pod)}: ${problem}`)),
-      ),
-    );
+    .flatMap((pod) => warningsOf(pod, policy));
 }
 
-function problemsOf(pod: Pod, policy: MemoryQosPolicy): readonly string[] {
-  const problems = OVERRIDE_NAMES.flatMap((name) => {
+function warningsOf(pod: Pod, policy: MemoryQosPolicy): readonly Warning[] {
+  const ignored = (problem: string): Warning =>
+    podWarning('annotation-ignored', podName(pod), visible(`pod ${podName(pod)}: ${problem}`));
+  const warnings = OVERRIDE_NAMES.flatMap((name) => {
     const annotation = readAnnotation(pod, name, policy.overrides);
     const why = annotation?.ok === true ? whyIneffective(pod, name, policy) : annotation?.message;
-    return why === undefined ? [] : [`annotation ${ANNOTATION_PREFIX}${name} is ignored: ${why}`];
+    if (why === undefined) return [];
+    const subject = name === 'evict' ? 'own-eviction' : 'memory-qos';
+    return about(subject, ignored(`annotation ${ANNOTATION_PREFIX}${name} is ignored: ${why}`));
   });
   const unknown = [...(pod.annotations?.keys() ?? [])].filter((key) => !KEYS.includes(key));
   return unknown.length === 0
-    ? problems
-    : [...problems, `unknown annotation ${truncatedList(unknown)}; ${remedy(unknown)}`];
+    ? warnings
+    : [...warnings, ignored(`unknown annotation ${truncatedList(unknown)}; ${remedy(unknown)}`)];
 }
 
 /**

@@ -34,6 +34,7 @@ const MAX_ENTRIES_SHOWN = 6;
 export const adviseCommand = defineCommand({
   signature: 'advise',
   summary: 'Recommend memory requests and limits, and list the risks on a node',
+  subjects: ['own-eviction', 'kubelet-eviction'],
   positionals: {},
   options: {
     ...NODE_OPTIONS,

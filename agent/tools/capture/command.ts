@@ -24,6 +24,7 @@ const EXAMPLE_NAME = 'node.tar.gz';
 export const captureCommand = defineCommand({
   signature: 'capture <archive>',
   summary: 'Capture this node, without secrets, into a .tar.gz for --root',
+  subjects: [],
   positionals: {
     archive: {
       type: 'string',

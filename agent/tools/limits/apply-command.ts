@@ -28,6 +28,7 @@ const NOT_OFFLINE = 'apply writes to a node, so it takes no --offline; use plan 
 export const applyCommand = defineCommand({
   signature: 'apply',
   summary: 'Write the plan now, unless --dry-run is given; reset restores the old values',
+  subjects: ['memory-qos'],
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,

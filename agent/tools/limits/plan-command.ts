@@ -18,6 +18,7 @@ import { MAX_PODS, nothingToWriteText, planTable } from './plan-table.ts';
 export const planCommand = defineCommand({
   signature: 'plan',
   summary: 'Show the cgroup values that would be written, without writing them',
+  subjects: ['memory-qos'],
   positionals: {},
   options: {
     ...NODE_OPTIONS,

@@ -36,6 +36,7 @@ export interface QosArguments extends NodeArguments {
 export const qosCommand = defineCommand({
   signature: 'qos',
   summary: 'Show the QoS classes and effective resources of pods',
+  subjects: [],
   positionals: {},
   options: { ...NODE_OPTIONS, ...CLUSTER_OPTIONS, ...OUTPUT_OPTIONS },
   run: runQos,

@@ -9,6 +9,7 @@ import { resetLimits } from './reset.ts';
 export const resetCommand = defineCommand({
   signature: 'reset',
   summary: 'Restore the original values from the journal',
+  subjects: [],
   positionals: {},
   options: {
     ...ROOT_OPTIONS,

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Failure } from '#agent/exit.ts';
 import type { MissingFile } from '#agent/inputs/named-files.ts';
 import { readCapacities } from '#agent/inputs/possible-amounts.ts';
+import type { Io } from '#agent/io.ts';
 import { formatDiagnostic } from '#config/diagnostic.ts';
 import type { Capacities } from '#config/eviction/capacity.ts';
 import { fittedToCapacities, newImpossibleAmount } from './capacity.ts';
@@ -26,7 +27,7 @@ export interface SettingsReloadResult {
   /** The missing files. The settings are read again when one of them appears. */
   readonly awaited: readonly MissingFile[];
   /** Warnings that have not been logged yet. */
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Parameters<Io['warn']>[];
 }
 
 /**
@@ -50,9 +51,9 @@ export function rereadSettings(agent: RunningAgent): SettingsReloadResult {
 }
 
 function attempt({ env, inputs: before, capacities }: RunningAgent, known: LastKnown): SettingsReloadResult {
-  const warnings: string[] = [];
+  const warnings: Parameters<Io['warn']>[] = [];
   try {
-    const io = { ...env.io, warn: (message: string): void => void warnings.push(message) };
+    const io: Io = { ...env.io, warn: (...warning) => void warnings.push(warning) };
     const configured = readSettings({ ...env, io }, known);
     const { node, missing } = configured;
     const fitted = fittedToCapacities(

@@ -38,6 +38,7 @@ const MIN_INTERVAL_MS = 10;
 export const recordCommand = defineCommand({
   signature: 'record',
   summary: 'Record a trace of eviction signals and pod usage for replay',
+  subjects: [],
   positionals: {},
   options: {
     ...ON_NODE_OPTIONS,

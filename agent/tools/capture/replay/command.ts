@@ -21,6 +21,7 @@ interface ReplayArguments extends NodeArguments {
 export const replayCommand = defineCommand({
   signature: 'replay <trace>',
   summary: 'Replay a trace under a configuration, or compare two configurations',
+  subjects: ['own-eviction', 'kubelet-eviction'],
   positionals: {
     trace: {
       type: 'string',

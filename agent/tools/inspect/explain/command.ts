@@ -13,6 +13,7 @@ import type { Section } from './rules/explain.ts';
 export const explainCommand = defineCommand({
   signature: 'explain <pod>',
   summary: 'Explain what happened to a pod, and its class, limits and rank',
+  subjects: ['memory-qos', 'own-eviction'],
   positionals: {
     pod: { type: 'string', demandOption: true, describe: 'NAMESPACE/NAME, or NAME with -n' },
   },
@@ -47,12 +48,16 @@ export const explainCommand = defineCommand({
   run: async (args, io) => {
     const pod = fullName(args.pod, args.namespace);
     if (args.evicted || (args.auditLog ?? args.at) !== undefined || args.output === 'html') {
+      io.alsoWarnAbout?.('kubelet-eviction');
       const { printEvictionReport } = await import('./explain-eviction.ts');
       await printEvictionReport(pod, args, io);
       return EXIT.ok;
     }
     const isUnqualified = args.namespace === undefined && !args.pod.includes('/');
     const explanation = await explainPod(nodeParams(args), pod, io, isUnqualified ? args.pod : undefined);
+    const wasEvicted =
+      'phase' in explanation ? explanation.report !== null : explanation.happened.evictions.length > 0;
+    if (wasEvicted) io.alsoWarnAbout?.('kubelet-eviction');
     if ('phase' in explanation) {
       const { printHistory } = await import('./explain-eviction.ts');
       printHistory(explanation, args.output, io);

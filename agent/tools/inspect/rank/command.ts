@@ -23,6 +23,7 @@ import { type Ranking, rankNodePods } from './rank.ts';
 export const rankCommand = defineCommand({
   signature: 'rank',
   summary: 'Rank pods in eviction order for a signal, with reasons',
+  subjects: ['own-eviction', 'kubelet-eviction'],
   positionals: {},
   options: {
     ...NODE_OPTIONS,

@@ -40,6 +40,7 @@ import { readStatusWithHost, type StatusParams } from './status.ts';
 export const statusCommand = defineCommand({
   signature: 'status',
   summary: 'Show the Memory QoS, signals and thresholds of a node',
+  subjects: ['memory-qos', 'own-eviction', 'agent'],
   positionals: {},
   options: {
     ...NODE_OPTIONS,

@@ -77,6 +77,7 @@ type AdmitArguments = Arguments<typeof OPTIONS>;
 export const admitCommand = defineCommand({
   signature: 'admit',
   summary: 'Show whether a kubelet would admit a pod, and which pods it would preempt',
+  subjects: [],
   positionals: {},
   options: OPTIONS,
   mergesPods: true,

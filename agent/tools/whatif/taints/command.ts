@@ -92,6 +92,7 @@ type TaintsArguments = Arguments<typeof OPTIONS> & { readonly taint?: readonly s
 export const taintsCommand = defineCommand({
   signature: 'taints [taint..]',
   summary: "Show how a node's taints, or changes to them, affect pods",
+  subjects: [],
   positionals: {
     taint: {
       type: 'string',

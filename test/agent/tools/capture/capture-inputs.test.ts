@@ -82,7 +82,7 @@ describe('a capture keeps', () => {
       JSON.stringify({
         node: {
           nodeName: 'n1',
-          memory: { time: '2026-01-01T00:00:00Z', availableBytes: 5, workingSetBytes: 10 },
+          memory: { time: '2026-01-01T00:00:00Z', availableBytes: 5e8, workingSetBytes: 10e8 },
         },
         pods: [{ podRef: { name: 'web', namespace: 'shop', uid }, memory: { workingSetBytes: 7 } }],
       }),
