@@ -127,17 +127,36 @@ describe('a second run', () => {
         'second.yaml',
         `apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\napi: {kubeconfig: ${kubeconfig}}\n`,
       );
-      for (const source of [
+      const sources = [
         ['--pods', `kubelet:http://${address}`],
         ['--stats', `kubelet:http://${address}`],
         ['--pods', 'api', '--node-name', 'mill-1', '--config', config],
         ['--pods', `cri:${on.node.path('runtime.sock')}`],
-      ]) {
-        const second = on.start(source);
+      ];
+      // All at once, since each waits for the lock before it gives up.
+      for (const [source, second] of sources.map((one) => [one, on.start(one)] as const)) {
         await second.until(() => !second.isRunning, `it ends with ${source.join(' ')}`);
         expect((await second.ended).code, second.stderr).toBe(75);
       }
       server.close();
+    }),
+  );
+
+  it(
+    'waits for the lock, and takes over when the first has stopped',
+    onCalmNode(async (on) => {
+      const first = await on.started([]);
+      const [second, interrupted] = [on.start([]), on.start([])];
+      const waiting = `PID ${first.child.pid}) holds the lock; waiting`;
+      await second.until(
+        () => [second, interrupted].every(({ stderr }) => stderr.includes(waiting)),
+        'both wait',
+      );
+      await interrupted.kill('SIGTERM');
+      await first.kill('SIGTERM');
+      await second.until(() => on.records('start').length === 2, 'the second has started');
+      expect(on.records('start').map(({ pid }) => pid)).toEqual([first.child.pid, second.child.pid]);
+      expect(await second.kill('SIGTERM')).toEqual({ code: 0, signal: null });
     }),
   );
 });
