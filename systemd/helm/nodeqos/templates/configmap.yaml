@@ -23,3 +23,19 @@ data:
   {{- include "nodeqos.dropIns" . }}
 {{- end }}
 {{- end }}
+{{- /* Under OnDelete, pods outlive an upgrade. Helm would delete their ConfigMaps, so those stay in the release while mounted. */}}
+{{- if eq (toString (.Values.updateStrategy | default dict).type) "OnDelete" }}
+{{- range include "nodeqos.formerConfigMaps" . | fromJsonArray }}
+{{- with lookup "v1" "ConfigMap" $.Release.Namespace . }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .metadata.name }}
+  namespace: {{ $.Release.Namespace | quote }}
+  {{- include "nodeqos.labels" (list $) }}
+data:
+  {{- toYaml .data | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- end }}
