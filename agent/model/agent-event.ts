@@ -235,8 +235,12 @@ export type AgentEvent =
   | ({ readonly kind: 'no-eviction' } & (WithheldEviction | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
   | KeepFreeEvent
-  /** A container's protection has begun to fail. `reason` is set if an obstacle is known. */
-  | (ProtectionLoss & { readonly kind: 'protection-failed'; readonly reason?: ProtectionObstacle })
+  /** A container's protection has begun to fail. `uid` is its pod's, and `reason` is set if an obstacle is known. */
+  | (ProtectionLoss & {
+      readonly kind: 'protection-failed';
+      readonly uid?: string;
+      readonly reason?: ProtectionObstacle;
+    })
   | MitigationEvent
   | (OomKill & { readonly kind: 'oom-kill' })
   /** A component failed, reported once per change of `sentence`; `over` marks its recovery. Named as in the audit log. */

@@ -111,7 +111,22 @@ export const PROTECTION_STATES = ['holds', 'fails', 'not-in-force', 'dry-run', '
 export type ProtectionObstacle = z.output<typeof obstacle>;
 const obstacle = z.object({ code: openEnum(['unwritten', 'ancestor', 'lru-leak']), message: z.string() });
 
-/** Why protection probably failed. `message` and `remedy` are clauses. `workload` names the reader of `fast-reader`. */
+/** A workload that fills the page cache. `name` is `namespace/pod (container)`, or a service's cgroup. */
+export type Reader = z.output<typeof reader>;
+const reader = z.object({ name: z.string(), bytesPerSecond: z.number() });
+
+/** The node at the time when a loss was noticed. */
+export interface LossSurroundings {
+  /** MemFree of /proc/meminfo. */
+  readonly freeBytes?: number;
+  /** Fastest first. */
+  readonly readers: readonly Reader[];
+}
+
+/**
+ * Why protection probably failed. `message` and `remedy` are clauses. `workload` names the reader of `fast-reader`, and `unknown`
+ * comes with the fields of `LossSurroundings`.
+ */
 export type FailureCause = z.output<typeof FAILURE_CAUSE>;
 export const FAILURE_CAUSE = z.object({
   code: openEnum([
@@ -125,6 +140,8 @@ export const FAILURE_CAUSE = z.object({
   message: z.string(),
   remedy: z.string(),
   workload: z.string().optional(),
+  freeBytes: z.number().optional(),
+  readers: listOf(reader).optional(),
 });
 
 /** The time and cause of the largest part of a loss. They are absent in dry-run, and from an older agent. */

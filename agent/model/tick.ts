@@ -47,11 +47,11 @@ export interface KeepFreeStats {
   readonly reclaimedBytes: bigint;
   /** The recent reclaim targets, largest amount first. Absent if there were none. */
   readonly reclaimedFrom?: readonly ReclaimedFrom[];
-  /** Absent unless a workload has been reading a lot while the agent was reclaiming. */
-  readonly fastestReader?: FastestReader;
+  /** The workloads that have been reading a lot while the agent was reclaiming, fastest first. */
+  readonly fastestReaders?: readonly FastestReader[];
 }
 
-/** The container or service that is reading the most into the page cache. */
+/** A container or service that is reading a lot into the page cache. */
 export interface FastestReader {
   readonly cgroup: string;
   /** An average over about five seconds. */

@@ -47,6 +47,11 @@ export function pendingLossText({ lostBytes, lostAt, cause }: PendingLoss): stri
   return `lost ${humanBytes(BigInt(lostBytes))} of page cache within its request${time} and has not reread it yet${why}`;
 }
 
+/** A failure as one sentence, for the Event of its pod. */
+export function containerFailureText(loss: ProtectionLoss): string {
+  return `Container ${loss.container} ${amountsText(loss)} of page cache within its request${circumstancesText(loss)}.`;
+}
+
 function pendingLossesText({ pendingLosses = [] }: ProtectionOutcome): string {
   const losses = pendingLosses.map((loss) => `${loss.pod} (${loss.container}) ${pendingLossText(loss)}`);
   return losses.length === 0 ? '' : `, but ${truncatedList(losses)}`;
@@ -92,9 +97,13 @@ function stateText(outcome: ProtectionOutcome): string {
   }
 }
 
-function lossText({ pod, container, lostBytes, rereadBytes }: ProtectionLoss): string {
+function lossText(loss: ProtectionLoss): string {
+  return `${loss.pod} (${loss.container}) ${amountsText(loss)}`;
+}
+
+function amountsText({ lostBytes, rereadBytes }: ProtectionLoss): string {
   const lost = lostBytes === undefined ? '' : `lost ${humanBytes(BigInt(lostBytes))} and `;
-  return `${pod} (${container}) ${lost}reread ${humanBytes(BigInt(rereadBytes))}`;
+  return `${lost}reread ${humanBytes(BigInt(rereadBytes))}`;
 }
 
 /** The cause of the worst container's loss, and any obstacle that it does not name. */

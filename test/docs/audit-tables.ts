@@ -221,6 +221,7 @@ export const KINDS: Kinds = {
       {
         kind: 'protection-failed',
         pod: '',
+        uid: '',
         container: '',
         lostBytes: 0,
         rereadBytes: 0,

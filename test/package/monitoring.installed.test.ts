@@ -64,12 +64,12 @@ function promtool(command: 'check' | 'test', document: object): void {
   expect(status, stdout + stderr).toBe(0);
 }
 
-/** The metrics and labels of a query and its legend that the agent does not export. Prometheus adds `node`, `job` and `instance`. */
+/** The metrics and labels of a query and its legend that the agent does not export. Prometheus adds a few labels. */
 function unknownNames(query: string): readonly string[] {
   const labels = [/(\w+)=~?"/g, /by \(([^)]*)\)/g, /{{(\w+)}}/g]
     .flatMap((pattern) => captures(query, pattern))
     .flatMap((list) => list.split(', '));
-  const known = ['node', 'job', 'instance', ...captures(query, /"(\w+)", "\$1"/g)];
+  const known = ['node', 'job', 'instance', 'alertname', ...captures(query, /"(\w+)", "\$1"/g)];
   const unknownMetrics = captures(query, /\b(nodeqos_\w+)/g).filter((name) => {
     const metric = METRICS.find((one) => one.name === name.replace(/_bucket$/, ''));
     known.push(...(metric?.labelNames ?? []), ...(metric?.name === name ? [] : ['le']));
@@ -123,7 +123,8 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
   });
 
   it('fires each alert for its cause, and no other', () => {
-    expect(Object.keys(SERIES)).toEqual(ALERTS);
+    // A missing agent takes two series, and has a test of its own.
+    expect(Object.keys(SERIES)).toEqual(ALERTS.filter((alert) => alert !== 'NodeqosAgentMissing'));
     const test = (series: string, values: string, alerts: readonly string[]): object => ({
       interval: '1m',
       input_series: [{ series, values }, ...STEADY],
@@ -226,20 +227,98 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
     });
   });
 
-  it('fills in the node and the pod of a summary', () => {
-    const labels = { node: 'n7', namespace: 'shop', pod: 'db-0', container: 'pg' };
-    const series =
-      'nodeqos_container_memory_protection_failing{node="n7",namespace="shop",pod="db-0",container="pg"}';
-    const summary =
-      'Container shop/db-0 (pg) on n7 lost page cache within its request and had to read it back; run nodeqos doctor on that node';
-    const expected = { exp_labels: { ...labels, severity: 'warning' }, exp_annotations: { summary } };
+  it.each<[string, Readonly<Record<string, string>>, string?]>([
+    ['lost an enforcing agent', {}, 'warning'],
+    ['lost an agent that evicts', { enforcing: '_', evicting: '1x60 stale' }, 'critical'],
+    [
+      'lost an agent that had stopped evicting',
+      { evicting: '1x9 stale', enforcing: '_x10 1x50 stale' },
+      'warning',
+    ],
+    ['lost its agent a moment ago', { enforcing: '1x85 stale' }],
+    ['has a new agent', { dry: '_x65 1x30' }],
+    ['has an agent that does not respond', { up: '1x60 0x30' }],
+    ['went back to dry-run before its agent was removed', { enforcing: '1x50 stale', dry: '_x51 1x9 stale' }],
+    ['has left the cluster', { node: '1x65 stale' }],
+    ['is in a cluster without kube-state-metrics', { node: '_' }],
+    ['lost its agent, while kube-state-metrics restarts', { node: '1x86 stale 1x3' }, 'warning'],
+  ])('judges whether the agent is missing on a node that %s', (_, values, severity) => {
+    const info = (labels: string): string => `nodeqos_agent_info{node="n7",${labels}}`;
+    const all = {
+      enforcing: [info('mode="enforce",evictions="dry"'), '1x60 stale'],
+      evicting: [info('mode="enforce",evictions="on"'), '_'],
+      dry: [info('mode="dry-run",evictions="dry"'), '_'],
+      up: ['up{job="nodeqos/nodeqos",node="n7"}', '1x60 stale'],
+      node: ['kube_node_info{node="n7"}', '1x90'],
+    };
     promtool('test', {
       rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
       tests: [
         {
           interval: '1m',
-          input_series: [{ series, values: '0 1' }],
-          alert_rule_test: [{ alertname: 'NodeqosProtectionFails', eval_time: '1m', exp_alerts: [expected] }],
+          input_series: Object.entries(all).map(([key, [series, usual]]) => ({
+            series,
+            values: values[key] ?? usual,
+          })),
+          promql_expr_test: [
+            {
+              expr: 'count by (node, severity) (ALERTS{alertname="NodeqosAgentMissing",alertstate="firing"})',
+              eval_time: '90m',
+              exp_samples:
+                severity === undefined ? [] : [{ labels: `{node="n7",severity="${severity}"}`, value: 1 }],
+            },
+          ],
+        },
+      ],
+    });
+  });
+
+  it("ends a failure's alert five minutes after the container's series has gone", () => {
+    const at = (time: string, count: number): object => ({
+      expr: 'count(ALERTS) or vector(0)',
+      eval_time: time,
+      exp_samples: [{ labels: '{}', value: count }],
+    });
+    const series = 'nodeqos_container_memory_protection_failing{pod="db-0",instance="a"}';
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [{ series, values: '1x10 stale' }],
+          promql_expr_test: [at('14m', 1), at('16m', 0)],
+        },
+      ],
+    });
+  });
+
+  it("fills in a summary's node and pod, and its latest cause if the agent exports one", () => {
+    const labels = { node: 'n7', namespace: 'shop', pod: 'db-0', container: 'pg' };
+    const own = 'node="n7",namespace="shop",pod="db-0",container="pg"';
+    const cause = (name: string, values: string): object => ({
+      series: `nodeqos_container_memory_protection_failure_info{${own},message="${name}",remedy="mend ${name}"}`,
+      values,
+    });
+    const at = (time: string, ending: string): object => {
+      const summary = `Container shop/db-0 (pg) on n7 lost page cache within its request and had to read it back; ${ending}`;
+      const expected = { exp_labels: { ...labels, severity: 'warning' }, exp_annotations: { summary } };
+      return { alertname: 'NodeqosProtectionFails', eval_time: time, exp_alerts: [expected] };
+    };
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [
+            { series: `nodeqos_container_memory_protection_failing{${own}}`, values: '0 1x3' },
+            cause('a', '_ _ 1 stale'),
+            cause('b', '_ _ _ 1'),
+          ],
+          alert_rule_test: [
+            at('1m', 'nodeqos status on that node shows the likely cause'),
+            at('2m', 'likely cause: a; remedy: mend a'),
+            at('3m', 'likely cause: b; remedy: mend b'),
+          ],
         },
       ],
     });

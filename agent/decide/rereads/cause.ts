@@ -64,9 +64,10 @@ function reclaimByCause(
   const withinBytes = hasStayedWithinRequest(before, after)
     ? bytes
     : estimatedLossBytes(before, after, bytes, context);
+  const loss = withinBytes > 0n ? lossCircumstances(before, after, context) : undefined;
   return [
     { cause: 'beyond-request', bytes: bytes - withinBytes },
-    { cause: 'within-request', bytes: withinBytes, loss: lossCircumstances(before, after, context) },
+    { cause: 'within-request', bytes: withinBytes, loss },
   ];
 }
 

@@ -1,10 +1,13 @@
 // Remembers the node's recent adverse conditions, so that a loss of page cache can be attributed to a likely cause when it is
 // found.
 
-import type { FailureCause, ProtectionObstacle } from '#agent/model/rereads.ts';
-import type { KeepFreeStats } from '#agent/model/tick.ts';
+import type { FailureCause, LossSurroundings, ProtectionObstacle, Reader } from '#agent/model/rereads.ts';
+import type { WatchedContainer } from '#agent/model/sizing.ts';
+import type { FastestReader, KeepFreeStats } from '#agent/model/tick.ts';
 import { FAILURE_CAUSES } from '#agent/text/failure-causes.ts';
+import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
 import { MIB } from '#config/numbers/bytes.ts';
+import { podName } from '../pods/pod.ts';
 
 /**
  * Conditions older than this cannot explain a loss, however old the previous sample is, since a large loss is sampled within this
@@ -20,12 +23,8 @@ const CPU_WAIT = { measuredOverMs: 2000, minShare: 0.5 } as const;
 const EXHAUSTED_GOAL_BYTES = 16n * MIB;
 /** Only a workload that reads at least this fast is named as a cause. A slower one cannot outrun the agent's reclaim. */
 const FAST_BYTES_PER_SECOND = 50 * Number(MIB);
-
-interface Reader {
-  /** `namespace/pod (container)`, or a service's cgroup. */
-  readonly name: string;
-  readonly bytesPerSecond: number;
-}
+/** The readers that are listed with a loss whose cause is unknown. */
+const LISTED_READERS = { count: 3, minBytesPerSecond: Number(MIB) } as const;
 
 /** The conditions observed in one tick. The last three fields are read only while the agent keeps memory free. */
 export interface ReclaimConditions {
@@ -36,6 +35,8 @@ export interface ReclaimConditions {
   readonly isCapped?: boolean;
   /** Whether node-wide reclaim can count `low` events although unprotected page cache is left. */
   readonly doesLruLeak?: boolean;
+  /** Called only for a loss whose cause is unknown, so that it adds no cost to a tick. */
+  readonly surroundings?: () => LossSurroundings;
   readonly keepFree?: Pick<KeepFreeStats, 'keptBytes' | 'limitedBy'>;
   readonly fastestReader?: Reader;
   /** The total time for which the agent has waited for a CPU; absent without PSI. */
@@ -127,7 +128,44 @@ export function likelyCause(
     return FAILURE_CAUSES.noUnprotectedCache;
   if (wasSeen(conditions.cpuStarvedAtMs)) return FAILURE_CAUSES.waitingForCpu;
   if (fastReader !== undefined && wasSeen(fastReader.atMs)) return FAILURE_CAUSES.fastReader(fastReader);
-  return FAILURE_CAUSES.unknown;
+  return FAILURE_CAUSES.unknown(latest.surroundings?.() ?? { readers: [] });
+}
+
+/** Names a reader after its container, or after its cgroup if it is a service. */
+export function namedReader(
+  { cgroup, bytesPerSecond }: FastestReader,
+  containers: readonly WatchedContainer[],
+): Reader {
+  const watched = containers.find((one) => one.cgroup === cgroup);
+  return { name: watched ? `${podName(watched.pod)} (${watched.container.name})` : cgroup, bytesPerSecond };
+}
+
+/**
+ * The fastest readers of the node. `measured` also covers services, but only while the agent is reclaiming, so the containers' own
+ * recent samples fill in the rest.
+ */
+export function listedReaders(
+  measured: readonly FastestReader[],
+  containers: readonly WatchedContainer[],
+  nowMs: number,
+): readonly Reader[] {
+  const sampled = containers
+    .filter(({ latest }) => nowMs - latest.atMs <= LOSS_SEEN_WITHIN_MS)
+    .filter(({ cgroup }) => !measured.some((one) => one.cgroup === cgroup))
+    .map(({ cgroup, readBytesPerSecond = 0 }) => ({
+      cgroup,
+      bytesPerSecond: Math.round(readBytesPerSecond),
+    }));
+  return [...measured, ...sampled]
+    .filter(({ bytesPerSecond }) => bytesPerSecond >= LISTED_READERS.minBytesPerSecond)
+    .sort(
+      orderedBy(
+        byNumber(({ bytesPerSecond }) => -bytesPerSecond),
+        byText(({ cgroup }) => cgroup),
+      ),
+    )
+    .slice(0, LISTED_READERS.count)
+    .map((one) => namedReader(one, containers));
 }
 
 function seenSince(

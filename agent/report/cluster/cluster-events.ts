@@ -20,6 +20,7 @@ import {
   forecastEvents,
   type KubernetesEvent,
   oomKillEvent,
+  protectionEvents,
   thresholdEvents,
   withheldEvents,
 } from './event-content.ts';
@@ -65,8 +66,8 @@ interface SendFailure {
 }
 
 /**
- * Sends evictions and OOM kills as Kubernetes Events about their pods, and the start of each shortage as one about the
- * Node. The loop never waits: Events are sent in order from a bounded queue, and one that cannot be sent is dropped.
+ * Sends evictions, OOM kills and failures of protection as Kubernetes Events about their pods, and the start of each shortage as one
+ * about the Node. The loop never waits: Events are sent in order from a bounded queue, and one that cannot be sent is dropped.
  */
 export function clusterEvents(deps: ClusterEventsDependencies): ClosableSink {
   return new ClusterEvents(deps);
@@ -98,6 +99,7 @@ class ClusterEvents implements ClosableSink {
     for (const content of [
       ...ended,
       ...(kill === undefined ? [] : [kill]),
+      ...protectionEvents(event),
       ...withheldEvents(event, nodeName),
       ...forecastEvents(event, nodeName),
     ])

@@ -6,6 +6,8 @@ import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
 import type { EvictionOrder, Kill } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { TickRecord } from '#agent/model/tick.ts';
+import { causeForOwner } from '#agent/text/failure-causes.ts';
+import { containerFailureText } from '#agent/text/rereads.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
 import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { visible } from '#agent/text/visible.ts';
@@ -131,6 +133,25 @@ export function oomKillEvent(
     annotations: container === undefined ? {} : { [CONTAINER_ANNOTATION]: container },
     wallMs,
   };
+}
+
+/** The Event about a pod whose protection has begun to fail, with the likely cause and its remedy. */
+export function protectionEvents({ event, wallMs }: TimedEvent): readonly KubernetesEvent[] {
+  if (event.kind !== 'protection-failed') return [];
+  const [namespace = '', name = ''] = event.pod.split('/');
+  const cause = event.cause && causeForOwner(event.cause, namespace);
+  return [
+    {
+      involved: involvedPod({ namespace, name, uid: event.uid }),
+      reason: 'MemoryProtectionFailed',
+      message: boundedMessage(visible(containerFailureText({ ...event, cause }))),
+      annotations: {
+        [CONTAINER_ANNOTATION]: event.container,
+        ...defined({ 'nodeqos.dev/cause': cause?.code }),
+      },
+      wallMs,
+    },
+  ];
 }
 
 const LEFT_TO_KUBELET = ['no-cause', 'outside-pods', 'cause-stays', 'bounded-growth', 'stepped-back'];

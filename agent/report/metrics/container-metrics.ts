@@ -27,6 +27,8 @@ interface ContainerView {
   readonly ranked?: ReturnType<typeof worstFirst>;
   readonly enforced?: MemoryQosPolicy;
   readonly failing?: readonly string[];
+  /** The labels that give the cause of each failure, by `namespace/pod/container`. */
+  readonly causes: ReadonlyMap<string, string>;
   readonly pendingBytes: ReadonlyMap<string, number>;
 }
 
@@ -35,7 +37,7 @@ interface ContainerView {
  * them. The kernel's counters are exported unchanged, so a container's restart resets them.
  */
 export function containerMetrics(metrics: MetricSet): ContainerText {
-  let view: ContainerView = { pendingBytes: new Map() };
+  let view: ContainerView = { causes: new Map(), pendingBytes: new Map() };
   declareMetrics(metrics, () => view);
 
   // Cache the text: these are most of the agent's series, and on an idle node none changes between two scrapes.
@@ -43,14 +45,16 @@ export function containerMetrics(metrics: MetricSet): ContainerText {
   return async (containers, enforced, outcome, nowMs) => {
     if (nowMs === undefined) return await metrics.text();
     const [failing, pendingBytes] = [failingNames(outcome), pendingBytesByName(outcome)];
+    const causes = causeLabelsByName(outcome);
     if (
       last?.containers.length !== containers.length ||
       enforced !== view.enforced ||
       failing?.join() !== view.failing?.join() ||
+      [...causes].join() !== [...view.causes].join() ||
       [...pendingBytes].join() !== [...view.pendingBytes].join() ||
       containers.some((one, at) => one !== last?.containers[at])
     ) {
-      view = { ranked: worstFirst(containers, nowMs), enforced, failing, pendingBytes };
+      view = { ranked: worstFirst(containers, nowMs), enforced, failing, causes, pendingBytes };
       last = { containers, text: await metrics.text() };
     }
     return last.text;
@@ -94,6 +98,12 @@ function declareMetrics(metrics: MetricSet, view: () => ContainerView): void {
     () => failureSeries(view()),
   );
   metrics.scraped(
+    'nodeqos_container_memory_protection_failure_info',
+    "The likely cause of a container's failure of protection, and its remedy, as labels. The series exists only while the failure lasts, and its value is always 1.",
+    [...LABELS, 'cause', 'message', 'remedy'],
+    () => causeSeries(view()),
+  );
+  metrics.scraped(
     'nodeqos_container_memory_pending_loss_bytes',
     'Page cache that a protected container has lost within its request and has not reread yet, in bytes. The series exists only while that loss is large enough for a failure.',
     LABELS,
@@ -129,6 +139,25 @@ function rereadSeries({
 function failingNames(outcome: ProtectionOutcome | undefined): readonly string[] | undefined {
   if (outcome?.state === 'unknown') return undefined;
   return outcome?.containers.map(({ pod, container }) => `${pod}/${container}`);
+}
+
+/** A failure keeps its words as long as it keeps its cause, so the text in these labels does not multiply the series. */
+function causeLabelsByName(outcome: ProtectionOutcome | undefined): ReadonlyMap<string, string> {
+  const worst = outcome?.state === 'fails' ? outcome.containers.slice(0, MAX_CONTAINERS) : [];
+  return new Map(
+    worst.flatMap(({ pod, container, cause }) => {
+      if (cause === undefined) return [];
+      const labels = { cause: cause.code, message: visible(cause.message), remedy: cause.remedy };
+      return [[`${pod}/${container}`, labelText(labels)] as const];
+    }),
+  );
+}
+
+function causeSeries({ ranked = [], causes }: ContainerView): readonly Series[] {
+  return ranked.flatMap(({ key, watched }): readonly Series[] => {
+    const labels = causes.get(nameOf(watched));
+    return labels === undefined ? [] : [[`${key},${labels}`, 1]];
+  });
 }
 
 /** The largest losses that have not been reread, by `namespace/pod/container`. */

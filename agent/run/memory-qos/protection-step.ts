@@ -1,3 +1,4 @@
+import { podName } from '#agent/decide/pods/pod.ts';
 import {
   nextConditions,
   type RecentReclaimConditions,
@@ -113,7 +114,16 @@ export class ProtectionStep {
     const { records, begun } = nextFailures(this.#failures, failing, clock.nowMs(), this.#now());
     this.#failures = records;
     if (begun.length > 0)
-      await reporter.events(begun.map((loss) => ({ kind: 'protection-failed', ...loss, reason })));
+      await reporter.events(
+        begun.map((loss) => ({ kind: 'protection-failed', ...loss, uid: this.#uidOf(loss.pod), reason })),
+      );
+  }
+
+  /** A pod that has ended can have the same name as its replacement. */
+  #uidOf(name: string): string | undefined {
+    return this.#deps.containers.all.find(
+      ({ pod, endedAtMs }) => endedAtMs === undefined && podName(pod) === name,
+    )?.pod.uid;
   }
 
   #outcomeWith(facts: ProtectionFacts): ProtectionOutcome {

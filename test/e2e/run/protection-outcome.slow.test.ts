@@ -101,7 +101,12 @@ it("a loss under the kubelet's tiers and the multi-generational LRU is not blame
   });
   node.turnOver({ mail: { reclaimedMib: 110, rereadMib: 35 } });
   await node.untilCounted(35);
-  expect(await node.ask('status')).toMatch(/does not hold; .* UTC: the agent does not know; remedy: /);
+  const cause =
+    / UTC: the agent does not know \([\d.]+[MG]i of memory was free, and [^;]+\); remedy: if little/;
+  const [described] = cause.exec(await node.ask('status')) ?? [];
+  expect(described).toBeDefined();
+  await node.restart('SIGTERM');
+  expect(await node.ask('explain', 'mail')).toContain(described);
 });
 
 it('a dry run without a factor passes doctor, which names the containers that enforcing would help', async () => {

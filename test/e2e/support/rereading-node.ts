@@ -81,9 +81,9 @@ export class RereadingNode {
   }
 
   /** Ends the agent with this signal, lets `meanwhile` change the node, and starts the next agent. */
-  async restart(signal: 'SIGTERM' | 'SIGKILL', meanwhile?: () => void): Promise<void> {
+  async restart(signal: 'SIGTERM' | 'SIGKILL', meanwhile?: () => Promise<void> | void): Promise<void> {
     await this.agent.kill(signal);
-    meanwhile?.();
+    await meanwhile?.();
     this.agent = this.#startAgent();
     await this.#untilMode(this.#recipe.mode);
   }

@@ -12,6 +12,14 @@ interface Sample {
   readonly value: number;
 }
 
+interface Alert {
+  readonly labels: Sample['labels'];
+  readonly annotations: Sample['labels'];
+  readonly state: string;
+  /** When it last began. */
+  readonly activeAt: string;
+}
+
 /** Debian's Prometheus on the loopback, below a path prefix. Its data are in `data` of the folder. */
 export class RealPrometheus {
   readonly url: string;
@@ -60,6 +68,12 @@ export class RealPrometheus {
       data: { result: { metric: Sample['labels']; value: [number, string] }[] };
     };
     return data.result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) }));
+  }
+
+  /** The alerts that are pending or firing. */
+  async alerts(): Promise<readonly Alert[]> {
+    const response = await fetch(`${this.url}/api/v1/alerts`);
+    return ((await response.json()) as { data: { alerts: Alert[] } }).data.alerts;
   }
 
   async stop(): Promise<void> {

@@ -1,14 +1,15 @@
 import { reclaimsBelowMemoryLow, swappinessSupportOf } from '#agent/decide/memory-qos/lru-leak.ts';
 import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
-import type { ReclaimConditions } from '#agent/decide/rereads/conditions.ts';
+import { listedReaders, namedReader, type ReclaimConditions } from '#agent/decide/rereads/conditions.ts';
 import { emptyParentsText, type ParentFacts } from '#agent/decide/rereads/empty-parents.ts';
 import { protectionObstacle } from '#agent/decide/rereads/obstacle.ts';
 import { isProtected, type ProtectionFacts, type ProtectionSettings } from '#agent/decide/rereads/outcome.ts';
 import type { MemoryQosOutcome } from '#agent/model/agent-state.ts';
-import type { ProtectionObstacle } from '#agent/model/rereads.ts';
+import type { LossSurroundings, ProtectionObstacle } from '#agent/model/rereads.ts';
 import type { KeepFreeStats, TickRecord } from '#agent/model/tick.ts';
 import { readOwnCpuWaitMs } from '#agent/observe/agent/cpu-wait.ts';
+import { readMeminfo } from '#agent/observe/node/machine.ts';
 import { readNumaBinding } from '#agent/observe/node/numa.ts';
 import type { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 import type { Agent } from '#agent/run/agent.ts';
@@ -53,20 +54,30 @@ export function nodeConditions(
     obstacle: currentObstacle(daemon, keepFree),
     isCapped: memoryQos.obstacles.isCapped,
     doesLruLeak: reclaimsBelowMemoryLow(machine) && policy.scheme.hasRootLow,
+    surroundings: () => readSurroundings(daemon, keepFree),
   };
   if (keepFree?.keptBytes === undefined) return conditions;
   const { root } = env;
-  const reader = keepFree.fastestReader;
-  const watched = reader && containers.all.find(({ cgroup }) => cgroup === reader.cgroup);
-  const name = watched && `${podName(watched.pod)} (${watched.container.name})`;
+  const reader = keepFree.fastestReaders?.[0];
   const podsEvents = textOf(root.cgroups, `${inputs.node.layout.kubepods}/memory.events.local`);
   return {
     ...conditions,
     keepFree,
-    fastestReader: reader && { name: name ?? reader.cgroup, bytesPerSecond: reader.bytesPerSecond },
+    fastestReader: reader && namedReader(reader, containers.all),
     // The load of the machine that hosts a fake node says nothing about that node.
     cpuWaitMs: root.isFake ? undefined : readOwnCpuWaitMs(),
     podsLimitEvents: flatKeyedValue(podsEvents, 'max'),
+  };
+}
+
+function readSurroundings(
+  { env, containers }: DaemonParts,
+  keepFree: KeepFreeStats | undefined,
+): LossSurroundings {
+  const freeBytes = readMeminfo(env.root.files).get('MemFree');
+  return {
+    freeBytes: freeBytes === undefined ? undefined : Number(freeBytes),
+    readers: listedReaders(keepFree?.fastestReaders ?? [], containers.all, env.clock.nowMs()),
   };
 }
 
@@ -103,7 +114,7 @@ export function memoryQosOutcome(daemon: DaemonParts, { keepFree }: TickRecord):
   return {
     protection: protection.outcome,
     keepFree: keepFree && {
-      ...withoutFastestReader(keepFree),
+      ...withoutReaders(keepFree),
       reclaimedFrom: keepFree.reclaimedFrom?.map((one) => {
         const watched = containers.all.find(
           ({ cgroup }) => (one.isLeftover ? parentPath(cgroup) : cgroup) === one.cgroup,
@@ -116,7 +127,7 @@ export function memoryQosOutcome(daemon: DaemonParts, { keepFree }: TickRecord):
   };
 }
 
-/** Drops the fastest reader, which is only reported as the cause of a protection failure. */
-function withoutFastestReader({ fastestReader, ...stats }: KeepFreeStats): KeepFreeStats {
+/** Drops the fastest readers, which are only reported with the cause of a protection failure. */
+function withoutReaders({ fastestReaders, ...stats }: KeepFreeStats): KeepFreeStats {
   return stats;
 }

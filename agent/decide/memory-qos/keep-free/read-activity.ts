@@ -11,7 +11,7 @@ const RECENT_MS = 5000;
  * of its recent reads.
  */
 const REFAULTING = { windowMs: 60_000, minBytes: 8n * MIB, minShareOfReads: 0.02 } as const;
-/** A workload is reported as the fastest reader only if the samples are at most this old and its recent reads at least this large. */
+/** A workload is reported as a fast reader only if the samples are at most this old and its recent reads at least this large. */
 const FASTEST_READER = { maxAgeMs: 15_000, minBytes: 32n * MIB } as const;
 
 /** The counters of a workload at one moment, or the amount of leftover cache in a cgroup. */
@@ -72,15 +72,16 @@ export function isRefaulting({ refaultingUntilMs }: ReadActivity, atMs: number):
   return refaultingUntilMs !== undefined && atMs < refaultingUntilMs;
 }
 
-/** The workload that was reading the most at the last sample; undefined if none has read much lately. */
-export function fastestReader(node: NodeReadActivity, atMs: number): FastestReader | undefined {
-  if (atMs - node.atMs > FASTEST_READER.maxAgeMs) return undefined;
-  const [fastest] = node.workloads
+/** The workloads that were reading much at the last sample, fastest first. */
+export function fastestReaders(node: NodeReadActivity, atMs: number): readonly FastestReader[] {
+  if (atMs - node.atMs > FASTEST_READER.maxAgeMs) return [];
+  return node.workloads
     .filter((one) => one.sample.leftoverIn === undefined && recentReadBytes(one) >= FASTEST_READER.minBytes)
-    .sort((a, b) => recentReadBytes(b) - recentReadBytes(a));
-  if (fastest === undefined) return undefined;
-  const bytesPerSecond = Math.round((1000 * recentReadBytes(fastest)) / RECENT_MS);
-  return { cgroup: fastest.sample.cgroup, bytesPerSecond };
+    .sort((a, b) => recentReadBytes(b) - recentReadBytes(a))
+    .map((one) => ({
+      cgroup: one.sample.cgroup,
+      bytesPerSecond: Math.round((1000 * recentReadBytes(one)) / RECENT_MS),
+    }));
 }
 
 function withoutReads(sample: WorkloadSample): ReadActivity {

@@ -66,6 +66,30 @@ spec:
             severity: warning
           annotations:
             summary: The agent on {{ or $labels.node $labels.instance }} is not responding, so its other alerts cannot fire
+        # A deleted pod is no longer a target, so NodeqosDown misses it. The comparison finds the nodes whose last agent was
+        # enforcing, and kube-state-metrics says which of them are still in the cluster.
+        - alert: NodeqosAgentMissing
+          expr: |-
+            max by (node) (max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions="on"})[1d:1m]))
+              == max by (node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
+              and on (node) last_over_time(kube_node_info[2m])
+              unless on (node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
+          for: 10m
+          labels:
+            severity: critical
+          annotations:
+            summary: Node {{ $labels.node }} has lost its enforcing agent, so nothing maintains its memory protection; check that the DaemonSet still selects and tolerates the node, and look at its Events
+        - alert: NodeqosAgentMissing
+          expr: |-
+            max by (node) (max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions!="on"})[1d:1m]))
+              == max by (node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
+              and on (node) last_over_time(kube_node_info[2m])
+              unless on (node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: Node {{ $labels.node }} has lost its enforcing agent, so nothing maintains its memory protection; check that the DaemonSet still selects and tolerates the node, and look at its Events
         - alert: NodeqosEvictionsRefused
           expr: increase(nodeqos_evictions_total{outcome=~"refused|still-there"}[10m]) > 0
           labels:
@@ -79,18 +103,34 @@ spec:
             severity: warning
           annotations:
             summary: Memory protection is not in force on {{ or $labels.node $labels.instance }}; nodeqos status shows why
+        # The range bridges a restart of the agent. A replaced pod has a new instance, which would make this another alert, so an
+        # alert that is already firing keeps its labels. The cause is looked up for the same reason: it can change.
         - alert: NodeqosProtectionFails
-          expr: nodeqos_container_memory_protection_failing == 1
+          expr: |-
+            group without (alertname, alertstate, severity) (ALERTS{alertname="NodeqosProtectionFails"})
+              and ignoring (instance) last_over_time(nodeqos_container_memory_protection_failing[5m]) == 1
+              or ignoring (instance) last_over_time(nodeqos_container_memory_protection_failing[5m]) == 1
           labels:
             severity: warning
           annotations:
-            summary: Container {{ $labels.namespace }}/{{ $labels.pod }} ({{ $labels.container }}) on {{ or $labels.node $labels.instance }} lost page cache within its request and had to read it back; run nodeqos doctor on that node
+            summary: >-
+              Container {{ $labels.namespace }}/{{ $labels.pod }} ({{ $labels.container }}) on {{ or $labels.node $labels.instance }} lost page cache within its request and had to read it back;
+              {{- $same := "" }}
+              {{- range $name, $value := $labels }}
+              {{- if not (eq $name "__name__" "instance") }}{{ $same = printf "%s%s=%q," $same $name $value }}{{ end }}
+              {{- end }}
+              {{- $cause := printf "nodeqos_container_memory_protection_failure_info{%s}" $same }}
+              {{- with printf "%s or on () last_over_time(%s[5m])" $cause $cause | query }}
+              likely cause: {{ first . | label "message" }}; remedy: {{ first . | label "remedy" }}
+              {{- else }}
+              nodeqos status on that node shows the likely cause
+              {{- end }}
         - alert: NodeqosCannotKeepMemoryFree
           expr: count_over_time((group without (part, reason) (nodeqos_trouble{part="keep-free"} == 1 or nodeqos_keep_free_limited{reason!="little-cache"} or nodeqos_keep_free_actual_bytes < nodeqos_keep_free_goal_bytes / 2))[10m:30s]) >= 15
           labels:
             severity: warning
           annotations:
-            summary: The agent on {{ or $labels.node $labels.instance }} cannot keep memory free, so protected pods can lose page cache; see the "Kept free" line of nodeqos doctor
+            summary: The agent on {{ or $labels.node $labels.instance }} cannot keep memory free, so protected pods can lose page cache; see the "Kept free" line of nodeqos doctor --all
         - alert: NodeqosDrift
           expr: increase(nodeqos_memory_qos_drifts_total[15m]) > 0
           for: 1h

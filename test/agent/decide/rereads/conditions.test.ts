@@ -1,10 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { ProtectedNode } from '#agent/decide/memory-qos/lru-leak.ts';
-import { likelyCause, nextConditions, type ReclaimConditions } from '#agent/decide/rereads/conditions.ts';
+import {
+  likelyCause,
+  listedReaders,
+  nextConditions,
+  type ReclaimConditions,
+} from '#agent/decide/rereads/conditions.ts';
 import { protectionObstacle } from '#agent/decide/rereads/obstacle.ts';
 import type { FailureCause } from '#agent/model/rereads.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { policyWith } from '#test/fakes/memory-qos/planning.ts';
+import { watchedContainer } from '#test/fakes/node/watched-container.ts';
 
 type Tick = Partial<ReclaimConditions>;
 
@@ -64,6 +70,32 @@ describe('the likely cause of a loss', () => {
       message: expect.stringContaining('ops/dump (pg) filled the page cache at 900Mi/s'),
     });
     expect(causeAfter([READER, {}], 3000).code).toBe('unknown');
+  });
+
+  it('comes with the free memory and the three fastest recent readers if it is unknown', () => {
+    const reading = (name: string, mib: number, atMs = 60_000) => ({
+      ...watchedContainer(name, [{ atMs }]),
+      readBytesPerSecond: mib << 20,
+    });
+    const containers = [
+      reading('etl', 9),
+      reading('slow', 2),
+      reading('dump', 5),
+      reading('earlier', 800, 1000),
+    ];
+    const measured = [
+      { cgroup: 'dump', bytesPerSecond: 40 << 20 },
+      { cgroup: 'system.slice/sync.service', bytesPerSecond: 7 << 20 },
+    ];
+    const surroundings = () => ({
+      freeBytes: 96 << 20,
+      readers: listedReaders(measured, containers, 61_000),
+    });
+    expect(causeAfter([{ surroundings }])).toMatchObject({
+      message:
+        'the agent does not know (96Mi of memory was free, and the fastest readers were shop/dump (app) at 40Mi/s, shop/etl (app) at 9Mi/s and system.slice/sync.service at 7Mi/s)',
+      ...surroundings(),
+    });
   });
 
   it('is not an obstacle from long ago, even if the container has not been sampled since', () => {

@@ -64,6 +64,15 @@ async function requests(events = 1): Promise<readonly object[]> {
   }));
 }
 
+it('a failure of protection sends an Event to its pod', async () => {
+  const loss = { pod: 'shop/db-0', uid: 'u-1', container: 'pg', rereadBytes: 20 << 20 };
+  void sink.event({ event: { kind: 'protection-failed', ...loss }, mode: 'enforce', wallMs: WALL_MS });
+  const involvedObject = { kind: 'Pod', namespace: 'shop', name: 'db-0', uid: 'u-1' };
+  expect(await requests()).toMatchObject([
+    { path: '/api/v1/namespaces/shop/events', body: { involvedObject, reason: 'MemoryProtectionFailed' } },
+  ]);
+});
+
 describe('an eviction that begins', () => {
   const begin = (order: EvictionOrder, evictor = 'api', mode = 'enforce') =>
     void sink.event({ event: { kind: 'evicting', order, evictor }, mode, wallMs: WALL_MS });

@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { verdictFile } from '#agent/report/history/verdict-file.ts';
+import { FAILURE_CAUSES } from '#agent/text/failure-causes.ts';
 import { MIB } from '#config/numbers/bytes.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 
@@ -45,6 +46,17 @@ it("keeps a container's ceiling and its rate of reading", async () => {
   const containers = store.read(NOW_MS)?.containers.map((one) => ({ ...one, ...added })) ?? [];
   await store.write({ containers, failures: [] }, NOW_MS);
   expect(store.read(NOW_MS)?.containers).toMatchObject([added]);
+});
+
+it('keeps the free memory and the readers of an unknown cause', async () => {
+  const { store } = storeWith(undefined);
+  const cause = FAILURE_CAUSES.unknown({
+    freeBytes: 5000,
+    readers: [{ name: 'a/b (c)', bytesPerSecond: 70 }],
+  });
+  const failures = [{ failure: { pod: 'shop/db', container: 'pg', at: '', cause }, isOngoing: true }];
+  await store.write({ containers: [], failures }, NOW_MS);
+  expect(store.read(NOW_MS)?.failures).toEqual(failures);
 });
 
 it('returns the error of a failed write', async () => {

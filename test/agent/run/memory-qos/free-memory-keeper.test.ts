@@ -153,6 +153,7 @@ describe('the free memory keeper', () => {
     expect(node.keeper.stats).toEqual({
       keptBytes: bytes(192),
       freeBytes: bytes(192),
+      fastestReaders: [],
       reclaimedBytes: bytes(192),
     });
     expect(node.events).toEqual([{ kind: 'keep-free', state: 'started', bytes: bytes(192) }]);

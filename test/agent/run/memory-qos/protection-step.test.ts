@@ -19,7 +19,7 @@ class Followed {
   facts: ProtectionFacts = { mode: 'enforce', policy: policyWith({ memoryReservationPolicy: 'Soft' }) };
   readonly events: AgentEvent[] = [];
   /** The likely cause of the next losses. */
-  cause: FailureCause = FAILURE_CAUSES.unknown;
+  cause: FailureCause = FAILURE_CAUSES.unknown({ readers: [] });
   readonly saved: StoredVerdict[] = [];
   writeError: string | undefined;
   trouble: string | undefined;
@@ -95,13 +95,15 @@ describe('the protection verdict over time', () => {
     );
     await node.tick(5, 300n);
     expect(await node.tick(1, 100n)).toMatch(
-      /^does not hold; .* shop\/db \(app\) lost 400Mi and reread 400Mi; .*: the agent does not know; remedy: /,
+      /^does not hold; .* shop\/db \(app\) lost 400Mi and reread 400Mi; .*: the agent does not know .*; remedy: /,
     );
     node.facts = { ...node.facts, isBlind: true };
     expect(await node.tick(1)).toMatch(/^unknown/);
     node.facts = { ...node.facts, isBlind: false };
     await node.tick(1, 10n);
-    expect(node.events).toMatchObject([{ kind: 'protection-failed', pod: 'shop/db', lostBytes: 300 << 20 }]);
+    expect(node.events).toMatchObject([
+      { kind: 'protection-failed', pod: 'shop/db', uid: 'uid-db', lostBytes: 300 << 20 },
+    ]);
     expect(await node.tick(10)).toMatch(
       /^holds; the agent started watching at .*; it last failed for shop\/db \(app\) at 2026-05-06 03:05:00 UTC;/,
     );

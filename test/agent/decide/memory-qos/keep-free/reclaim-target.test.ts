@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fastestReader } from '#agent/decide/memory-qos/keep-free/read-activity.ts';
+import { fastestReaders } from '#agent/decide/memory-qos/keep-free/read-activity.ts';
 import { reclaimedWorkloads } from '#agent/decide/memory-qos/keep-free/reclaimed-from.ts';
 import { FullNode, mibOf } from '#test/fakes/memory-qos/full-node.ts';
 
@@ -317,12 +317,17 @@ describe('the keep-free report', () => {
     ]);
   });
 
-  it('names the fastest reader and its rate, until the samples are outdated', () => {
+  it('names the fastest readers and their rates, until the samples are outdated', () => {
     const node = usualNode();
     node.play(30, { reads: { [BACKUP]: 300, [IDLE]: 100 } });
     const { activity } = node.state.selection;
-    const { cgroup, bytesPerSecond } = fastestReader(activity, node.atMs);
-    expect([cgroup, Math.round(mibOf(bytesPerSecond) / 10)]).toEqual([BACKUP, 30]);
-    expect(fastestReader(activity, node.atMs + 20_000)).toBeUndefined();
+    const readers = fastestReaders(activity, node.atMs);
+    expect(
+      readers.map(({ cgroup, bytesPerSecond }) => [cgroup, Math.round(mibOf(bytesPerSecond) / 10)]),
+    ).toEqual([
+      [BACKUP, 30],
+      [IDLE, 10],
+    ]);
+    expect(fastestReaders(activity, node.atMs + 20_000)).toEqual([]);
   });
 });
