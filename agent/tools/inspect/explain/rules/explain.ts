@@ -137,8 +137,7 @@ export function explanationSections(
       heading: 'Eviction',
       sentences: [
         ...storageLimitLines(facts.overStorageLimit, facts.isHypothetical),
-        ...positionLines(positions),
-        verdictSentence(next, facts.isHypothetical),
+        ...orderLines(facts, positions),
         ...imageLines([...positions.map(({ verdict }) => verdict), next]),
         ...assumptionLines(assumes),
         ...(taints === null ? [] : taintLines(taints)),
@@ -269,18 +268,38 @@ function keptText({ min, low }: Protection): string | undefined {
   return parts.length === 0 ? undefined : parts.join(', and ');
 }
 
-/** Signals with the same answer share a sentence. */
-function positionLines(positions: readonly QueuePosition[]): readonly string[] {
+/**
+ * Gives the eviction order once. If the pod is the next victim, the verdict replaces its position. A verdict that names another pod
+ * is left out while the node is far from an eviction, unless it is also about this pod, as when the other one makes room for it.
+ */
+function orderLines(
+  { pod, next, isHypothetical }: PodFacts,
+  positions: readonly QueuePosition[],
+): readonly string[] {
+  const name = `${pod.namespace}/${pod.name}`;
+  const verdict = verdictSentence(next, isHypothetical);
+  const others = positions.filter((one) => shortageName(one.verdict) !== shortageName(next));
+  if (next.pod === name) return [verdict, ...positionLines(others, next)];
+  const isCalm = next.state === 'ahead' && (next.deferred ?? next.noThreshold) === undefined;
+  const addsNothing =
+    isCalm && next.pod !== null && !next.why.includes(name) && others.length < positions.length;
+  return [...positionLines(positions, next), ...(addsNothing ? [] : [verdict])];
+}
+
+function shortageName({ signal }: VerdictEntry): string {
+  return starvedResource(signal) === 'memory' ? 'memory' : signal;
+}
+
+/** Signals with the same answer share a sentence. An obstacle that `next` reports is not repeated. */
+function positionLines(positions: readonly QueuePosition[], next: VerdictEntry): readonly string[] {
   const answer = ({ verdict: { pod, why }, position, grounds }: QueuePosition): string =>
     position === undefined
       ? `it is not evicted: ${grounds}`
-      : `it is ${ordinal(position)} in line: it ${grounds}${pod === null ? `; but ${why}` : ''}`;
+      : `it is ${ordinal(position)} in line: it ${grounds}${pod === null && why !== next.why ? `; but ${why}` : ''}`;
   const unguarded = positions.filter(({ verdict }) => verdict.noThreshold !== undefined);
   const guarded = positions.filter((one) => !unguarded.includes(one));
   const lines = [...groupedBy(guarded, answer)].map(([text, all]) => {
-    const names = all.map(({ verdict: { signal } }) =>
-      starvedResource(signal) === 'memory' ? 'memory' : signal,
-    );
+    const names = all.map(({ verdict }) => shortageName(verdict));
     return `When ${[...new Set(names)].join(' or ')} runs low, ${text}.`;
   });
   return [

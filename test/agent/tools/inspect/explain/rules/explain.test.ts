@@ -183,18 +183,44 @@ describe('the text that explains a pod', () => {
       { verdict: { ...NEXT, signal: 'allocatableMemory.available' }, position: 2, grounds: 'uses 5Mi' },
       { verdict: { ...NEXT, signal: 'nodefs.available' }, position: undefined, grounds: 'it is critical' },
     ];
-    expect(said({ pod: withoutContainers, taints: podTaintEntry(podOf(), []) }, positions).slice(2)).toEqual([
+    const next = { ...NEXT, pod: 'shop/batch' };
+    expect(
+      said({ pod: withoutContainers, next, taints: podTaintEntry(podOf(), []) }, positions).slice(2),
+    ).toEqual([
       'When memory runs low, it is second in line: it uses 5Mi.',
       'When nodefs.available runs low, it is not evicted: it is critical.',
       "It tolerates all of the node's NoSchedule and NoExecute taints.",
     ]);
   });
 
+  it.each([
+    ['the verdict if the pod is next', {}, 1, [/shop\/web is evicted first/]],
+    ['its position if another pod is next', { pod: 'shop/batch' }, 2, [/second in line/]],
+    [
+      'both if that pod is evicted now',
+      { pod: 'shop/batch', state: 'due' },
+      2,
+      [/second in line/, /^Now that/],
+    ],
+    [
+      'both if that pod makes room for it',
+      { pod: 'shop/batch', why: 'makes room for shop/web' },
+      2,
+      [/second in line/, /makes room/],
+    ],
+  ] as const)('gives %s', (_, changes, position, expected) => {
+    const next = { ...NEXT, ...changes };
+    const sections = explanationSections({ ...FACTS, next }, [
+      { verdict: next, position, grounds: 'uses 5Mi' },
+    ]);
+    expect(sections.at(-1)?.sentences).toEqual(expected.map((one): unknown => expect.stringMatching(one)));
+  });
+
   it('says that the pod is first in line but the stop file prevents evictions, and lists the assumptions', () => {
     const next = { ...NEXT, state: 'due', pod: null, reason: 'stop-file', why: '/stop exists' } as const;
     const positions = [{ verdict: next, position: 1, grounds: 'uses 5Mi' }];
     expect(said({ next, assumes: ['no-limit-reached'] }, positions).slice(-3)).toEqual([
-      'When memory runs low, it is first in line: it uses 5Mi; but /stop exists.',
+      'When memory runs low, it is first in line: it uses 5Mi.',
       'Now that memory.available meets its hard threshold, no pod is evicted: /stop exists.',
       'Assumed: no rate limit reached.',
     ]);
