@@ -87,7 +87,7 @@ describe('the documentation', () => {
     expect(paths.filter((path) => !linked.includes(path))).toEqual([]);
   });
 
-  it('has every page that the source, manifests and man pages refer to', () => {
+  it('has every page and section that the source, manifests and man pages refer to', () => {
     const files = ['agent', 'cgroup', 'config', 'systemd'].flatMap((folder) =>
       readdirSync(folder, { recursive: true, withFileTypes: true })
         .filter((entry) => entry.isFile() && !entry.parentPath.includes('/node_modules'))
@@ -96,5 +96,14 @@ describe('the documentation', () => {
     const named = files.flatMap((file) => captures(readFileSync(file, 'utf8'), /\b(docs\/[\w/-]+\.md)/g));
     expect(named).toContain('docs/reference/inputs.md');
     expect(named.filter((path) => !existsSync(path))).toEqual([]);
+
+    const sections = files.flatMap((file) => [
+      ...readFileSync(file, 'utf8').matchAll(/"([^"\n]+)" in (docs\/[\w/-]+\.md)/g),
+    ]);
+    expect(sections.map(([, heading]) => heading)).toContain('Other writers');
+    const missing = sections.filter(
+      ([, heading, path = '']) => !readFileSync(path, 'utf8').includes(`# ${heading}\n`),
+    );
+    expect(missing.map(([reference]) => reference)).toEqual([]);
   });
 });

@@ -100,7 +100,7 @@ describe('warnings about throttling on a node', () => {
   default/cache (app) would lose 200Mi of page cache, and may have to reread 200Mi of it: its memory.current is 1200Mi (it needs 200Mi of that) under a memory.high of 1000Mi
 1 container would be near memory.high, at 90% or more:
   default/near (app) is close to being throttled: its memory.current is 900Mi (it needs 900Mi of that) under a memory.high of 1000Mi
-1 container would stay below memory.high: default/idle (app).
+1 container would stay below memory.high.
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
 While the agent runs, none of them stalls, because it gives such a container a higher memory.high from the start.
 `);

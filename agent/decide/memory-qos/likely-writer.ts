@@ -10,15 +10,24 @@ export function unthrottleRemedy(kubelet: KubeletSettings): string {
   return `delete the kubelet's memoryThrottlingFactor${gate}`;
 }
 
-/** How to make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
-export function handOverRemedy(kubelet: KubeletSettings, profile?: NodeQosSettings['profile']): string {
+export const FOLLOW_HAND_OVER = 'follow "Other writers" in docs/guide/memory-qos.md';
+
+/** How to make nodeqos the only writer, for a warning: the change itself if one is enough, and otherwise the manual's page. */
+export function handOverRemedy(kubelet: KubeletSettings, driver: CgroupDriver): string {
+  const [only, ...others] = handOverChanges(kubelet);
+  const isEnough = only !== undefined && others.length === 0 && !mayLeaveSliceProperties(kubelet, driver);
+  return isEnough ? only : FOLLOW_HAND_OVER;
+}
+
+/** The changes that make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
+function handOverChanges(kubelet: KubeletSettings, profile?: NodeQosSettings['profile']): readonly string[] {
   // An older kubelet's /configz shows a default factor, which is in no file.
   const isDefault = mayBeOlder(kubelet) && kubelet.memoryThrottlingFactorMayBeDefault === true;
   const configured = isDefault ? { ...kubelet, memoryThrottlingFactor: null } : kubelet;
   return [
     ...(mayBeOlder(kubelet) ? ['set featureGates.MemoryQoS: false for the kubelet'] : []),
     ...fieldSteps(configured, profile),
-  ].join(', and ');
+  ];
 }
 
 function fieldSteps(
@@ -42,7 +51,7 @@ export const CLEAR_SLICES =
   "systemctl show -p Id --value '*kubepods*.slice' | xargs -I{} systemctl set-property --runtime {} MemoryMin=0 MemoryLow=0";
 
 /** Whether a kubelet with Memory QoS on may have left MemoryMin or MemoryLow set on its systemd slices. */
-export function mayLeaveSliceProperties(kubelet: KubeletSettings, driver: CgroupDriver): boolean {
+function mayLeaveSliceProperties(kubelet: KubeletSettings, driver: CgroupDriver): boolean {
   const mayProtectByDefault = mayBeOlder(kubelet) && (kubelet.version?.minor ?? 0) < FIRST_TIERED_MINOR;
   return driver === 'systemd' && (hasOwnReservation(kubelet) || mayProtectByDefault);
 }
@@ -57,7 +66,7 @@ export function handOverSteps(
   profile?: NodeQosSettings['profile'],
 ): string {
   const clear = mayLeaveSliceProperties(kubelet, driver) ? `, run \`${CLEAR_SLICES}\` on the node,` : '';
-  return `${handOverRemedy(kubelet, profile)}; then restart the kubelet${clear} and restart nodeqos`;
+  return `${handOverChanges(kubelet, profile).join(', and ')}; then restart the kubelet${clear} and restart nodeqos`;
 }
 
 /** The facts that show which other programs on the node could be writing limits. */

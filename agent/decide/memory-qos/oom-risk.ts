@@ -13,7 +13,7 @@ import type { PlanInputs } from './plan-inputs.ts';
 
 const NEARLY_FULL_PERCENT = 90n;
 
-const WITH_SOFT = 'preferably with the reservation policy Soft, which gives pods no memory.min';
+const WITH_SOFT = 'preferably with the reservation policy Soft';
 
 /** An explicit `protection: kubelet` overrides the profile, so this remedy is right under either profile. */
 export const SAFE_REMEDY: string = `add --protection safe, or set memoryQos.protection: safe, ${WITH_SOFT}`;

@@ -12,7 +12,7 @@ import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
 import { protectsRequests, type Scheme } from '#config/scheme.ts';
 import { hostReclaimWarnings } from '../node/exposed-node.ts';
-import { handOverRemedy, mayLeaveSliceProperties } from './likely-writer.ts';
+import { handOverRemedy } from './likely-writer.ts';
 import { lruWarnings } from './lru-leak.ts';
 import { oomRiskWarnings, SAFE_REMEDY } from './oom-risk.ts';
 import { tierLimitWarnings } from './parent-limits.ts';
@@ -58,10 +58,7 @@ function gateWarning({ kubelet: configured, policy, layout, isFake }: PlanInputs
     : configured;
   if (isFake === true || !writesMemoryQos(kubelet)) return [];
   const name = kubelet.version === undefined ? 'the kubelet' : `kubelet 1.${kubelet.version.minor}`;
-  const rest = mayLeaveSliceProperties(kubelet, layout.driver)
-    ? '; nodeqos doctor lists the further steps'
-    : '';
-  const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet)}${rest}`;
+  const message = `${name} may write the same files; to leave them to nodeqos, ${handOverRemedy(kubelet, layout.driver)}`;
   return [warning('memory-qos-gate', message)];
 }
 
@@ -73,7 +70,7 @@ function assumedReleaseWarning({ kubelet }: PlanInputs): readonly Warning[] {
 }
 
 /** Warns that under an older release's rules, TieredReservation does not give Burstable pods the soft protection that it promises. */
-function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
+function releaseWarning({ policy, kubelet, layout }: PlanInputs): readonly Warning[] {
   const { memoryReservationPolicy, kubeletMinor = DEFAULT_MINOR } = policy;
   const { min, hasRootLow } = policy.scheme;
   const isAsPromised = min === 'none' || (min === 'Guaranteed' && hasRootLow);
@@ -84,9 +81,9 @@ function releaseWarning({ policy, kubelet }: PlanInputs): readonly Warning[] {
       : 'has no TieredReservation, so Burstable pods get the hard protection of memory.min';
   const steps = [
     ...(kubelet.version?.source === 'option' ? ['omit --kubelet-version'] : []),
-    ...(writesMemoryQos(kubelet) ? [handOverRemedy(kubelet)] : []),
+    ...(writesMemoryQos(kubelet) ? [handOverRemedy(kubelet, layout.driver)] : []),
   ];
-  const remedy = `for the newest rules, ${steps.join(', ')}`;
+  const remedy = `for the newest rules, ${steps.join(', and ')}`;
   return [warning('older-kubelet-rules', `kubelet 1.${kubeletMinor} ${effect}; ${remedy}`)];
 }
 
@@ -193,7 +190,7 @@ function leakWarning(
     return [];
   }
   const leakedBytes = leaks.reduce((sum, { min }) => sum + min, 0n);
-  const message = `${humanBytes(leakedBytes)} of the memory.min of kubepods is requested but unused, and the kernel passes it on to Burstable and BestEffort pods, so system services would lose their page cache before those pods do; ${SAFE_REMEDY}`;
+  const message = `${humanBytes(leakedBytes)} of the memory.min of kubepods is unused and passes to Burstable and BestEffort pods, so system services would lose their page cache first; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
 }
 

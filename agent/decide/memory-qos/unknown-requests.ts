@@ -6,7 +6,7 @@ import { type Warning, warning } from '#cgroup/warning.ts';
 
 /** The message names no pod, so that the agent does not log it again whenever a pod comes or goes. `plan` lists the values. */
 const MESSAGE =
-  'the pod source does not report the memory requests of some pods, so their values that depend on a request are left as they are; set api.kubeconfig in nodeqos.yaml (install.js --kubeconfig does that) to credentials that may list the pods of this node, and leave pods.source at auto';
+  'the pod source does not report the memory requests of some pods, so the values that depend on them are left as they are; set api.kubeconfig, as "Unknown requests" in docs/reference/pods.md describes';
 
 /** Warns only if a container's value is affected, so a pod whose containers have not started yet causes no warning. */
 export function unknownRequestWarnings(values: readonly DesiredValue[]): readonly Warning[] {

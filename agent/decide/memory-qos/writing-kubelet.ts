@@ -14,7 +14,7 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { type MemoryQosPolicy, memoryQosPolicy } from '#config/policy.ts';
 import type { Scheme } from '#config/scheme.ts';
 import { keepFreeSetting } from '../node/configuration-summary.ts';
-import { handOverSteps } from './likely-writer.ts';
+import { FOLLOW_HAND_OVER } from './likely-writer.ts';
 
 export interface WritingKubelet {
   /** The kubelet's own policy, without any setting of nodeqos. */
@@ -43,9 +43,8 @@ export function writingKubelet(node: ConfiguredNode): WritingKubelet | undefined
   const risk =
     policy.scheme.min === 'none' && policy.scheme.low !== 'none'
       ? 'unused requests then protect the page cache of other pods'
-      : 'its memory.min can pin page cache and get healthy pods OOM-killed';
-  const steps = handOverSteps(kubelet, layout.driver, nodeqos.profile);
-  const message = `the kubelet protects requests itself, so nodeqos leaves ${sums.join(' and ')} to it; ${risk}; to hand over to nodeqos, ${steps}`;
+      : 'its memory.min can get healthy pods OOM-killed';
+  const message = `the kubelet protects requests itself, so nodeqos leaves the parent cgroups to it, and ${risk}; to hand over to nodeqos, ${FOLLOW_HAND_OVER}`;
   const isInTheWay = sums.length > 0 && node.policy.scheme.kubeletSetsSums !== true;
   return { policy, sums: new Set(sums), warnings: isInTheWay ? [message] : [] };
 }

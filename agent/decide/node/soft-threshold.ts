@@ -32,7 +32,7 @@ export function softThresholdWarning(
       : leaksByNodeSize(soft.value, hard);
   if (leaks === undefined) return undefined;
   const whose = hasKubelet ? "the kubelet's" : 'once a kubelet runs with this file, its';
-  return `${whose} soft threshold (memory.available below ${configuredValueText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and the kubelet may then evict a pod that is not growing; to leave these leaks to nodeqos, remove memory.available from both evictionSoft and evictionSoftGracePeriod`;
+  return `${whose} soft threshold (memory.available below ${configuredValueText(soft)} for ${humanDuration(soft.gracePeriodMs)}) comes first for ${leaks}, and may evict a pod that is not growing; to leave these leaks to nodeqos, remove it and its grace period`;
 }
 
 function leaksByRate(gapBytes: bigint, gracePeriodMs: number): string | undefined {

@@ -34,6 +34,6 @@ export function strayText({ cause, cgroup }: StrayProcesses): StrayText {
 /** Warns if pods have processes outside their cgroups. */
 export function strayWarnings(stray: StrayProcesses | undefined): readonly Warning[] {
   if (stray === undefined) return [];
-  const { found, consequence, remedy } = strayText(stray);
-  return [warning('processes-outside-pods', `${found}: ${consequence}; ${remedy}`)];
+  const { found, remedy } = strayText(stray);
+  return [warning('processes-outside-pods', `${found}, which pod usage and limits do not cover; ${remedy}`)];
 }

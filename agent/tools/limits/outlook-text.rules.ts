@@ -20,9 +20,12 @@ interface Located extends ThrottledCgroup {
   readonly hasRelief?: boolean;
 }
 
-const REMEDY = 'raise its limit, remove the throttling factor, or leave memory.high to nodeqos run';
+const REMEDY = 'raise its limit, remove the throttling factor, or use nodeqos run';
 
-/** Describes the effect of a plan's memory.high values; empty if it has none. Lists at most `maxLines` containers of each kind. */
+/**
+ * Describes the effect of a plan's memory.high values; empty if it has none. Unaffected containers are only counted, and at most
+ * `maxLines` are described for each other outcome.
+ */
 export function throttlingVerdictLines(
   { cgroups, relief }: { readonly cgroups: readonly Located[]; readonly relief: boolean },
   maxLines = Number.POSITIVE_INFINITY,
@@ -46,7 +49,7 @@ export function throttlingVerdictLines(
       ? []
       : [`${containers(near)} would be near memory.high, at ${NEAR_PERCENT}% or more:`]),
     ...detailed(near),
-    ...(clear.length === 0 ? [] : [`${containers(clear)} would stay below memory.high: ${names(clear)}.`]),
+    ...(clear.length === 0 ? [] : [`${containers(clear)} would stay below memory.high.`]),
     ...(unknown.length === 0
       ? []
       : [
@@ -79,7 +82,7 @@ export function stallWarnings({
     .filter((one) => isStalling(one) && written.has(one))
     .map((one) => ({
       code: 'high-would-stall',
-      message: `${nameOf(one)} ${outlookText(one)}; after nodeqos apply or a plan's script nothing will raise its memory.high: ${REMEDY}`,
+      message: `${nameOf(one)} ${outlookText(one)}; without the agent, nothing will raise its memory.high, so ${REMEDY}`,
       cgroup: one.cgroup,
       pod: ownerName(one),
     }));

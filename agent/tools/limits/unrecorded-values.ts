@@ -43,7 +43,7 @@ export async function unrecordedValueWarnings(
   const { stateDir } = node.nodeqos;
   const former = stateDir === DEFAULT_STATE_DIRECTORY ? '' : ` (the default is ${DEFAULT_STATE_DIRECTORY})`;
   const values = `${counted(BigInt(left.length), 'value', 'values')} that the journal in ${stateDir} has no record of`;
-  const message = `reset leaves ${values}, such as ${first.cgroup}/${first.file}. If you have changed stateDir, set it back${former} and run reset again. Otherwise, reset --neutral clears the values of all pods`;
+  const message = `reset leaves ${values}, such as ${first.cgroup}/${first.file}. If you have changed stateDir, set it back${former} and run reset again; otherwise, reset --neutral clears the values of all pods`;
   return [warning('values-not-recorded', message)];
 }
 

@@ -18,6 +18,7 @@ const TIERED = 'memoryReservationPolicy: TieredReservation\n';
 const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: Soft, protection: safe}';
 const SAFE = 'memoryQos: {reservationPolicy: Soft, protection: safe}';
 const MOVE = `move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml, and replace memoryReservationPolicy with ${SAFE} in nodeqos.yaml`;
+const FOLLOW = 'follow "Other writers" in docs/guide/memory-qos.md';
 const PROTECT = 'profile: protect\n';
 const HARD = 'evictionHard: {memory.available: 1Gi}\n';
 const SOFT = 'evictionSoft: {memory.available: 1Gi}\n';
@@ -28,13 +29,13 @@ const LONG_MINIMUM = 'loop: {pollMemory: true, minInterval: 1s}';
 const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   [
     'plan',
-    `set featureGates.MemoryQoS: false for the kubelet, and ${MOVE}`,
+    `to leave them to nodeqos, ${FOLLOW}`,
     { kubelet: GATE_ON + FACTOR + TIERED },
     { kubelet: GATE_OFF, nodeqos: MOVED },
   ],
   [
     'plan',
-    `to leave them to nodeqos, ${MOVE}`,
+    `to leave them to nodeqos, ${FOLLOW}`,
     { kubelet: FACTOR + TIERED },
     { kubelet: '', nodeqos: MOVED },
   ],
@@ -46,7 +47,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'plan',
-    `omit --kubelet-version, set featureGates.MemoryQoS: false for the kubelet, and ${MOVE}`,
+    `omit --kubelet-version, and ${FOLLOW}`,
     { kubelet: GATE_ON + FACTOR + TIERED, options: '--kubelet-version 1.36' },
     { kubelet: GATE_OFF, nodeqos: MOVED, options: '' },
   ],
@@ -115,7 +116,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'plan',
-    `replace memoryReservationPolicy with ${SAFE}`,
+    FOLLOW,
     {
       kubelet: 'featureGates: {NodeMemoryReservationPolicy: true}\nmemoryReservationPolicy: Hard',
       options: '--kubelet-version 1.38',

@@ -105,19 +105,13 @@ describe('planWarnings', () => {
       { ...release(36), isMemoryQosExplicitlyOn: true },
       /^kubelet 1\.36 .* set featureGates.MemoryQoS: false/,
     ],
-    [{ isMemoryQosExplicitlyOn: true }, /^the kubelet .* set featureGates.MemoryQoS: false/],
+    [{ isMemoryQosExplicitlyOn: true }, /^the kubelet .* follow "Other writers"/],
     [
       { ...release(37), memoryThrottlingFactor: 0.9 },
       /nodeqos, move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml$/,
     ],
-    [
-      { ...release(99), unmodelled: ['protection'] },
-      /^kubelet 1\.99 .* replace memoryReservationPolicy with/,
-    ],
-    [
-      { memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' },
-      /move memoryThrottlingFactor .* replace memoryReservationPolicy/,
-    ],
+    [{ ...release(99), unmodelled: ['protection'] }, /^kubelet 1\.99 .* follow "Other writers"/],
+    [{ memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' }, /nodeqos, follow "Other writers"/],
   ] as const)(
     'warns, with a matching remedy, about a kubelet with %j, which writes Memory QoS values',
     (stated, message) => {
@@ -219,7 +213,7 @@ describe('the warning about unused protection that leaks to other pods', () => {
       {
         code: 'protection-leak',
         message:
-          '7Ki of the memory.min of kubepods is requested but unused, and the kernel passes it on to Burstable and BestEffort pods, so system services would lose their page cache before those pods do; add --protection safe, or set memoryQos.protection: safe, preferably with the reservation policy Soft, which gives pods no memory.min',
+          '7Ki of the memory.min of kubepods is unused and passes to Burstable and BestEffort pods, so system services would lose their page cache first; add --protection safe, or set memoryQos.protection: safe, preferably with the reservation policy Soft',
         cgroup: 'kubepods.slice',
         pod: null,
       },

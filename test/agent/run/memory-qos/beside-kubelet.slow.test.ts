@@ -379,9 +379,7 @@ describe('replayed writes of a real kubelet to the parent cgroups', () => {
     }
     const reports = events.filter(({ kind }) => kind !== 'write' && kind !== 'plan-applied');
     expect(reports.map((event) => JSON.stringify(event))).toEqual([
-      expect.stringMatching(
-        /OOM-killed.*delete the kubelet's memoryReservationPolicy.*set-property --runtime/,
-      ),
+      expect.stringMatching(/OOM-killed.*follow .*Other writers/),
     ]);
   });
 
