@@ -131,7 +131,7 @@ describe('the order in which met thresholds are handled', () => {
     const onlyPids = [used('a', { usage: { processCount: 10n } })];
     const story = new Story(policyOf(thresholds));
     expect(story.look(0, LOW, { pods: onlyPids }).evict).toEqual(['a pid.available hard 1']);
-    expect(story.withheld).toEqual({ 'memory.available': 'no pod may be evicted (1 unmeasured)' });
+    expect(story.withheld).toEqual({ 'memory.available': 'nodeqos lacks the usage figures to choose a pod (1 unmeasured)' });
     const critical = [used('a', { usage: everything, priority: 2_000_000_000 })];
     const kubelet = new Story(policyOf(thresholds, { compat: 'kubelet' }));
     expect(kubelet.look(0, LOW, { pods: critical }).evict).toEqual([]);
@@ -164,7 +164,7 @@ describe('pods that are excluded from eviction', () => {
     expect(story.look(0, LOW_MEMORY, { pods }).evict).toEqual([]);
     expect(story.withheld).toEqual({
       'memory.available':
-        'no pod may be evicted (1 of unknown priority, 1 protected, 1 terminating, 1 unmeasured, 3 critical)',
+        'nodeqos lacks the usage figures to choose a pod (1 of unknown priority, 1 protected, 1 terminating, 1 unmeasured, 3 critical)',
     });
     expect(story.look(1, LOW_MEMORY, { pods: [] }).evict).toEqual([]);
     expect(story.withheld).toEqual({ 'memory.available': 'there is no pod on this node' });

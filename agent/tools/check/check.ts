@@ -48,7 +48,7 @@ import { defined } from '#config/text/defined.ts';
 import { withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { checkInputs } from './inputs.ts';
-import { daemonSetSettings, type Manifests } from './manifests.ts';
+import { cpuWarnings, daemonSetSettings, type Manifests } from './manifests.ts';
 import { nodeDiagnostics } from './node-diagnostics.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { statePathWarnings } from './state-paths.ts';
@@ -90,9 +90,13 @@ type NodeAssumption = 'kubelet-runs' | 'kubelet-defaults';
 /** The part of the report that describes one configuration. */
 export type SettingsReport = Omit<ConfigReport, 'apiVersion' | 'kind' | 'daemonSets'>;
 
-interface DaemonSetReport extends SettingsReport {
+export interface DaemonSetReport extends SettingsReport {
   readonly namespace?: string;
   readonly name: string;
+  /** Label selectors, of which a node must match one to get an agent. Empty if its labels do not matter. */
+  readonly nodeSelectors: readonly string[];
+  /** Whether each pod restores the original values before its agent starts. */
+  readonly resets: boolean;
   /** Present whenever `effective` is. */
   readonly mode?: NodeQosSettings['mode'];
 }
@@ -173,13 +177,15 @@ async function checkManifests(
     const { report } = await checkFiles(params, texts, undefined, context);
     const [errors, warnings] = [
       [...own.errors.map(ordered), ...report.errors],
-      [...own.warnings.map(ordered), ...report.warnings],
+      [...[...own.warnings, ...cpuWarnings(agent, report.summary)].map(ordered), ...report.warnings],
     ];
     const { summary, assumes, notes, kubeletVersion, effective: values, profile } = report;
     const isValid = errors.length === 0;
     daemonSets.push({
       namespace,
       name,
+      nodeSelectors: agent.nodeSelectors,
+      resets: agent.resets,
       ...(isValid && { summary, assumes }),
       valid: isValid,
       errors,

@@ -19,6 +19,7 @@ import { drawTable, type OutputFormat, printDocument } from '../shared/print.ts'
 import {
   type ConfigReport,
   checkConfiguration,
+  type DaemonSetReport,
   type EffectiveConfiguration,
   type SettingsReport,
 } from './check.ts';
@@ -29,6 +30,7 @@ interface CheckArguments extends NodeArguments {
   readonly file: string | undefined;
   readonly output: OutputFormat;
   readonly watch: boolean;
+  readonly all: boolean;
 }
 
 export const checkCommand = defineCommand({
@@ -52,6 +54,11 @@ export const checkCommand = defineCommand({
     node: { ...MACHINE_OPTIONS.node, describe: 'A v1 Node, for its kubelet version and memory capacity' },
     'node-name': POD_OPTIONS['node-name'],
     ...OUTPUT_OPTIONS,
+    all: {
+      type: 'boolean',
+      default: false,
+      describe: 'Also list the thresholds and settings in effect, with their defaults',
+    },
     watch: {
       type: 'boolean',
       default: false,
@@ -92,7 +99,7 @@ async function checkOnce(
 ): Promise<{ readonly status: ExitStatus; readonly paths: readonly string[] }> {
   const params = nodeParams(args);
   const { report, paths } = await checkConfiguration({ ...params, path: args.file }, io);
-  printDocument(io, args.output, report, () => configReportText(report));
+  printDocument(io, args.output, report, () => configReportText(report, args.all));
   return { status: report.valid ? EXIT.ok : EXIT.no, paths };
 }
 
@@ -109,14 +116,30 @@ async function checkAgain(args: CheckArguments, io: Io): Promise<ExitStatus> {
   }
 }
 
-/** Formats the report as text. For manifests, each DaemonSet gets its own section. */
-export function configReportText({ daemonSets, ...report }: ConfigReport): string {
-  if (daemonSets === undefined) return settingsText(report);
+/** Formats the report as text. For manifests, each DaemonSet gets its own section. `showsAll` adds the tables of settings. */
+export function configReportText({ daemonSets, ...report }: ConfigReport, showsAll: boolean): string {
+  const tables = (one: SettingsReport): string => (showsAll ? tablesText(one) : '');
+  const verdict = (subject: string, { valid }: SettingsReport): string =>
+    `${subject} ${valid ? 'valid' : 'not valid'}.\n`;
+  if (daemonSets === undefined) {
+    const headroom = showsAll || isHeadroomShort(report) ? headroomLines(report) : '';
+    return `${findingsText(report)}${verdict('The configuration is', report)}${tables(report)}${headroom}`;
+  }
   const parts = daemonSets.map((one) => {
-    const mode = one.mode === undefined ? '' : ` (${one.mode})`;
-    return `DaemonSet ${visible(manifestObjectName(one))}${mode}:\n${settingsText(one)}\n`;
+    const rest = showsAll ? `${verdict('The configuration is', one)}${tables(one)}\n` : '';
+    return `${daemonSetText(one)}${findingsText(one)}${rest}`;
   });
-  return `${parts.join('')}The manifests are ${report.valid ? 'valid' : 'not valid'}.\n`;
+  return `${parts.join('')}${verdict('The manifests are', report)}`;
+}
+
+function daemonSetText(daemonSet: DaemonSetReport): string {
+  const { mode, nodeSelectors, resets } = daemonSet;
+  const lines = [
+    `DaemonSet ${manifestObjectName(daemonSet)}${mode === undefined ? '' : ` (${mode})`}:`,
+    `Nodes: ${nodeSelectors.length === 0 ? 'all, whatever their labels' : `those that match ${nodeSelectors.join(' or ')}`}`,
+    ...(resets ? ["Reset: each pod restores its node's original values before the agent starts"] : []),
+  ];
+  return `${lines.map(visible).join('\n')}\n`;
 }
 
 function summaryText({ summary, assumes = [] }: SettingsReport): string {
@@ -128,24 +151,27 @@ function summaryText({ summary, assumes = [] }: SettingsReport): string {
   return `${[...summaryLines(summary), ...assumed].map(visible).join('\n')}\n\n`;
 }
 
-/** Formats the summary, the diagnostics and the effective settings, in that order. */
-function settingsText(report: SettingsReport): string {
+/** Formats the summary and the diagnostics. */
+function findingsText(report: SettingsReport): string {
   const diagnostics = [
-    ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${visible(note)}\n`),
-    ...report.errors.map((diagnostic) => `error: ${visible(formatDiagnostic(diagnostic))}\n`),
-    ...report.warnings.map((diagnostic) => `warning: ${visible(formatDiagnostic(diagnostic))}\n`),
+    ...[...(report.notes ?? []), ...versionNotes(report)].map((note) => `note: ${note}`),
+    ...report.errors.map((diagnostic) => `error: ${formatDiagnostic(diagnostic)}`),
+    ...report.warnings.map((diagnostic) => `warning: ${formatDiagnostic(diagnostic)}`),
   ];
-  const verdict = report.valid ? 'The configuration is valid.\n' : 'The configuration is not valid.\n';
+  return `${summaryText(report)}${diagnostics.length === 0 ? '' : `${diagnostics.map(visible).join('\n')}\n\n`}`;
+}
+
+function isHeadroomShort({ memoryRoom: headroom }: SettingsReport): boolean {
+  return headroom !== undefined && headroom !== null && headroomRemedy(headroom) !== undefined;
+}
+
+/** Formats the effective settings. */
+function tablesText(report: SettingsReport): string {
   const { effective, kubeletVersion } = report;
-  const shown = effective && {
-    ...effective,
-    memoryQosGate: kubeletVersion?.memoryQosGate ?? effective.memoryQosGate,
-  };
-  const meaning =
-    shown === undefined
-      ? ''
-      : `\n${effectiveText(shown)}${kubeletVersion === undefined ? ASSUMED_VERSION : ''}`;
-  return `${summaryText(report)}${diagnostics.join('')}${diagnostics.length === 0 ? '' : '\n'}${verdict}${meaning}${profileLines(report)}${headroomLines(report)}`;
+  if (effective === undefined) return '';
+  const shown = { ...effective, memoryQosGate: kubeletVersion?.memoryQosGate ?? effective.memoryQosGate };
+  const version = kubeletVersion === undefined ? ASSUMED_VERSION : '';
+  return `\n${effectiveText(shown)}${version}${profileLines(report)}`;
 }
 
 const ASSUMED_VERSION = `\nDefaults are those of kubelet 1.${rulesMinor(undefined)}; for another, give --kubelet-version or --node.\n`;

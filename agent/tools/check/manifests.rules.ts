@@ -4,6 +4,7 @@ import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { entriesAt, fieldAt, listAt, textAt } from '#config/kubelet/values.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
+import { cpuShortage, nodeSelectorsOf } from './daemon-set.rules.ts';
 
 /** The container of a DaemonSet that runs nodeqos. */
 export interface ManifestAgent {
@@ -21,6 +22,11 @@ export interface ManifestAgent {
   readonly configMapNames: readonly string[];
   /** The Helm chart's warnings about values that contradict each other. The rendered objects would not show these otherwise. */
   readonly chartWarnings: readonly Diagnostic[];
+  readonly nodeSelectors: readonly string[];
+  /** Whether an init container runs `nodeqos reset`. */
+  readonly resets: boolean;
+  /** Set if the container gets too little CPU to keep memory free. */
+  readonly cpuShortage?: string;
   /** Creates a diagnostic that points to `field` of the container. */
   at(field: KeyPath, message: string): Diagnostic;
 }
@@ -133,6 +139,9 @@ function agentOf(file: string, daemonSet: ManifestObject, configMaps: ConfigMaps
       .toSorted((a, b) => a.path.length - b.path.length),
     configMapNames: configMapNamesIn(pod),
     chartWarnings: chartWarningsOf(file, daemonSet),
+    nodeSelectors: nodeSelectorsOf(pod),
+    resets: listAt(pod, 'initContainers').some((one) => runsNodeqos(one) && wordsOf(one)?.includes('reset')),
+    cpuShortage: cpuShortage(container, pod),
     at: (field, message) => ({
       file,
       ...(daemonSet.document.positionOf([...path, ...field]) ?? daemonSet.document.positionOf(path)),

@@ -14,6 +14,7 @@ import {
 import type { InputTree } from '#agent/observe/files/input-file.ts';
 import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { unwrappedConfiguration } from '#config/kubelet/wrappers.ts';
+import type { ConfigurationSummary } from '#config/summary.ts';
 import {
   agentsIn,
   isAtOrBelow,
@@ -44,6 +45,17 @@ export function readManifests(input: TextFile): Manifests | undefined {
   const message =
     'none of its DaemonSets has a container or an image named nodeqos; give the manifests that deploy nodeqos';
   return { diagnostic: { file: input.file, path: '', message } };
+}
+
+/** Warns about an agent that has to keep memory free with too little CPU. */
+export function cpuWarnings(
+  agent: ManifestAgent,
+  summary: ConfigurationSummary | undefined,
+): readonly Diagnostic[] {
+  const keepsMemoryFree = summary?.mode === 'enforce' && summary.keepFree !== null;
+  return keepsMemoryFree && agent.cpuShortage !== undefined
+    ? [agent.at(['resources'], agent.cpuShortage)]
+    : [];
 }
 
 export async function daemonSetSettings(agent: ManifestAgent): Promise<DaemonSetSettings> {

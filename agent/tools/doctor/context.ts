@@ -195,7 +195,9 @@ function readOrFallBack<S, R extends Reading<S>>(
     };
   }
   const facts: ConfigurationFacts =
-    file === undefined ? { kind: 'absent', place } : { kind: 'valid', file, warnings: warnings.length };
+    file === undefined
+      ? { kind: 'absent', place }
+      : { kind: 'valid', file, warnings: warnings.map(formatDiagnostic) };
   return { settings, facts, reading };
 }
 

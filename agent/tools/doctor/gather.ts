@@ -51,6 +51,7 @@ export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promis
       configuration: kubeletFacts,
       node: nodeFacts(context),
       hasEvictionHardFlag: context.hasEvictionHardFlag,
+      hasHiddenFlags: root.kubelet.distribution !== undefined && lacksNode(context),
       version: nodeObject?.kubeletVersion ?? (kubelet.version && `v1.${kubelet.version.minor}`),
       gate: kubelet.isMemoryQosExplicitlyOff ? false : kubelet.isMemoryQosExplicitlyOn,
       reservesMemory: kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
@@ -72,6 +73,11 @@ function nodeFacts({ params, nodeCheck }: DoctorContext): DoctorFacts['kubelet']
   const { published } = params.files;
   if (published instanceof Failure) return { whyUnavailable: published.message };
   return (nodeCheck.memory ?? nodeCheck.warning) === undefined ? undefined : { warning: nodeCheck.warning };
+}
+
+function lacksNode({ params, nodeObject }: DoctorContext): boolean {
+  const { published } = params.files;
+  return nodeObject === undefined && (published === undefined || published instanceof Failure);
 }
 
 function shortfallsOf({ root, layout, kubelet, machine }: DoctorContext): readonly AncestorShortfall[] {

@@ -123,7 +123,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
     },
     { kubelet: '', nodeqos: SAFE },
   ],
-  ['check', 'give --kubelet-version', {}, { options: '--kubelet-version 1.34' }],
+  ['check', 'give --kubelet-version', { options: '--all' }, { options: '--all --kubelet-version 1.34' }],
   [
     'check',
     'set profile: protect or eviction.thresholds, or use observe',

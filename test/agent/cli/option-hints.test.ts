@@ -223,6 +223,6 @@ it.each(['rank', 'status', 'explain shop/web'])(
 );
 
 it('without a running kubelet, check words its warning about the soft threshold as conditional', async () => {
-  const { text } = await ask('check --root @node --profile protect @soft.yaml');
+  const { text } = await ask('check --all --root @node --profile protect @soft.yaml');
   expect(text).toMatch(/once a kubelet runs with this file, its soft threshold .* No kubelet is running/);
 });

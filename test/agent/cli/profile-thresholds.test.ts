@@ -44,7 +44,7 @@ describe('the derived threshold', () => {
     for (const answer of [await node.ask('status', ...PROTECT), await node.askCapture('status', ...PROTECT)])
       expect(answer).toMatchObject({ thresholds: expect.arrayContaining([DERIVED]) as unknown });
     for (const command of ['check', 'status']) {
-      expect((await node.run(command, ...PROTECT)).stdout.replaceAll(/\s+/g, ' ')).toContain(
+      expect((await node.run(command, '--all', ...PROTECT)).stdout.replaceAll(/\s+/g, ' ')).toContain(
         "The threshold of memory.available is 840Mi: the kubelet's is 200Mi, the kernel holds up to 512Mi",
       );
     }
@@ -66,7 +66,7 @@ describe('the derived threshold', () => {
         },
       });
       for (const command of isSoftEnforced ? ['check', 'status'] : ['check']) {
-        const { stdout } = await node.run(command, ...configured(node, settings), ...PROTECT);
+        const { stdout } = await node.run(command, '--all', ...configured(node, settings), ...PROTECT);
         const text = stdout.replaceAll(/\s+/g, ' ');
         expect(text).toContain('Below it, a pod over its request that has grown by 100Mi is evicted once');
         expect(text).toContain('or pods within their requests, does not count as available');

@@ -101,7 +101,7 @@ describe('--profile', () => {
       'nodeqos.yaml',
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\neviction: {withinRequests: last}\n',
     );
-    const { stdout } = await node.run('check', file, ...PROTECT);
+    const { stdout } = await node.run('check', '--all', file, ...PROTECT);
     expect(stdout).toMatch(/^Profile protect:$/m);
     expect(stdout).toMatch(/^memoryQos\.protection +safe +the profile$/m);
     expect(stdout).toMatch(/^eviction\.withinRequests +last +\S+nodeqos\.yaml:3, overrides never$/m);
@@ -239,7 +239,7 @@ it('check accepts a saved /configz as a kubelet configuration', async () => {
   const configz = node.json('configz.json', {
     kubeletconfig: { evictionHard: { 'memory.available': '234Mi' } },
   });
-  expect(await node.run('check', configz)).toMatchObject({
+  expect(await node.run('check', '--all', configz)).toMatchObject({
     status: 0,
     stdout: expect.stringContaining('234Mi'),
   });

@@ -114,7 +114,9 @@ describe('a running kubelet', () => {
 
   it('has a fractional reservation printed in a readable unit', async () => {
     runKubelet('--kube-reserved=cpu=1500m,memory=0.3Gi');
-    expect((await inputs.run(['check', '--root', root])).stdout).toContain('cpu 1500m, memory 307.2Mi');
+    expect((await inputs.run(['check', '--all', '--root', root])).stdout).toContain(
+      'cpu 1500m, memory 307.2Mi',
+    );
   });
 
   it.each([

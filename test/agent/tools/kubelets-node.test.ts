@@ -90,3 +90,34 @@ describe.each(['kubelet', 'protect'])('without a kubeconfig, under the profile %
     expect(await outcomeWith(files)).toMatchObject(['on', { evictions: { hasKubelet: false } }]);
   });
 });
+
+describe('a k3s node whose drop-in has only disk thresholds', () => {
+  async function k3sNode() {
+    const node = await BuiltNode.of({ pods: [runningPod('web', '64Mi')] });
+    node.write(
+      'var/lib/rancher/k3s/agent/etc/kubelet.conf.d/00-k3s-defaults.conf',
+      `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nevictionHard: {nodefs.available: 5%}`,
+    );
+    return node;
+  }
+
+  it('has no memory threshold according to doctor only if its Node is known', async () => {
+    const node = await k3sNode();
+    expect((await node.run('doctor')).stdout).toMatch(/not-known: Eviction headroom: .*kubelet-arg/s);
+    node.write('node.json', JSON.stringify({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'one' } }));
+    expect((await node.run('doctor', '--node', node.path('node.json'))).stdout).toContain(
+      'warning: Eviction headroom: memory.available has no hard threshold',
+    );
+  });
+
+  it('is not said to evict no pod when its disk is full', async () => {
+    const node = await k3sNode();
+    const fs = { availableBytes: 1 << 20, capacityBytes: 1 << 30 };
+    const pods = [{ podRef: { namespace: 'default', name: 'web', uid: 'web' } }];
+    node.write('summary.json', JSON.stringify({ node: { nodeName: 'one', fs }, pods }));
+    const { stdout } = await node.run('status', '--summary', node.path('summary.json'));
+    expect(stdout.replaceAll('\n  ', ' ')).toMatch(
+      /nodefs.available meets its hard threshold, nodeqos lacks the usage figures.*\nThe kubelet decides by its own figures/,
+    );
+  });
+});

@@ -60,7 +60,7 @@ function soundFacts(): DoctorFacts {
     },
     kubelet: {
       alive: null,
-      configuration: { kind: 'valid', file: '/var/lib/kubelet/config.yaml', warnings: 0 },
+      configuration: { kind: 'valid', file: '/var/lib/kubelet/config.yaml', warnings: [] },
       version: 'v1.36.1',
       credentials: [],
     },
@@ -84,7 +84,7 @@ function soundFacts(): DoctorFacts {
       values: { found: [], own: 0 },
     },
     own: {
-      configuration: { kind: 'valid', file: '/etc/nodeqos/nodeqos.yaml', warnings: 0 },
+      configuration: { kind: 'valid', file: '/etc/nodeqos/nodeqos.yaml', warnings: [] },
       settings: settings(),
       podsSource: 'auto',
       podsProbe: { kind: 'there', found: 'auto: static pods of /etc/kubernetes/manifests' },

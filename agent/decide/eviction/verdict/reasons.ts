@@ -403,7 +403,11 @@ function allSkipped({ skipReasons, unlistedPods }: SkipReasonOf<'all-spared'>): 
   const counts = [...new Set(labels)].map(
     (label) => `${labels.filter((one) => one === label).length} ${label}`,
   );
-  return `no pod may be evicted (${counts.toSorted().join(', ')})`;
+  // A kubelet measures pods itself, so the lack of figures says nothing about what it does.
+  const outcome = skipReasons.some(({ kind }) => kind === 'unmeasured')
+    ? 'nodeqos lacks the usage figures to choose a pod'
+    : 'no pod may be evicted';
+  return `${outcome} (${counts.toSorted().join(', ')})`;
 }
 
 function criticalText(by: Criticality): string {

@@ -3,7 +3,7 @@ import { controllerRemedy } from '#agent/decide/node/controller-remedy.ts';
 import { humanBytes } from '#agent/text/human.ts';
 import { baseName, parentPath } from '#agent/text/paths.ts';
 import { isAtLeast, type KernelVersion, kernelVersion } from '#cgroup/kernel-fixes.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, problem, type Subject, skipped } from './check.ts';
 import type { CgroupFacts, CgroupLevel, DoctorFacts, Hierarchy } from './facts.ts';
 
 const group = 'cgroup' as const;
@@ -189,7 +189,7 @@ function optionCheck(
   if (options === undefined) {
     return isOnV1(hierarchy)
       ? problem(subject, 'missing', 'no cgroup2 mount is in use', { consequence, remedy: UNIFIED_REMEDY })
-      : problem(subject, 'not-known', 'the options of the mount are not known', {
+      : skipped(subject, 'the options of the mount are not known', {
           consequence,
           remedy: 'look at the line of cgroup2 in /proc/mounts on the node',
         });
@@ -247,7 +247,7 @@ function fileCheck(
     return problem(subject, 'missing', 'not there', { consequence, remedy });
   }
   if (isNewEnough) return ok(subject, `this kernel has it (from ${sinceText})`);
-  return problem(subject, 'not-known', 'no cgroup to inspect', {
+  return skipped(subject, 'no cgroup to inspect', {
     consequence,
     remedy: `look at ${file} of any cgroup on the node; kernel ${sinceText} or newer has it`,
   });

@@ -28,6 +28,10 @@ export interface DoctorCheck {
   readonly consequence: string | null;
   /** The fix; null if none is needed. */
   readonly remedy: string | null;
+  /** The single findings, if `found` only counts them. */
+  readonly details?: readonly string[];
+  /** Set if the check cannot be made from here. Its state is then `not-known`, but it has found no problem. */
+  readonly isSkipped?: true;
 }
 
 /** A check before it is reported. */
@@ -71,19 +75,24 @@ export function problem(
   return { ...subject, state, found, consequence, remedy };
 }
 
+/** A check that cannot be made with these inputs or permissions. */
+export function skipped(subject: Subject, found: string, advice: CheckAdvice): DoctorCheck {
+  return { ...problem(subject, 'not-known', found, advice), isSkipped: true };
+}
+
 /** A check that a capture or a directory cannot answer. */
 export function onlyOnNode(
   subject: Subject,
   consequence: string,
   found = 'can only be checked on the node',
 ): DoctorCheck {
-  return problem(subject, 'not-known', found, { consequence, remedy: 'run nodeqos doctor on the node' });
+  return skipped(subject, found, { consequence, remedy: 'run nodeqos doctor on the node' });
 }
 
 /** A check that needs a live node with all of its processes visible. */
 export function notObservable(subject: Subject, isHost: boolean, consequence: string): DoctorCheck {
   if (!isHost) return onlyOnNode(subject, consequence);
-  return problem(subject, 'not-known', 'the processes of the node are not visible from here', {
+  return skipped(subject, 'the processes of the node are not visible from here', {
     consequence,
     remedy: 'run nodeqos doctor as root, in a container with the PIDs of the host (hostPID)',
   });
@@ -129,12 +138,7 @@ export function configurationCheck(
 ): DoctorCheck {
   switch (facts.kind) {
     case 'valid':
-      return facts.warnings === 0
-        ? ok(subject, `${facts.file} is valid`)
-        : problem(subject, 'warning', `${facts.file} is accepted, with ${warnings(facts.warnings)}`, {
-            consequence: 'a setting probably does not do what was intended',
-            remedy: 'run nodeqos check for details, with line and column',
-          });
+      return acceptedCheck(subject, facts.file, facts.warnings);
     case 'absent':
       return messages.absent === undefined
         ? ok(subject, `${facts.place} does not exist: the defaults apply`)
@@ -154,6 +158,12 @@ export function configurationCheck(
   }
 }
 
-function warnings(count: number): string {
-  return counted(BigInt(count), 'warning', 'warnings');
+function acceptedCheck(subject: Subject, file: string, warnings: readonly string[]): DoctorCheck {
+  if (warnings.length === 0) return ok(subject, `${file} is valid`);
+  const found = `${file} is accepted, with ${counted(BigInt(warnings.length), 'warning', 'warnings')}`;
+  const advice = {
+    consequence: 'a setting probably does not do what was intended',
+    remedy: `change it as the ${warnings.length === 1 ? 'warning says' : 'warnings say'}`,
+  };
+  return { ...problem(subject, 'warning', found, advice), details: warnings };
 }

@@ -60,6 +60,25 @@ export function inactiveEvictionsRow(facts: DoctorFacts): DoctorFeature | undefi
   };
 }
 
+/** Says who evicts pods. If nodeqos does, it adds the problems that no check reports. */
+export function evictionsConclusion(facts: DoctorFacts): string {
+  const { own, kubelet } = facts;
+  const { eviction } = own.settings;
+  const isUnwanted =
+    own.agent?.evictions !== 'on' && isEvictionUnwanted({ eviction, kubelet: kubelet.evidence });
+  if (isUnwanted && kubelet.evidence !== undefined) return 'left to the kubelet';
+  const evictor = chosenEvictor(facts);
+  if (isUnwanted)
+    return `none, because there is no kubelet and ${enforcedMode(facts, evictor).because ?? ''}`;
+  const signals = signalsFeature(facts, undefined);
+  const byCgroup = evictor.name === 'cgroup' ? whyNot(cgroupFeature(facts, undefined)) : undefined;
+  return [
+    (inactiveEvictionsRow(facts) ?? besideFeature(facts, evictor)).because,
+    ...(signals.works === 'yes' ? [] : [`signals: ${signals.because}`]),
+    ...(byCgroup === undefined ? [] : [`the cgroup evictor cannot work: ${byCgroup}`]),
+  ].join('; ');
+}
+
 /** The evictor that the agent would choose, and whether its endpoint is available, as far as can be told without connecting. */
 export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
   const { own, kubelet } = facts;

@@ -148,7 +148,7 @@ export interface SystemdFacts {
 
 /** The result of loading a configuration file. `message` includes file and line. */
 export type ConfigurationFacts =
-  | { readonly kind: 'valid'; readonly file: string; readonly warnings: number }
+  | { readonly kind: 'valid'; readonly file: string; readonly warnings: readonly string[] }
   | { readonly kind: 'absent'; readonly place: string }
   /** `hasSettings`: the settings were read, and only a file that they name is missing. */
   | {
@@ -172,6 +172,8 @@ export interface KubeletFacts {
   /** Absent unless the configuration was compared with the Node, or the Node could not be fetched. */
   readonly node?: { readonly warning?: Warning; readonly whyUnavailable?: string };
   readonly hasEvictionHardFlag?: boolean;
+  /** The node runs k3s or RKE2, whose `kubelet-arg` only the Node shows, and the Node is not known. */
+  readonly hasHiddenFlags?: boolean;
   /** status.nodeInfo.kubeletVersion of a Node object, such as v1.36.1. */
   readonly version?: string;
   /** featureGates.MemoryQoS; absent if it is not set explicitly. */

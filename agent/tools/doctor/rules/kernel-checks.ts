@@ -8,7 +8,7 @@ import {
   type KernelVersion,
   kernelVersion,
 } from '#cgroup/kernel-fixes.ts';
-import { type DoctorCheck, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, onlyOnNode, problem, type Subject, skipped } from './check.ts';
 import type { DoctorFacts, KernelFacts, NodeqosFacts } from './facts.ts';
 
 const group = 'kernel' as const;
@@ -114,7 +114,7 @@ function containerChecks(
 
 function pageSizeCheck({ pageSizeBytes }: KernelFacts): DoctorCheck {
   return pageSizeBytes === undefined
-    ? problem(PAGE_SIZE, 'not-known', '4096 bytes are assumed', {
+    ? skipped(PAGE_SIZE, '4096 bytes are assumed', {
         consequence:
           'the kernel rounds limits to whole pages, so with a wrong page size nodeqos would keep rewriting the same values',
         remedy: 'give --page-size N if the node has a different page size (getconf PAGESIZE)',
@@ -162,7 +162,7 @@ function refaultChecks({ lru, release }: KernelFacts): readonly DoctorCheck[] {
 
 function swapCheck({ swapTotalBytes }: KernelFacts, own: NodeqosFacts): DoctorCheck {
   if (swapTotalBytes === undefined) {
-    return problem(SWAP, 'not-known', 'proc/meminfo has no SwapTotal', {
+    return skipped(SWAP, 'proc/meminfo has no SwapTotal', {
       consequence:
         'without swap, the kernel can only reclaim page cache at memory.high, and slows the process down once that is gone',
       remedy: 'look at SwapTotal in /proc/meminfo on the node',

@@ -1,4 +1,12 @@
-import { configurationCheck, type DoctorCheck, notObservable, ok, problem, type Subject } from './check.ts';
+import {
+  configurationCheck,
+  type DoctorCheck,
+  notObservable,
+  ok,
+  problem,
+  type Subject,
+  skipped,
+} from './check.ts';
 import type { DoctorFacts, KubeletFacts } from './facts.ts';
 import { kubeletRewrites } from './writer-checks.ts';
 
@@ -69,7 +77,7 @@ function versionCheck(kubelet: KubeletFacts): DoctorCheck {
   if (version === undefined && (gate === false || !kubeletRewrites(kubelet)))
     return ok(VERSION, 'not reported; with this configuration no release keeps rewriting the limits');
   return version === undefined
-    ? problem(VERSION, 'not-known', 'no Node object reports it', {
+    ? skipped(VERSION, 'no Node object reports it', {
         consequence:
           'from 1.37 on a kubelet writes memory.min, memory.low and memory.high itself unless its gate is off',
         remedy: 'give --node FILE (kubectl get node NAME -o yaml)',

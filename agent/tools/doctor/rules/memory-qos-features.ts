@@ -34,7 +34,7 @@ export function memoryQosFeatures(facts: DoctorFacts, blocker: string | undefine
   ];
 }
 
-function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorFeature {
+export function writesFeature(facts: DoctorFacts, blocker: string | undefined): DoctorFeature {
   const { own, cgroup, root } = facts;
   if (blocker !== undefined) return no(WRITES, blocker);
   if (!own.settings.memoryQos.enabled) return no(WRITES, 'memoryQos.enabled is false');
@@ -70,7 +70,10 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   const { writer } = own.settings.memoryQos;
   const { bus } = systemd;
   if (writer === 'cgroupfs' && unitNameOf(cgroup.kubepods) !== undefined && root.kind === 'host') {
-    return partly(WRITES, 'to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload');
+    return partly(
+      WRITES,
+      'values are written to files (memoryQos.writer: cgroupfs), and systemd resets them at each daemon-reload',
+    );
   }
   if (writer === 'cgroupfs' || unitNameOf(cgroup.kubepods) === undefined || root.kind !== 'host') {
     return yes(WRITES, 'to files');
@@ -82,7 +85,7 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
   const why = bus?.error ?? 'systemd was not asked';
   return writer === 'systemd'
     ? no(WRITES, `${why}, and memoryQos.writer is systemd`)
-    : partly(WRITES, `to files, which systemd resets at each daemon-reload: ${why}`);
+    : partly(WRITES, `values are written to files, which systemd resets at each daemon-reload: ${why}`);
 }
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
@@ -129,7 +132,7 @@ function protectionFeature(facts: DoctorFacts, writes: DoctorFeature): DoctorFea
     : hindered;
 }
 
-function hasNothingToReport({ state, lastFailure, hasUnknownRequests }: ProtectionOutcome): boolean {
+export function hasNothingToReport({ state, lastFailure, hasUnknownRequests }: ProtectionOutcome): boolean {
   return state === 'none' && lastFailure === undefined && hasUnknownRequests !== true;
 }
 
@@ -137,7 +140,8 @@ function isPlannedFromRuntime({ plan }: DoctorFacts): boolean {
   return plan !== undefined && 'pods' in plan && isRuntimeSource(plan.podSource ?? '');
 }
 
-function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
+/** What hinders protection, as far as the node and the settings show. */
+export function protectionObstacle(facts: DoctorFacts, writes: DoctorFeature): DoctorFeature | undefined {
   const { own, cgroup } = facts;
   if (!own.policy.protects) return no(PROTECTION, `it is off; to turn it on, set ${recommendedSettings()}`);
   if (writes.works === 'no') return no(PROTECTION, writes.because);

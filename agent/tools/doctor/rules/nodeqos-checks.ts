@@ -11,6 +11,7 @@ import {
   onlyOnNode,
   problem,
   type Subject,
+  skipped,
 } from './check.ts';
 import { chosenEvictor, enforcedMode } from './eviction-features.ts';
 import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';
@@ -169,7 +170,7 @@ function lockCheck({ lock, unlikeAgent }: NodeqosFacts): DoctorCheck {
       return problem(LOCK, 'warning', found, { consequence, remedy: unlikeAgent });
     }
     case 'unknown':
-      return problem(LOCK, 'not-known', 'it cannot be read', {
+      return skipped(LOCK, 'it cannot be read', {
         consequence: 'whether an agent runs is not known',
         remedy: 'run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir',
       });
@@ -179,7 +180,7 @@ function lockCheck({ lock, unlikeAgent }: NodeqosFacts): DoctorCheck {
 /** CAP_SYS_RESOURCE is optional: it only halves the PSI trigger window. */
 function userCheck({ user }: NodeqosFacts): DoctorCheck {
   if (user === undefined) {
-    return problem(USER, 'not-known', 'can only be checked on the node', {
+    return skipped(USER, 'can only be checked on the node', {
       consequence: 'only root, or a user with CAP_DAC_OVERRIDE, may write limits',
       remedy: 'run nodeqos doctor on the node, as the user that nodeqos will have',
     });

@@ -5,7 +5,7 @@ import {
   headroomText,
   type MemoryHeadroom,
 } from '#agent/decide/node/memory-headroom.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, problem, type Subject, skipped } from './check.ts';
 import type { DoctorFacts, NodeqosFacts, PressureFacts } from './facts.ts';
 
 const group = 'pressure' as const;
@@ -16,12 +16,24 @@ const TRIGGER: Subject = { id: 'psi-trigger', group, title: 'Pressure triggers' 
 const NO_WAKEUP =
   'without a trigger, a shortage between ticks does not wake the agent; ticks are at least loop.minInterval apart';
 
+const HIDDEN_THRESHOLD = problem(
+  HEADROOM,
+  'not-known',
+  'the files set no hard threshold for memory.available, but kubelet-arg may, and only the Node shows that',
+  {
+    consequence: "without such a threshold, the kernel's OOM killer acts before any pod is evicted",
+    remedy: 'set api.kubeconfig in nodeqos.yaml, or give --node FILE (kubectl get node NAME -o yaml)',
+  },
+);
+
 /** Checks PSI, PSI triggers, and the headroom between the hard threshold and the OOM killer. */
 export function pressureChecks({ kubelet, pressure, own, root }: DoctorFacts): readonly DoctorCheck[] {
   return [
     psiCheck(pressure),
     triggerCheck(pressure, own, root.kind === 'host'),
-    headroomCheck(own.memoryRoom, kubelet.hasEvictionHardFlag),
+    kubelet.hasHiddenFlags === true && own.memoryRoom === null
+      ? HIDDEN_THRESHOLD
+      : headroomCheck(own.memoryRoom, kubelet.hasEvictionHardFlag),
   ];
 }
 
@@ -29,7 +41,7 @@ function psiCheck({ memory, file, bootOption, built }: PressureFacts): DoctorChe
   const consequence = 'without PSI, pressure is not shown beside decisions, and does not wake the agent';
   if (memory === 'read') return ok(PSI, `${file} is read`);
   if (typeof memory !== 'string' && memory.code !== 'EOPNOTSUPP') {
-    return problem(PSI, 'not-known', `${file} cannot be read (${memory.code})`, {
+    return skipped(PSI, `${file} cannot be read (${memory.code})`, {
       consequence,
       remedy: 'run nodeqos doctor as a user who can read it',
     });
@@ -86,7 +98,7 @@ function triggerCheck(
         consequence: NO_WAKEUP,
         remedy: 'install the nodeqos package, or install the koffi library next to nodeqos',
       })
-    : problem(TRIGGER, 'not-known', 'can only be checked on the node', {
+    : skipped(TRIGGER, 'can only be checked on the node', {
         consequence: NO_WAKEUP,
         remedy: 'run nodeqos doctor on the node',
       });
@@ -111,9 +123,9 @@ export function headroomCheck(
   headroom: MemoryHeadroom | null | undefined,
   hasEvictionHardFlag = false,
 ): DoctorCheck {
-  const consequence = "the kernel's OOM killer may act before nodeqos does";
+  const consequence = "the kernel's OOM killer may act before any pod is evicted";
   if (headroom === undefined) {
-    return problem(HEADROOM, 'not-known', 'proc/meminfo has no MemTotal', {
+    return skipped(HEADROOM, 'proc/meminfo has no MemTotal', {
       consequence,
       remedy: 'run nodeqos doctor on the node',
     });

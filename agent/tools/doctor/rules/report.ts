@@ -1,6 +1,7 @@
 import type { AgentView } from '#agent/model/agent-state.ts';
 import { cgroupChecks } from './cgroup-checks.ts';
 import type { CheckState, DoctorCheck, DoctorFeature } from './check.ts';
+import { type DoctorConclusion, doctorConclusion } from './conclusion.ts';
 import { EVICTION_FEATURES, evictionFeatures, inactiveEvictionsRow } from './eviction-features.ts';
 import type { DoctorFacts } from './facts.ts';
 import { keepFreeChecks } from './keep-free-checks.ts';
@@ -19,6 +20,7 @@ import { writerChecks } from './writer-checks.ts';
 
 /** DoctorReport without its envelope, in the order of its fields. */
 export interface DoctorReport {
+  readonly conclusion: DoctorConclusion;
   /** Absent unless an agent is known to run. */
   readonly agent?: AgentView;
   readonly checks: readonly DoctorCheck[];
@@ -68,6 +70,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
   const noEvictions = because ?? blockerText(missingOf(checks, new Set(['stats-source'])));
   const count = (state: CheckState): number => checks.filter((check) => check.state === state).length;
   return {
+    conclusion: doctorConclusion(facts, because),
     agent: runningAgent(facts.own),
     checks,
     works: [...memoryQosFeatures(facts, because), ...evictionFeatures(facts, noEvictions)].map((feature) =>

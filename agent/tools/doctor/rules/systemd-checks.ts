@@ -1,7 +1,7 @@
 import { misplacedText } from '#agent/decide/node/misplaced-pods.ts';
 import { strayText } from '#agent/decide/pods/stray-processes.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
-import { type DoctorCheck, notNeeded, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { type DoctorCheck, notNeeded, ok, onlyOnNode, problem, type Subject, skipped } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 
 const group = 'systemd' as const;
@@ -56,9 +56,8 @@ function driverCheck({ systemd, cgroup }: DoctorFacts): DoctorCheck {
     );
   }
   if (found === undefined) {
-    return problem(
+    return skipped(
       DRIVER,
-      'not-known',
       `${used} by ${isExplicit ? 'KubeletConfiguration' : 'default'}; the tree has no pods to confirm it`,
       {
         consequence: 'under another driver the pod cgroups have other names, and none would be found',

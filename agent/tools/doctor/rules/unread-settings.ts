@@ -1,6 +1,6 @@
 // If a configuration cannot be read, the doctor continues with the defaults. Results that depend on those defaults say nothing
 // about the node, so this file replaces them.
-import { type DoctorCheck, type DoctorFeature, type EvaluatedCheck, no, problem } from './check.ts';
+import { type DoctorCheck, type DoctorFeature, type EvaluatedCheck, no, skipped } from './check.ts';
 import type { ConfigurationFacts, DoctorFacts } from './facts.ts';
 
 /** The IDs of the checks and features that depend on both configuration files, on nodeqos.yaml alone, or on the kubelet's alone. */
@@ -23,7 +23,8 @@ export function checkUnlessUnread(
 ): DoctorCheck {
   const file = isNotNeeded ? unreadFileFor('pods-source', facts) : unreadFileFor(check.id, facts);
   if (file === undefined || isObserved(check.id, facts)) return check;
-  return problem(check, 'not-known', `depends on ${file}, which cannot be used`, {
+  const subject = { id: check.id, group: check.group, title: check.title };
+  return skipped(subject, `depends on ${file}, which cannot be used`, {
     consequence: 'a running agent keeps its last valid settings, which need not be the defaults',
     remedy: `fix ${file}, and run nodeqos doctor again`,
   });
@@ -32,6 +33,11 @@ export function checkUnlessUnread(
 export function featureUnlessUnread(feature: DoctorFeature, facts: DoctorFacts): DoctorFeature {
   const file = unreadFileFor(feature.id, facts);
   return file === undefined ? feature : no(feature, `depends on ${file}, which cannot be used`);
+}
+
+/** The configuration that Memory QoS depends on and that cannot be used; undefined if both can. */
+export function unreadConfiguration(facts: DoctorFacts): string | undefined {
+  return unreadFileFor('protection', facts);
 }
 
 function unreadFileFor(id: string, { own, kubelet }: DoctorFacts): string | undefined {

@@ -1,5 +1,5 @@
 import { CLEAR_SLICES, likelyWriter } from '#agent/decide/memory-qos/likely-writer.ts';
-import { type DoctorCheck, notObservable, ok, onlyOnNode, problem, type Subject } from './check.ts';
+import { type DoctorCheck, notObservable, ok, onlyOnNode, problem, type Subject, skipped } from './check.ts';
 import type { DoctorFacts, KubeletFacts, OtherAgent, WriterFacts } from './facts.ts';
 
 const group = 'writers' as const;
@@ -72,6 +72,17 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
   if (!own.settings.memoryQos.enabled)
     return ok(KUBELET, 'Memory QoS is left to it (memoryQos.enabled is false)');
   if (own.softPairing !== undefined) return ok(KUBELET, own.softPairing);
+  if (kubelet.configuration.kind === 'absent') {
+    return skipped(
+      KUBELET,
+      'without its configuration, it is not known whether it writes Memory QoS values',
+      {
+        consequence:
+          'with a memoryReservationPolicy, the kubelet rewrites the protection of kubepods every minute',
+        remedy: 'give --kubelet-config FILE, or kubeletConfiguration.file in nodeqos.yaml',
+      },
+    );
+  }
   const found =
     gate === true
       ? 'its MemoryQoS feature gate is enabled in the KubeletConfiguration'
@@ -108,7 +119,7 @@ function unitsCheck(facts: DoctorFacts): DoctorCheck {
   }
   return hiddenUnits.length === 0
     ? ok(UNITS, all.length === 0 ? 'none sets a memory limit' : "none but the kubelet's MemoryLow")
-    : problem(UNITS, 'not-known', `${hiddenUnits.join(', ')} cannot be read`, {
+    : skipped(UNITS, `${hiddenUnits.join(', ')} cannot be read`, {
         consequence,
         remedy:
           "run nodeqos doctor as root on the node, or there: systemctl show -p Id,MemoryMin,MemoryLow '*kubepods*.slice'",
@@ -174,7 +185,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
   const consequence =
     'another program set them; nodeqos apply and nodeqos run overwrite them, and nodeqos reset restores them';
   if (found === undefined) {
-    return problem(VALUES, 'not-known', 'the pod cgroups were not read', {
+    return skipped(VALUES, 'the pod cgroups were not read', {
       consequence,
       remedy: 'enable cgroup v2 first',
     });
@@ -184,7 +195,7 @@ function valuesCheck(facts: DoctorFacts): DoctorCheck {
     return ok(VALUES, own === 0 ? 'every limit is the default' : `none; ${own} are nodeqos' own`);
   const list = shortList(found);
   if (journalError !== undefined) {
-    return problem(VALUES, 'not-known', `${list}; ${journalError}`, {
+    return skipped(VALUES, `${list}; ${journalError}`, {
       consequence: 'whether nodeqos or another writer set them is not known',
       remedy: 'run nodeqos doctor as root on the node',
     });

@@ -19,7 +19,7 @@ import {
   verdictSentence,
 } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
-import { agentLines } from '#agent/tools/shared/agent-text.rules.ts';
+import { agentLines, leavesEvictionsToKubelet } from '#agent/tools/shared/agent-text.rules.ts';
 import { thresholdBasisLines } from '#agent/tools/shared/basis-text.rules.ts';
 import {
   AGENT_ADDRESS_OPTIONS,
@@ -48,6 +48,11 @@ export const statusCommand = defineCommand({
     ...STATS_OPTIONS,
     ...AGENT_ADDRESS_OPTIONS,
     ...OUTPUT_OPTIONS,
+    all: {
+      type: 'boolean',
+      default: false,
+      describe: 'Show the signals even if evictions are left to the kubelet and none is near its threshold',
+    },
   },
   run: async (args, io) => {
     const params = { ...nodeParams(args), listen: args.listen };
@@ -59,7 +64,13 @@ export const statusCommand = defineCommand({
     reportWarnings(io, warnings);
     const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, host, warnings };
     printDocument(io, args.output, document, () =>
-      statusTable({ ...report, columns: io.columns, isTerminal: io.isTerminal, nowMs: Date.now() }),
+      statusTable({
+        ...report,
+        columns: io.columns,
+        isTerminal: io.isTerminal,
+        nowMs: Date.now(),
+        showsAll: args.all,
+      }),
     );
     return EXIT.ok;
   },
@@ -83,16 +94,59 @@ export interface StatusView {
   readonly hugepagesBytes: bigint | undefined;
   readonly gapEvidence?: GapEvidence;
   readonly isKubeletsPolicy?: boolean;
+  /** Whether to show the signals even if they call for no attention. */
+  readonly showsAll?: boolean;
   /** Wall clock, milliseconds. */
   readonly nowMs: number;
 }
 
-/** The agent, Memory QoS, the signals with their thresholds and the distance to each, then conditions, pressure and host. */
+/** Memory QoS, the agent and its settings, the signals if they matter, and then the pressure and the host. */
 export function statusTable(view: StatusView): string {
   const { status } = view;
-  const parts = [
-    ...agentLines(status.agent, view.nowMs).map((text) => line(view, text)),
+  const isQuiet = isLeftToKubelet(view) && status.signals.length > 0 && !isShortageNear(status);
+  const showsSignals = view.showsAll === true || status.memoryQos === undefined || !isQuiet;
+  return [
     ...openingLines(view).map((text) => line(view, text)),
+    ...(showsSignals ? evictionParts(view) : []),
+    ...[...pressureLine(status), ...hostLine(view.host)].map((text) => line(view, text)),
+  ]
+    .join('')
+    .replace(/\n+$/, '\n');
+}
+
+function openingLines({ status, nowMs }: StatusView): readonly string[] {
+  const { memoryQos, agent, hasKubelet = false } = status;
+  const ofAgent = agentLines(agent, nowMs);
+  if (memoryQos === undefined) return ofAgent;
+  const settings =
+    agent?.summary === undefined ? [evictorLine(agent, hasKubelet)] : summaryLines(agent.summary);
+  const gap = ofAgent.length === 0 ? [] : [''];
+  return [...memoryQosLines(memoryQos, agent).map(visible), ...gap, ...ofAgent, ...settings.map(visible), ''];
+}
+
+function isLeftToKubelet({ status: { agent }, isKubeletsPolicy = false }: StatusView): boolean {
+  return leavesEvictionsToKubelet(agent) ?? (isKubeletsPolicy && agent?.evictions !== 'on');
+}
+
+function isShortageNear({
+  signals,
+  thresholds,
+  conditions,
+  forecasts = [],
+  overStorageLimit = [],
+}: NodeStatus): boolean {
+  const isNear = (entry: SignalEntry): boolean =>
+    thresholds.some(
+      ({ signal, value, met }) =>
+        signal === entry.signal && (met || isNearby(Number(thresholdDistance(value, entry)), entry.capacity)),
+    );
+  return signals.some(isNear) || [conditions, forecasts, overStorageLimit].some(({ length }) => length > 0);
+}
+
+/** The signals with their thresholds and the distance to each, the conditions, and which pod would be evicted. */
+function evictionParts(view: StatusView): readonly string[] {
+  const { status } = view;
+  return [
     signalTable(view),
     ...thresholdBasisLines(status.thresholds).map((text) => line(view, text)),
     ...unobserved(status).map((text) => line(view, text)),
@@ -103,21 +157,7 @@ export function statusTable(view: StatusView): string {
     ...verdictLines(view).map((text) => line(view, text)),
     ...(status.forecasts ?? []).map((forecast) => line(view, visible(`Forecast: ${forecastText(forecast)}`))),
     ...memoryNotes(view).map((text) => line(view, text)),
-    ...pressureLine(status).map((text) => line(view, text)),
-    ...hostLine(view.host).map((text) => line(view, text)),
   ];
-  return parts.join('');
-}
-
-function openingLines({ status }: StatusView): readonly string[] {
-  const { memoryQos, agent, hasKubelet = false } = status;
-  if (memoryQos === undefined) return [];
-  const state = memoryQosLines(memoryQos, agent);
-  const lines =
-    agent?.summary === undefined
-      ? [...state, evictorLine(agent, hasKubelet)]
-      : [...summaryLines(agent.summary), '', ...state];
-  return [...lines, ''].map(visible);
 }
 
 /** One or more lines of text. */
@@ -169,13 +209,17 @@ function stateText(
   return inGrace ? `met${since}, in its grace period` : `MET${since}`;
 }
 
-function verdictLines({ status, isKubeletsPolicy }: StatusView): readonly string[] {
+function verdictLines(view: StatusView): readonly string[] {
+  const { status, isKubeletsPolicy } = view;
   const { verdict, overStorageLimit, assumes = [], agent } = status;
   if (verdict === undefined) return [];
   const isHypothetical = nobodyEvicts(agent, isKubeletsPolicy);
   return [
     ...storageLimitLines(overStorageLimit, isHypothetical),
     verdictSentence(verdict, isHypothetical),
+    ...(verdict.pod === null && isLeftToKubelet(view)
+      ? ['The kubelet decides by its own figures, and may still evict one.']
+      : []),
     ...imageLines([verdict]),
     ...assumptionLines(assumes),
   ].map(visible);

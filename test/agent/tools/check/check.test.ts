@@ -342,15 +342,22 @@ describe('check', () => {
 });
 
 describe('the text output of check', () => {
-  const text = (kubelet: string): string =>
+  const text = (kubelet: string, showsAll = true): string =>
     configReportText(
       configReport(
         readKubeletConfiguration({ file: 'k', text: KUBELET + kubelet }, []),
         readNodeQosConfiguration(undefined, []),
       ),
+      showsAll,
     );
 
-  it('shows the effective settings', () => {
+  it('has only the summary, the findings and the verdict by default', () => {
+    expect(text('evictionHard: {memory.available: 1Gi}', false)).toMatch(
+      /^Mode: (?:.+\n){5}\nwarning: k:3:1: evictionHard: .*\n\nThe configuration is valid\.\n$/,
+    );
+  });
+
+  it('shows the effective settings with --all', () => {
     expect(
       text(
         'evictionHard: {memory.available: 100Mi, nodefs.available: 10.5%, nodefs.inodesFree: "2048", imagefs.available: 1%, imagefs.inodesFree: 1%}\nevictionSoft: {pid.available: 5%}\nevictionSoftGracePeriod: {pid.available: 1m30s}\nevictionMinimumReclaim: {memory.available: 1Mi}\nkubeReserved: {cpu: 100m, memory: 1Gi}',

@@ -15,13 +15,22 @@ function daemonSet(
   container: object = {},
   volume: object = { configMap: { name: 'settings' } },
   name = 'agent',
+  pod: object = {},
 ) {
+  const resources = { requests: { cpu: '200m' } };
   const volumeMounts = [{ name: 'own', mountPath: DROP_INS }];
   const containers = [
     { name: 'logs', image: 'example.com/shipper', args: ['--tail'] },
-    { name: 'main', image: 'example.com:5000/nodeqos:1', args: ['run'], volumeMounts, ...container },
+    {
+      name: 'main',
+      image: 'example.com:5000/nodeqos:1',
+      args: ['run'],
+      volumeMounts,
+      resources,
+      ...container,
+    },
   ];
-  const spec = { template: { spec: { containers, volumes: [{ name: 'own', ...volume }] } } };
+  const spec = { template: { spec: { containers, volumes: [{ name: 'own', ...volume }], ...pod } } };
   return { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name, namespace: 'tools' }, spec };
 }
 
@@ -52,9 +61,9 @@ describe('check on manifests', () => {
       ]),
     );
     expect(status).toBe(1);
-    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nMode: dry-run/);
+    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nNodes: all.*\nMode: dry-run/);
     expect(stdout).toMatch(
-      /DaemonSet tools\/pool:\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
+      /DaemonSet tools\/pool:\nNodes: all.*\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
     );
     expect(stdout).toMatch(/The manifests are not valid.\n$/);
   });
@@ -239,5 +248,73 @@ describe('check on manifests', () => {
     ['nothing, as after a failed render', '', 'empty'],
   ])('fails on an input with %s', async (_, text, message) => {
     expect(await checkText(text)).toMatchObject({ status: 1, stdout: expect.stringContaining(message) });
+  });
+});
+
+describe('the summary of a DaemonSet', () => {
+  const ENFORCING = { ...VALID, 'mode.yaml': 'mode: enforce' };
+  const textOf = async (pod: object, ...options: string[]) =>
+    (await checkText(yamlOf([daemonSet({}, undefined, 'agent', pod), configMap(ENFORCING)]), ...options))
+      .stdout;
+  const requiring = (...nodeSelectorTerms: object[]) => ({
+    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
+  });
+  const term = (...rules: [string, string, ...string[]][]) => ({
+    matchExpressions: rules.map(([key, operator, ...values]) => ({ key, operator, values })),
+  });
+
+  it.each([
+    [{ nodeSelector: { 'kubernetes.io/os': 'linux' } }, 'all, whatever their labels'],
+    [requiring(term(['eks.amazonaws.com/compute-type', 'NotIn', 'fargate'])), 'all, whatever their labels'],
+    [requiring(term(['pool', 'In', 'db', 'cache'])), 'those that match pool in (db,cache)'],
+    [requiring(term(['pool', 'NotIn', 'db']), {}), 'those that match pool notin (db)'],
+    [
+      {
+        nodeSelector: { disk: 'ssd' },
+        ...requiring(term(['gpu', 'Exists'], ['spot', 'DoesNotExist']), term(['cores', 'Gt', '8'])),
+      },
+      'those that match disk=ssd,gpu,!spot or disk=ssd,cores>8',
+    ],
+    [
+      requiring({ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['worker-1'] }] }),
+      'those that match metadata.name in (worker-1)',
+    ],
+  ])('names the nodes of a pod with %j', async (pod, nodes) => {
+    expect(await textOf(pod)).toContain(`\nNodes: ${nodes}\n`);
+  });
+
+  it('names a reset, but no other init container', async () => {
+    const init = (image: string, ...args: string[]) => ({ initContainers: [{ name: 'first', image, args }] });
+    expect(await textOf(init('example.com/nodeqos:1', 'reset'))).toContain('\nReset: each pod restores');
+    expect(await textOf(init('example.com/nodeqos:1', 'check'))).not.toContain('Reset');
+    expect(await textOf(init('example.com/db:1', 'reset'))).not.toContain('Reset');
+  });
+
+  it('lists the defaults only with --all', async () => {
+    expect(await textOf({})).not.toContain('SIGNAL');
+    expect(await textOf({}, '--all')).toMatch(/\nSIGNAL .*\nSETTING .*The manifests are valid/s);
+  });
+
+  const warningsOn = async (resources: object, data: object = ENFORCING, pod: object = {}) => {
+    const report = await reportOn(daemonSet({ resources }, undefined, 'agent', pod), configMap(data));
+    expect(report.status).toBe(0);
+    return report.warnings.map(({ message }) => message);
+  };
+
+  it.each([
+    [{ requests: { cpu: '199m' } }, /requests only 199m of CPU.*; request 200m \(/],
+    [{ requests: { cpu: 0.05 } }, /requests only 0.05 of CPU/],
+    [{ requests: { memory: '128Mi' } }, /requests no CPU/],
+    [{ requests: { cpu: '10m' }, limits: { cpu: '20m' } }, /is limited to 20m of CPU.*and remove the limit/],
+  ])('warns about an enforcing agent with the resources %j', async (resources, message) => {
+    expect(await warningsOn(resources)).toEqual([expect.stringMatching(message)]);
+  });
+
+  it('does not warn about an agent that has enough CPU, or that keeps no memory free', async () => {
+    const little = { requests: { cpu: '50m' } };
+    expect(await warningsOn({ limits: { cpu: 1 } })).toEqual([]);
+    expect(await warningsOn({}, ENFORCING, { resources: { requests: { cpu: '0.5' } } })).toEqual([]);
+    expect(await warningsOn(little, VALID)).toEqual([]);
+    expect(await warningsOn(little, { ...ENFORCING, 'z.yaml': 'memoryQos: {keepFree: 0}' })).toEqual([]);
   });
 });

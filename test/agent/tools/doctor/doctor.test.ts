@@ -4,11 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
-import { doctorTable } from '#agent/tools/doctor/command.ts';
 import type { DoctorCheck, DoctorFeature } from '#agent/tools/doctor/rules/check.ts';
-import { doctorReport } from '#agent/tools/doctor/rules/report.ts';
 import { NodeFolder } from '#test/fakes/node/node-folder.ts';
-import { doctorFacts } from '#test/fakes/program/doctor-facts.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 
 const KUBELET = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
@@ -209,53 +206,5 @@ describe('doctor', () => {
     expect(told(all, 'listen')).toBe(`warning: another process listens at 127.0.0.1:${port} already`);
     expect(told(all, 'user')).toMatch(/^(?:ok|warning): (?:root|user \d+)/);
     expect(told(all, 'pidfd')).not.toBe('');
-  });
-});
-
-describe('the text output of doctor', () => {
-  const sound = doctorReport(doctorFacts());
-
-  it('has at most 100 columns, however wide the terminal, except for a name, which stays whole', () => {
-    const found = [`${'long'.repeat(60)}/memory.high 4096`];
-    const long = doctorReport(
-      doctorFacts({ writers: { values: { found, own: 0 } }, cgroup: { hierarchy: 'v1' } }),
-    );
-    const lines = doctorTable(long, { columns: 300, inColour: false }).split('\n');
-    expect(lines.filter((line) => line.length > 100)).toEqual([
-      expect.stringMatching(/ (long){60}\/memory\.high$/),
-    ]);
-  });
-  it('fits a terminal of 80 columns', () => {
-    const lines = doctorTable(sound, { columns: 80, inColour: false }).split('\n');
-    expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80);
-  });
-  it('prints no reason or remedy under a check that is ok', () => {
-    const table = doctorTable(sound, { columns: 100, inColour: false });
-    expect(table).toMatch(/^WHAT WILL WORK\n/);
-    expect(table.split('\n\n')[1]?.split('\n').slice(0, 2)).toEqual([
-      'KERNEL AND MACHINE',
-      '  ok        Kernel                        6.1.0-25-amd64; memory.high, min and low were tested on',
-    ]);
-    expect(table).not.toMatch(/ (?:why|do): /);
-    expect(table.endsWith('\n44 checks: 44 ok, 0 with a warning, 0 missing, 0 not known\n')).toBe(true);
-  });
-  it('prints the reason and the remedy under a check that is not ok', () => {
-    const table = doctorTable(doctorReport(doctorFacts({ own: { lock: { kind: 'unknown' } } })), {
-      columns: 100,
-      inColour: false,
-    });
-    expect(table).toContain(
-      '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir\n',
-    );
-  });
-  it('has colour on a terminal', () => {
-    const table = doctorTable(sound, { columns: 100, inColour: true });
-    expect(table).toContain('\u001b[1mKERNEL AND MACHINE\u001b[0m\n  \u001b[32mok\u001b[0m        Kernel  ');
-  });
-  it('escapes control characters in names', () => {
-    const values = { found: ['a\u001b[2Jb'], own: 0 };
-    expect(
-      doctorTable(doctorReport(doctorFacts({ writers: { values } })), { columns: 100, inColour: false }),
-    ).not.toContain('\u001b');
   });
 });

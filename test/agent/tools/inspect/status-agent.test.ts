@@ -157,7 +157,7 @@ describe('status of a node on which an agent runs', () => {
     const text = await table(await serve(ownRecord()));
     expect(text).toMatch(/memory\.available +48Mi +2Gi +hard 100Mi +-52Mi +MET for [0-9.]+ s\n/);
     expect(text).toMatch(
-      /^Agent: enforce, PID [0-9]+, last tick [0-9.]+ m?s ago\nAgent: problem with pods: the list is old\n/,
+      /\n\nAgent: enforce, PID [0-9]+, last tick [0-9.]+ m?s ago\nAgent: problem with pods: the list is old\n/,
     );
     const record = ownRecord();
     const held = {

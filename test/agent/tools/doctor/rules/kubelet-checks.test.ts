@@ -26,14 +26,14 @@ describe('the kubelet checks', () => {
     [
       'a configuration with a warning',
       'kubelet-configuration',
-      { kubelet: { configuration: { kind: 'valid', file: 'config.yaml', warnings: 1 } } },
-      'warning: config.yaml is accepted, with 1 warning | a setting probably does not do what was intended | run nodeqos check for details, with line and column',
+      { kubelet: { configuration: { kind: 'valid', file: 'config.yaml', warnings: ['one'] } } },
+      'warning: config.yaml is accepted, with 1 warning | a setting probably does not do what was intended | change it as the warning says',
     ],
     [
       'a configuration with warnings',
       'kubelet-configuration',
-      { kubelet: { configuration: { kind: 'valid', file: 'config.yaml', warnings: 2 } } },
-      'warning: config.yaml is accepted, with 2 warnings | a setting probably does not do what was intended | run nodeqos check for details, with line and column',
+      { kubelet: { configuration: { kind: 'valid', file: 'config.yaml', warnings: ['one', 'two'] } } },
+      'warning: config.yaml is accepted, with 2 warnings | a setting probably does not do what was intended | change it as the warnings say',
     ],
     [
       'no configuration',

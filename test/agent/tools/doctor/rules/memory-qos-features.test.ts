@@ -77,7 +77,7 @@ describe('the report of which Memory QoS features will work', () => {
       'writes without systemd',
       'memory-qos-writes',
       { systemd: { bus: { error: 'systemd does not answer' } } },
-      'partly: to files, which systemd resets at each daemon-reload: systemd does not answer',
+      'partly: values are written to files, which systemd resets at each daemon-reload: systemd does not answer',
     ],
     [
       'systemd was not queried',
@@ -98,7 +98,7 @@ describe('the report of which Memory QoS features will work', () => {
       'writer cgroupfs, where the cgroups are systemd units',
       'memory-qos-writes',
       { own: { settings: settings('memoryQos: {writer: cgroupfs}') } },
-      'partly: to files (memoryQos.writer: cgroupfs); systemd resets them at each daemon-reload',
+      'partly: values are written to files (memoryQos.writer: cgroupfs), and systemd resets them at each daemon-reload',
     ],
     [
       'writer cgroupfs, where the cgroups are not systemd units',
