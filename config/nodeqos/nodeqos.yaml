@@ -5,7 +5,7 @@
 # key and its section.
 #
 # This file is /etc/nodeqos/nodeqos.yaml. Drop-ins in /etc/nodeqos/nodeqos.yaml.d/*.yaml are merged into it in name order.
-# `nodeqos check` validates the configuration and shows the effective settings.
+# `nodeqos check` validates the configuration, and with --all it shows the effective settings.
 apiVersion: nodeqos.dev/v1alpha1
 kind: NodeQosConfiguration
 
@@ -102,7 +102,7 @@ kind: NodeQosConfiguration
 #eviction:
 #  enabled: true
 #  # If set, these replace all thresholds of the KubeletConfiguration. Otherwise, profile protect derives its hard memory thresholds
-#  # from the kubelet's thresholds and the node's size, and nodeqos check shows the result.
+#  # from the kubelet's thresholds and the node's size, and nodeqos check --all shows the result.
 #  # thresholds:
 #  #   hard: {memory.available: 100Mi}
 #  #   soft: {memory.available: 500Mi}

@@ -40,6 +40,7 @@ describe('the report on a node matches its golden file', () => {
     const node = fixtureNode();
     const args = ['doctor', '--root', node.root, '--node', node.path('node.yaml')];
     expectCommandGolden('doctor.txt', report(args, node.root));
+    expectCommandGolden('doctor-all.txt', report([...args, '--all'], node.root));
     expectCommandGolden('doctor.json', report([...args, '-o', 'json'], node.root));
     const header = 'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\n';
     const broken = node.write('broken.yaml', `${header}mode: maybe\n`);
@@ -89,6 +90,7 @@ describe('the output for a node matches its golden file', () => {
 
   it('check', () => {
     golden('check', 'check', '--root', node.root);
+    golden('check-all', 'check', '--all', '--root', node.root);
     goldenJson('check', 'check', '--root', node.root);
     node.write(
       'bad.yaml',

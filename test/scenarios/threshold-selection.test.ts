@@ -131,7 +131,9 @@ describe('the order in which met thresholds are handled', () => {
     const onlyPids = [used('a', { usage: { processCount: 10n } })];
     const story = new Story(policyOf(thresholds));
     expect(story.look(0, LOW, { pods: onlyPids }).evict).toEqual(['a pid.available hard 1']);
-    expect(story.withheld).toEqual({ 'memory.available': 'nodeqos lacks the usage figures to choose a pod (1 unmeasured)' });
+    expect(story.withheld).toEqual({
+      'memory.available': 'nodeqos lacks the usage figures to choose a pod (1 unmeasured)',
+    });
     const critical = [used('a', { usage: everything, priority: 2_000_000_000 })];
     const kubelet = new Story(policyOf(thresholds, { compat: 'kubelet' }));
     expect(kubelet.look(0, LOW, { pods: critical }).evict).toEqual([]);

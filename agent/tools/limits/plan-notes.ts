@@ -48,7 +48,7 @@ function featureNotes({ policy }: MemoryQosPlan, node: LoadedNode): readonly str
   const subject = isAllOff ? 'Memory QoS' : 'Protection (memory.min, memory.low)';
   const isOff = `${subject} is off in this configuration${exceptionText(node.policy, isAllOff)}.`;
   // If `protect` leaves protection off, a warning or an explicit setting already says why, so suggest no options.
-  if (isProtect) return [...gate, `${isOff} nodeqos check shows what profile protect supplies.`];
+  if (isProtect) return [...gate, `${isOff} nodeqos check --all shows what profile protect supplies.`];
   return [
     ...gate,
     `${isOff} To see the recommended values, add:`,

@@ -14,7 +14,7 @@ export function thresholdBasisLines(thresholds: readonly Listed[]): readonly str
     if (capacityBytes === undefined) {
       const range = `${MARGIN.percent}% of the memory, between ${humanBytes(MARGIN.leastBytes)} and ${humanBytes(MARGIN.mostBytes)}`;
       return signal === 'memory.available'
-        ? `The memory thresholds depend on the node, and the table assumes a margin of ${humanBytes(marginBytes)}. They are the larger of the kubelet's and the kernel's uncounted memory, plus ${range}. Run nodeqos check on the node to see its actual thresholds.`
+        ? `The memory thresholds depend on the node, and the table assumes a margin of ${humanBytes(marginBytes)}. They are the larger of the kubelet's and the kernel's uncounted memory, plus ${range}. Run nodeqos check --all on the node to see its actual thresholds.`
         : [];
     }
     const kubelet =

@@ -33,7 +33,7 @@ export function jsonLines(params: StatusParams, io: Io): Display<Refresh> {
 }
 
 /**
- * Prints the table of `status` at each refresh, below the previous one. This is for a pipe, or a terminal that cannot move its
+ * Prints the table of `status --all` at each refresh, below the previous one. This is for a pipe, or a terminal that cannot move its
  * cursor.
  */
 export function statusTables(params: StatusParams, io: Io, interval: string): Display<Refresh> {
@@ -47,7 +47,13 @@ export function statusTables(params: StatusParams, io: Io, interval: string): Di
   return {
     read: (signal) => readStatus(params, io, signal),
     show: ({ messages, ...report }) => {
-      const table = statusTable({ ...report, columns: io.columns, host: undefined, nowMs: Date.now() });
+      const table = statusTable({
+        ...report,
+        columns: io.columns,
+        host: undefined,
+        nowMs: Date.now(),
+        showsAll: true,
+      });
       shown = [table, ...[...new Set(messages)].map(note)].join('');
       print(shown);
     },

@@ -1,5 +1,6 @@
 // The commands give the agent's answer to whether a node is a kubelet's.
 
+import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { kubeletEvidence } from '#agent/decide/node/kubelet-evidence.ts';
 import { BuiltNode, runningPod } from '#test/fakes/node/built-node.ts';
@@ -39,7 +40,7 @@ it('check, status, doctor, the agent and a capture all detect whether a fake nod
     leavesDisks((await node.ask('check')).effective),
     leavesDisks((await node.ask('status')).thresholds),
     leavesDisks((await node.askCapture('status')).thresholds),
-    (await node.run('doctor')).stdout.includes('a kubelet listens'),
+    (await node.run('doctor', '--all')).stdout.includes('a kubelet listens'),
     !JSON.stringify(await node.tick()).includes('nodefs.available hard'),
   ];
   for (const [state, hasKubelet] of [
@@ -98,6 +99,7 @@ describe('a k3s node whose drop-in has only disk thresholds', () => {
       'var/lib/rancher/k3s/agent/etc/kubelet.conf.d/00-k3s-defaults.conf',
       `apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nevictionHard: {nodefs.available: 5%}`,
     );
+    rmSync(node.path('var/lib/kubelet/config.yaml'));
     return node;
   }
 
@@ -115,7 +117,8 @@ describe('a k3s node whose drop-in has only disk thresholds', () => {
     const fs = { availableBytes: 1 << 20, capacityBytes: 1 << 30 };
     const pods = [{ podRef: { namespace: 'default', name: 'web', uid: 'web' } }];
     node.write('summary.json', JSON.stringify({ node: { nodeName: 'one', fs }, pods }));
-    const { stdout } = await node.run('status', '--summary', node.path('summary.json'));
+    const { stdout, stderr } = await node.run('status', '--stats', node.path('summary.json'));
+    expect(stderr).toBe('');
     expect(stdout.replaceAll('\n  ', ' ')).toMatch(
       /nodefs.available meets its hard threshold, nodeqos lacks the usage figures.*\nThe kubelet decides by its own figures/,
     );

@@ -27,7 +27,7 @@ function pod(
 }
 
 /** The recommended setup with a throttling factor beside a kubelet, on the multi-generational LRU. `search` needs more than its memory.high of 1000Mi, so it starts relieved. */
-async function healthyNode(mode: string) {
+async function healthyNode(mode: string, memoryQos: object = THROTTLING_SETUP) {
   const node = await BuiltNode.of({
     pods: [
       pod('ledger', [FIXED, FIXED], RUNNING),
@@ -43,7 +43,7 @@ async function healthyNode(mode: string) {
   node.write({ 'sys/kernel/mm/lru_gen/enabled': '0x0007\n', 'proc/sys/kernel/osrelease': '6.12.9\n' });
   const socketPath = node.path('agent.sock');
   const head = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
-  const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos: THROTTLING_SETUP };
+  const settings = { ...head, mode, listen: `unix:${socketPath}`, memoryQos };
   node.write('etc/nodeqos/nodeqos.yaml', JSON.stringify(settings));
   const agent = new RunningNodeqos(['run', '--root', node.root, '--interval', '100ms']);
   onTestFinished(async () => {
@@ -127,13 +127,7 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
       text.replace('high 0', 'high 31'),
     );
   const status = (await ask('status')).replaceAll('\n  ', ' ');
-  expect(status.split('\n').slice(1, 14)).toEqual([
-    'Mode: enforce',
-    expect.stringMatching(/^Protects: the requests of .*, and system services$/),
-    'Keeps memory free: yes, if the kernel needs and supports it',
-    'Throttles: Burstable and BestEffort containers (memory.high), with a factor of 0.8',
-    'Evictions: left to the kubelet',
-    '',
+  expect(status.split('\n').slice(0, 15)).toEqual([
     `Memory QoS: reservation policy ${THROTTLING_SETUP.reservationPolicy}, throttling factor 0.8, protection safe`,
     expect.stringMatching(/^Values: (\d+) of \1 match the plan$/),
     expect.stringMatching(/^Protected: 1.7Gi in pods and \d+Mi in system services$/),
@@ -141,9 +135,40 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
     expect.stringMatching(/^Kept free: up to 491.5Mi above the kernel's watermarks/),
     expect.stringMatching(/^Most throttled: default\/pipeline \(c1\) 31 times[^;]*$/),
     expect.stringMatching(/^Most rereads: default\/ledger \(c0\) 70Mi[^;]*$/),
+    '',
+    expect.stringMatching(/^Agent: enforce, PID \d+, last tick [^;]+$/),
+    'Mode: enforce',
+    expect.stringMatching(/^Protects: the requests of .*, and system services$/),
+    'Keeps memory free: yes, if the kernel needs and supports it',
+    'Throttles: Burstable and BestEffort containers (memory.high), with a factor of 0.8',
+    'Evictions: left to the kubelet',
+    '',
   ]);
-  expect(status).toContain('default/search would be evicted first');
+  expect(status).not.toMatch(/SIGNAL|evicted/);
+  expect(await ask('status', '--all')).toMatch(/\nSIGNAL .*default\/search\s+would\s+be\s+evicted\s+first/s);
   expect(await ask('explain', 'pipeline')).not.toContain('nodeqos advise');
-  const [, rows = ''] = (await ask('doctor')).split('\n\n');
+  const [, rows = ''] = (await ask('doctor', '--all')).split('\n\n');
   expect(rows.match(/(?<=^ {2}\w+ +)\S.*?(?= {2})/gm)?.slice(-2)).toEqual(['Drift repair', 'Evictions']);
 });
+
+it('status shows the signals once one is near its threshold', async () => {
+  const { node, ask } = await healthyNode('enforce');
+  node.edit('var/lib/kubelet/config.yaml', (text) =>
+    JSON.stringify({ ...JSON.parse(text), evictionHard: { 'memory.available': '78%' } }),
+  );
+  expect(await ask('status')).toMatch(
+    /Evictions: left to the kubelet\n\nSIGNAL .*\nmemory.available .* NEAR\n/s,
+  );
+});
+
+it.each(['enforce', 'dry-run'])(
+  'doctor, status and check each fit on a screen of 24 lines and 80 columns in %s mode',
+  async (mode) => {
+    const { ask } = await healthyNode(mode, { reservationPolicy: 'Soft', protection: 'safe' });
+    for (const command of ['doctor', 'status', 'check']) {
+      const text = await ask(command);
+      const rows = text.split('\n').reduce((sum, line) => sum + Math.max(1, Math.ceil(line.length / 80)), 0);
+      expect(rows, text).toBeLessThanOrEqual(24);
+    }
+  },
+);

@@ -66,7 +66,7 @@ function nodeChecks({ node }: KubeletFacts): readonly DoctorCheck[] {
     problem(NODE, 'warning', node.warning.message, {
       consequence: 'the Node shows no soft or disk thresholds, and no Memory QoS settings',
       remedy:
-        "make sure that nodeqos reads the running kubelet's files; nodeqos check shows what it has read",
+        "make sure that nodeqos reads the running kubelet's files; nodeqos check --all shows what it has read",
     }),
   ];
 }

@@ -61,17 +61,17 @@ export const statusCommand = defineCommand({
       throw error;
     });
     const { status, warnings, host } = report;
+    const view = {
+      ...report,
+      columns: io.columns,
+      isTerminal: io.isTerminal,
+      nowMs: Date.now(),
+      showsAll: args.all,
+    };
+    if (showsSignals(view)) io.alsoWarnAbout?.('kubelet-eviction');
     reportWarnings(io, warnings);
     const document = { apiVersion: API_VERSION, kind: 'NodeStatus', ...status, host, warnings };
-    printDocument(io, args.output, document, () =>
-      statusTable({
-        ...report,
-        columns: io.columns,
-        isTerminal: io.isTerminal,
-        nowMs: Date.now(),
-        showsAll: args.all,
-      }),
-    );
+    printDocument(io, args.output, document, () => statusTable(view));
     return EXIT.ok;
   },
 });
@@ -103,11 +103,9 @@ export interface StatusView {
 /** Memory QoS, the agent and its settings, the signals if they matter, and then the pressure and the host. */
 export function statusTable(view: StatusView): string {
   const { status } = view;
-  const isQuiet = isLeftToKubelet(view) && status.signals.length > 0 && !isShortageNear(status);
-  const showsSignals = view.showsAll === true || status.memoryQos === undefined || !isQuiet;
   return [
     ...openingLines(view).map((text) => line(view, text)),
-    ...(showsSignals ? evictionParts(view) : []),
+    ...(showsSignals(view) ? evictionParts(view) : []),
     ...[...pressureLine(status), ...hostLine(view.host)].map((text) => line(view, text)),
   ]
     .join('')
@@ -122,6 +120,13 @@ function openingLines({ status, nowMs }: StatusView): readonly string[] {
     agent?.summary === undefined ? [evictorLine(agent, hasKubelet)] : summaryLines(agent.summary);
   const gap = ofAgent.length === 0 ? [] : [''];
   return [...memoryQosLines(memoryQos, agent).map(visible), ...gap, ...ofAgent, ...settings.map(visible), ''];
+}
+
+/** The signals are left out where the kubelet evicts, as long as none is near its threshold. */
+function showsSignals(view: StatusView): boolean {
+  const { status, showsAll } = view;
+  const isQuiet = isLeftToKubelet(view) && status.signals.length > 0 && !isShortageNear(status);
+  return showsAll === true || status.memoryQos === undefined || !isQuiet;
 }
 
 function isLeftToKubelet({ status: { agent }, isKubeletsPolicy = false }: StatusView): boolean {
