@@ -68,7 +68,8 @@ function throttlingText({
   return `${classes} containers (memory.high), with a factor of ${factor}`;
 }
 
-function evictionsText(
+/** Says who evicts pods. It follows "Evictions:". */
+export function evictionsText(
   { action, because, hasKubelet }: ConfigurationSummary['evictions'],
   isDryRun: boolean,
 ): string {

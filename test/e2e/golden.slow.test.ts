@@ -31,7 +31,7 @@ describe('the help text matches its golden file', () => {
 /** Lines are broken where the folder's name leaves room, so they are joined again. */
 function report(args: readonly string[], root: string): string {
   return transcript(args, root)
-    .replaceAll(/\n {17,}/g, ' ')
+    .replaceAll(/\n(?: {17,}| {2,7}(?![ -]|(?:why|do):|\S+ {2}|not-known ))/g, ' ')
     .replaceAll(/\bv\d+\.\d+\.\d+/g, 'VERSION');
 }
 

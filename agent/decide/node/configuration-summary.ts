@@ -6,7 +6,13 @@ import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import type { Scheme } from '#config/scheme.ts';
 import type { ConfigurationSummary } from '#config/summary.ts';
-import { chooseEvictor, evictionMode, evictorSetting, type UnavailableEvictors } from './eviction-mode.ts';
+import {
+  chooseEvictor,
+  type EvictionModeInputs,
+  evictionMode,
+  evictorSetting,
+  type UnavailableEvictors,
+} from './eviction-mode.ts';
 
 interface SummaryContext {
   /** The evidence that the node has a kubelet, as a clause for messages; undefined if it has none. */
@@ -40,13 +46,14 @@ export function expectedPodSource(
 export function configurationSummary(
   { mode, memoryQos, eviction }: NodeQosSettings,
   policy: MemoryQosPolicy,
-  context: SummaryContext,
+  { kubelet, podSource, unavailable }: SummaryContext,
 ): ConfigurationSummary {
+  const evictor = chooseEvictor(evictorSetting(eviction, kubelet !== undefined), podSource, unavailable);
   return {
     mode,
     ...(memoryQos.enabled ? memoryQosPart(policy) : MEMORY_QOS_OFF),
-    ...(isRuntimeSource(context.podSource) && { lacksRequests: true }),
-    evictions: { ...evictionAction(eviction, context), hasKubelet: context.kubelet !== undefined },
+    ...(isRuntimeSource(podSource) && { lacksRequests: true }),
+    evictions: evictionsSummary({ eviction, evictor, kubelet }),
   };
 }
 
@@ -82,14 +89,14 @@ export function keepFreeSetting({ keepFree }: Scheme): string | null {
  * What the settings do about evictions. It assumes the mode `enforce`, so that even in dry-run the summary tells settings that only
  * log evictions from settings that would carry them out.
  */
-function evictionAction(
-  eviction: NodeQosSettings['eviction'],
-  { kubelet, podSource, unavailable }: SummaryContext,
-): Omit<ConfigurationSummary['evictions'], 'hasKubelet'> {
-  const evictor = chooseEvictor(evictorSetting(eviction, kubelet !== undefined), podSource, unavailable);
-  const { evictions, because } = evictionMode({ kubelet, evictor, eviction, mode: 'enforce' });
-  if (evictions === 'on') return { action: 'evict' };
-  if (evictions === 'off') return { action: 'none' };
-  const isLeftToKubelet = kubelet !== undefined && eviction.alongsideKubelet === 'observe';
-  return isLeftToKubelet ? { action: 'leave-to-kubelet' } : { action: 'log', because };
+export function evictionsSummary(
+  inputs: Omit<EvictionModeInputs, 'mode'>,
+): ConfigurationSummary['evictions'] {
+  const { evictions, because } = evictionMode({ ...inputs, mode: 'enforce' });
+  const hasKubelet = inputs.kubelet !== undefined;
+  if (evictions === 'on') return { action: 'evict', hasKubelet };
+  if (evictions === 'off') return { action: 'none', hasKubelet };
+  return hasKubelet && inputs.eviction.alongsideKubelet === 'observe'
+    ? { action: 'leave-to-kubelet', hasKubelet }
+    : { action: 'log', because, hasKubelet };
 }

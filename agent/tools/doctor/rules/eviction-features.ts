@@ -1,3 +1,4 @@
+import { evictionsSummary } from '#agent/decide/node/configuration-summary.ts';
 import {
   type ChosenEvictor,
   chooseEvictor,
@@ -5,6 +6,7 @@ import {
   evictorSetting,
   isEvictionUnwanted,
 } from '#agent/decide/node/eviction-mode.ts';
+import { evictionsText } from '#agent/text/configuration-summary.ts';
 import { cgroupWriteError } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
@@ -63,17 +65,16 @@ export function inactiveEvictionsRow(facts: DoctorFacts): DoctorFeature | undefi
 /** Says who evicts pods. If nodeqos does, it adds the problems that no check reports. */
 export function evictionsConclusion(facts: DoctorFacts): string {
   const { own, kubelet } = facts;
-  const { eviction } = own.settings;
-  const isUnwanted =
-    own.agent?.evictions !== 'on' && isEvictionUnwanted({ eviction, kubelet: kubelet.evidence });
-  if (isUnwanted && kubelet.evidence !== undefined) return 'left to the kubelet';
+  const { eviction, mode } = own.settings;
   const evictor = chosenEvictor(facts);
-  if (isUnwanted)
-    return `none, because there is no kubelet and ${enforcedMode(facts, evictor).because ?? ''}`;
+  const evictions = evictionsSummary({ eviction, evictor, kubelet: kubelet.evidence });
+  const summary = own.agent?.summary ?? { mode, evictions };
+  const text = evictionsText(summary.evictions, summary.mode === 'dry-run');
+  if (summary.evictions.action !== 'evict') return text;
   const signals = signalsFeature(facts, undefined);
   const byCgroup = evictor.name === 'cgroup' ? whyNot(cgroupFeature(facts, undefined)) : undefined;
   return [
-    (inactiveEvictionsRow(facts) ?? besideFeature(facts, evictor)).because,
+    text,
     ...(signals.works === 'yes' ? [] : [`signals: ${signals.because}`]),
     ...(byCgroup === undefined ? [] : [`the cgroup evictor cannot work: ${byCgroup}`]),
   ].join('; ');

@@ -66,7 +66,7 @@ async function ruleCoversThePlan(service: Service): Promise<void> {
         /authentication required|denied/,
       );
     }
-    assert.match((await run('nodeqos', 'doctor')).stdout, /polkit +runs JavaScript rules/);
+    assert.match((await run('nodeqos', 'doctor', '--all')).stdout, /polkit +runs JavaScript rules/);
   } finally {
     await systemctl('stop', 'nodeqos.service', 'workers.slice', 'podruntime.slice');
     await systemctl('revert', 'workers-kubepods.slice', 'workers-kubepods-burstable.slice');
