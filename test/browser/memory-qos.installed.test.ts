@@ -213,9 +213,7 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
           new RegExp(`Protection is not in force.*not in force; .*${reason}`, 's'),
         );
         expect(await page.title()).toMatch(/^Protection is not in force/);
-        expect(await node.ask('doctor')).toMatch(
-          new RegExp(`no Protection \\(memory.min, low\\) not in force; .*${reason}`),
-        );
+        expect(await node.ask('doctor')).toMatch(new RegExp(`Protection: not in force; .*${reason}`));
         return page;
       }
 

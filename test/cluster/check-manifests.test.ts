@@ -117,8 +117,16 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
   const TRIAL = 'Evictions: only logged, because eviction.evictor is dry\n';
 
   it('give the summary that the guide shows', () => {
-    const [shown] = captures(readFileSync('docs/guide/install.md', 'utf8'), /```text\n(Mode: .*?)```/gs);
+    const [shown] = captures(readFileSync('docs/guide/install.md', 'utf8'), /```text\n(Nodes: .*?)```/gs);
     expect(checkValues(valuesAt('dry-run')).output).toContain(`(dry-run):\n${shown}`);
+  });
+
+  it("give a warning if an enforcing agent keeps the chart's default CPU request", () => {
+    const values = ENFORCING.replace(/^resources:\n(?: .*\n)+/m, '');
+    expect(checkValues(values)).toEqual({
+      status: 0,
+      output: expect.stringMatching(/warning: .* requests only 50m of CPU/),
+    });
   });
 
   it('are described in the guide by a line that only a trial prints', () => {
@@ -127,11 +135,14 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
 
   it.each<[Step, string]>([
     ['enforce on a few', 'Evictions: left to the kubelet\n'],
+    ['enforce on a few', '(enforce):\nNodes: those that match rollout in (first)\n'],
+    ['enforce on a few', '(dry-run):\nNodes: those that match rollout notin (first)\n'],
+    ['enforce everywhere', '(enforce):\nNodes: all, whatever their labels\nMode: enforce\n'],
     ['enforce everywhere', 'Evictions: left to the kubelet\n'],
     ['trial of evictions', TRIAL],
     ['evictions on', 'Evictions: nodeqos evicts pods\n'],
     ['evictions off', 'Evictions: left to the kubelet\n'],
-    ['restore', 'Mode: dry-run'],
+    ['restore', "Reset: each pod restores its node's original values before the agent starts\nMode: dry-run"],
   ])('give no warning at the step "%s", and say %j', (step, line) => {
     const { status, output } = checkValues(valuesAt(step));
     expect([status, output]).toEqual([0, expect.stringContaining(line)]);

@@ -100,7 +100,7 @@ describe('--from-cluster', () => {
       [['plan', '--reservation-policy', 'TieredReservation'], stats, 'allocatable 9.5Gi before thresholds,'],
       [['plan', '--throttling-factor', '0.9'], stats, 'would stay below memory.high'],
       [['rank'], stats, 'team-lab/notebook-alice'],
-      [['status'], stats, 'hard 500Mi'],
+      [['status', '--all'], stats, 'hard 500Mi'],
       [['advise'], stats, 'should be resized'],
       [['explain', 'shop/postgres-0'], stats, 'uses 930Mi'],
     ] as const) {
@@ -122,7 +122,7 @@ describe('--from-cluster', () => {
   });
 
   it('checks the configuration of a node, and fails rather than check the defaults', async () => {
-    const { status, stdout, stderr } = await nodeqos('check', ...FROM, '--profile', 'protect');
+    const { status, stdout, stderr } = await nodeqos('check', '--all', ...FROM, '--profile', 'protect');
     expect([status, stdout], stderr).toEqual([0, expect.stringContaining('checked as kubelet 1.34')]);
     expect(stdout).toMatch(/^memory\.available +hard +705Mi .*from the profile$/m);
     const as = ['--kubeconfig', join(cluster.plane.folder, 'viewer')];

@@ -127,7 +127,7 @@ it.runIf(IS_LONG)(
         status: () => typeIn(node, 'nodeqos status'),
       };
       try {
-        await followRollout(node, operator, /^ +yes +Memory QoS: plan .*\n +yes +Memory QoS: writes /m);
+        await followRollout(node, operator, /^Memory QoS: can work on this node\nKernel: /m);
       } finally {
         console.log(await serviceLog(node));
       }

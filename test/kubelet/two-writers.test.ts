@@ -222,11 +222,15 @@ async function restartAgent(node: KubeletNode, plane: ControlPlane): Promise<Pod
   return await node.rollOut(() => plane.kubectl('rollout', 'restart', '-n', 'nodeqos', 'daemonset/nodeqos'));
 }
 
+const HAND_OVER = /follow "Other writers"/;
+
 async function expectDiagnosis(plane: ControlPlane, command: string): Promise<void> {
   expect.soft(await inAgentPod(plane, 'check')).toContain(`checked as kubelet 1.${MINOR} (from the Node)`);
   const checks = checksIn(await inAgentPod(plane, 'doctor', '-o', 'json'));
   expect.soft(checks.get('kubelet-version')?.['found']).toBe(`v1.${MINOR}`);
-  expect.soft(checks.get('kubelet-memory-qos')?.['remedy']).toContain(command);
+  expect
+    .soft(checks.get('kubelet-memory-qos')?.['remedy'])
+    .toMatch(command === '' ? /restart the kubelet|Other writers/ : HAND_OVER);
   expect.soft(checks.get('unit-drop-ins')?.['state']).toBe(command === '' ? 'ok' : 'not-known');
 }
 
@@ -316,9 +320,11 @@ describe.runIf(IS_LONG).each(['systemd', 'cgroupfs'] as const)('under the %s dri
         await new ChartOnNode(plane, node).install(ENFORCE);
         expect.soft(await expectNoFight(node, EXPECTED_DRIFT[driver])).toHaveLength(1);
         const warning = (await audit(node)).find(({ part }) => part === 'plan')?.sentence ?? '';
-        const [, command = ''] = warning.split('`');
-        expect(command !== '').toBe(driver === 'systemd');
-        expect(readFileSync('docs/guide/memory-qos.md', 'utf8')).toContain(command);
+        expect(warning).toMatch(HAND_OVER);
+        const guide = readFileSync('docs/guide/memory-qos.md', 'utf8');
+        const [, clearSlices = ''] = /## Other writers.*?\n {7}(systemctl [^\n]*)/s.exec(guide) ?? [];
+        expect(clearSlices).toContain('MemoryLow=0');
+        const command = driver === 'systemd' ? clearSlices : '';
         await expectDiagnosis(plane, command);
         const dropIns = async () =>
           checksIn((await node.machine.run(`${NODEQOS} doctor -o json`)).stdout).get('unit-drop-ins');

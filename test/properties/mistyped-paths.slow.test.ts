@@ -208,7 +208,7 @@ describe('a configured file', () => {
   it('may have .. in its path', async () => {
     const node = await fullNode();
     configure(node, 'kubeletConfiguration.file', '/etc/nodeqos/../kubelet/main.yaml');
-    expect((await node.run('check')).stdout).toMatch(/is valid.*TieredReservation/s);
+    expect((await node.run('check', '--all')).stdout).toMatch(/is valid.*TieredReservation/s);
   });
 
   it('is needed: with the defaults instead, this node would evict a pod', async () => {

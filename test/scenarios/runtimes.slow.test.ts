@@ -148,7 +148,7 @@ describe("crun's sub-cgroup", () => {
     expect(await at.text('plan', ...at.options)).toContain('app (outer)');
     expect(await at.text('explain', 'default/web', ...at.options)).toContain('container app (outer)');
     expect(await at.effectiveLowBytes(inner)).toBe(200 * MI);
-    expect(await at.text('doctor')).toContain("1 pod runs in crun's sub-cgroups");
+    expect(await at.text('doctor', '--all')).toContain("1 pod runs in crun's sub-cgroups");
   });
 });
 
@@ -205,7 +205,7 @@ describe('a sandbox', () => {
     write(at.pod, { 'cgroup.procs': '4711' });
     expect(ofPods(await at.node.ask('apply', ...at.options))).toEqual(['sandboxed-pod']);
     expect([valuesIn(at.pod)[0], valuesIn(at.container)[1]]).toEqual([WITH_OVERHEAD, 'max']);
-    expect(await at.text('doctor')).toContain('1 pod runs in a sandbox');
+    expect(await at.text('doctor', '--all')).toContain('1 pod runs in a sandbox');
   });
 
   it('gets no memory.high on its pod, and keeps the swap limit of a pod with pod-level resources', async () => {

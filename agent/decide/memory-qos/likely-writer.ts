@@ -13,10 +13,14 @@ export function unthrottleRemedy(kubelet: KubeletSettings): string {
 export const FOLLOW_HAND_OVER = 'follow "Other writers" in docs/guide/memory-qos.md';
 
 /** How to make nodeqos the only writer, for a warning: the change itself if one is enough, and otherwise the manual's page. */
-export function handOverRemedy(kubelet: KubeletSettings, driver: CgroupDriver): string {
-  const [only, ...others] = handOverChanges(kubelet);
+export function handOverRemedy(
+  kubelet: KubeletSettings,
+  driver: CgroupDriver,
+  profile?: NodeQosSettings['profile'],
+): string {
+  const [only, ...others] = handOverChanges(kubelet, profile);
   const isEnough = only !== undefined && others.length === 0 && !mayLeaveSliceProperties(kubelet, driver);
-  return isEnough ? only : FOLLOW_HAND_OVER;
+  return isEnough ? `${only}, and restart the kubelet` : FOLLOW_HAND_OVER;
 }
 
 /** The changes that make nodeqos the only writer. The fields must move too: from 1.37, a kubelet rejects them if its gate is off. */
@@ -54,19 +58,6 @@ export const CLEAR_SLICES =
 function mayLeaveSliceProperties(kubelet: KubeletSettings, driver: CgroupDriver): boolean {
   const mayProtectByDefault = mayBeOlder(kubelet) && (kubelet.version?.minor ?? 0) < FIRST_TIERED_MINOR;
   return driver === 'systemd' && (hasOwnReservation(kubelet) || mayProtectByDefault);
-}
-
-/**
- * All steps for handing Memory QoS over from the kubelet to nodeqos on a running node. nodeqos restarts last, which also resumes
- * any paused drift repairs.
- */
-export function handOverSteps(
-  kubelet: KubeletSettings,
-  driver: CgroupDriver,
-  profile?: NodeQosSettings['profile'],
-): string {
-  const clear = mayLeaveSliceProperties(kubelet, driver) ? `, run \`${CLEAR_SLICES}\` on the node,` : '';
-  return `${handOverChanges(kubelet, profile).join(', and ')}; then restart the kubelet${clear} and restart nodeqos`;
 }
 
 /** The facts that show which other programs on the node could be writing limits. */

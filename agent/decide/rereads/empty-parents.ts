@@ -7,6 +7,7 @@ import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { covers } from '#config/scheme.ts';
+import { FOLLOW_HAND_OVER } from '../memory-qos/likely-writer.ts';
 import { qosClassInForce } from '../pods/qos-class.ts';
 import { isProtected } from './outcome.ts';
 
@@ -39,7 +40,7 @@ export function emptyParentsText(
   if (first === undefined) return undefined;
   const consequence = `so ${listed(affected.map(({ qosClass }) => qosClass))} pods have no effective protection`;
   return leftToKubelet.has(first.file)
-    ? `the kubelet manages ${first.file} and leaves it at 0, ${consequence}; hand Memory QoS over to nodeqos, as nodeqos doctor describes`
+    ? `the kubelet manages ${first.file} and leaves it at 0, ${consequence}; to hand over to nodeqos, ${FOLLOW_HAND_OVER}`
     : `the rules of ${policy.scheme.name} leave ${first.file} at 0, ${consequence}; set ${recommendedSettings()} in nodeqos.yaml`;
 }
 

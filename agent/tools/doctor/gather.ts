@@ -2,7 +2,7 @@ import { SystemBus } from '#agent/act/systemd/system-bus.ts';
 import { polkitSupport, serviceUser, systemdVersion } from '#agent/act/systemd/unit-manager.ts';
 import { hasSystemd } from '#agent/assembly/limits/limit-writer.ts';
 import { SYSTEM_BUS } from '#agent/assembly/limits/systemd-writer.ts';
-import { handOverSteps } from '#agent/decide/memory-qos/likely-writer.ts';
+import { handOverRemedy } from '#agent/decide/memory-qos/likely-writer.ts';
 import { unenforcedReservation } from '#agent/decide/memory-qos/parent-limits.ts';
 import { Failure } from '#agent/exit.ts';
 import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
@@ -56,7 +56,7 @@ export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promis
       gate: kubelet.isMemoryQosExplicitlyOff ? false : kubelet.isMemoryQosExplicitlyOn,
       reservesMemory: kubeletFacts.kind === 'valid' ? hasOwnReservation(kubelet) : undefined,
       handOver: writesMemoryQos(kubelet)
-        ? handOverSteps(kubelet, layout.driver, context.nodeqos.profile)
+        ? handOverRemedy(kubelet, layout.driver, context.nodeqos.profile)
         : undefined,
       readOnlyPort: kubelet.readOnlyPort,
       credentials: credentialsOf(context),

@@ -17,7 +17,6 @@ const FACTOR = 'memoryThrottlingFactor: 0.8\n';
 const TIERED = 'memoryReservationPolicy: TieredReservation\n';
 const MOVED = 'memoryQos: {throttlingFactor: 0.8, reservationPolicy: Soft, protection: safe}';
 const SAFE = 'memoryQos: {reservationPolicy: Soft, protection: safe}';
-const MOVE = `move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml, and replace memoryReservationPolicy with ${SAFE} in nodeqos.yaml`;
 const FOLLOW = 'follow "Other writers" in docs/guide/memory-qos.md';
 const PROTECT = 'profile: protect\n';
 const HARD = 'evictionHard: {memory.available: 1Gi}\n';
@@ -53,7 +52,7 @@ const HINTS: readonly (readonly [string, string, Inputs, ...Inputs[]])[] = [
   ],
   [
     'doctor',
-    `${MOVE}; then restart the kubelet`,
+    `${FOLLOW}, or leave`,
     { kubelet: FACTOR + TIERED },
     { kubelet: '', nodeqos: MOVED },
     { nodeqos: 'memoryQos: {enabled: false}' },

@@ -19,14 +19,17 @@ it('status and doctor say that protection holds until a protected container rere
   expect(await node.ask('status')).toMatch(
     /Protection: holds; no failures since the agent started watching at \S+ \S+ UTC .* Most rereads: default\/mail \(app\) 80Mi[^;]* \(reclaimed at its limit\)/,
   );
-  expect(await node.ask('doctor')).toContain('yes Protection (memory.min, low) holds; no failures');
+  expect(await node.ask('doctor')).toContain('Protection: holds; no failures');
 
   node.turnOver({ wiki: { reclaimedMib: 75, rereadMib: 45 } });
   await node.untilCounted(125);
   const verdict =
     'does not hold; page cache was reclaimed within a request: default/wiki (app) lost 75Mi and reread 45Mi';
   expect(await node.ask('status')).toContain(`Protection: ${verdict}; likely cause of the loss at `);
-  expect(await node.ask('doctor')).toContain(`no Protection (memory.min, low) ${verdict};`);
+  expect(await node.ask('doctor')).toMatch(
+    /^Memory QoS: can work on this node, but protection does not hold /,
+  );
+  expect(await node.ask('doctor', '--all')).toContain(`no Protection (memory.min, low) ${verdict};`);
 
   await node.agent.says(/protection does not hold; .*default\/wiki \(app\) lost 75Mi/);
   const failures = (): readonly string[] =>
@@ -87,7 +90,9 @@ it.each([
     const node = await RereadingNode.start({ mode: 'enforce', pods, prepare });
     const verdict = `${state};.* Burstable pods are not protected, .* set api.kubeconfig`;
     expect(await node.ask('status')).toMatch(new RegExp(`Protection: ${verdict}`));
-    expect(await node.ask('doctor')).toMatch(new RegExp(`partly Protection .memory.min, low. ${verdict}`));
+    expect(await node.ask('doctor')).toMatch(
+      new RegExp(`but Burstable pods are not protected.* Protection: ${verdict}`),
+    );
   },
 );
 
@@ -115,7 +120,7 @@ it('a dry run without a factor passes doctor, which names the containers that en
   node.turnOver({ wiki: { reclaimedMib: 75, rereadMib: 45 } });
   await node.untilCounted(45);
   expect(await node.ask('doctor')).toMatch(
-    /yes Protection \(memory.min, low\) not enforced in dry-run; these containers would benefit: default\/wiki \(app\) lost 75Mi and reread 45Mi /,
+    /can work on this node Kernel.* Protection: not enforced in dry-run; these containers would benefit: default\/wiki \(app\) lost 75Mi and reread 45Mi /,
   );
   await node.setMode('enforce');
   expect(await node.ask('status')).toContain('Protection: holds');
@@ -133,7 +138,7 @@ it('status and doctor say that free memory does not help a pod that is bound to 
   const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, prepare });
   const bound = 'pinned to one NUMA node, which can fill up while others have room: default/wiki ';
   expect(await node.ask('status')).toContain(bound);
-  expect(await node.ask('doctor')).toMatch(new RegExp(`warning Kept free up to .*${bound}`));
+  expect(await node.ask('doctor')).toMatch(new RegExp(`warning: Kept free: up to .*${bound}`));
 });
 
 it("explain names each cause with its remedy, and its override ends the pod's throttling", async () => {

@@ -44,18 +44,18 @@ const MISTAKES = [
 
 describe.each(MISTAKES)('with a mistake in $file', ({ file, scope, make, unknown }) => {
   it.each(['kubelet', 'protect'])(
-    'status and doctor first report on the running agent, with profile %s',
+    'status and doctor still report on the running agent, with profile %s',
     async (profile) => {
       const { on, ask, report } = nodeWithSettings();
       const agent = await on.started(['--profile', profile]);
-      expect((await ask('status')).text).toMatch(/^Agent: enforce, PID/);
+      expect((await ask('status')).text).toContain('Agent: enforce, PID');
       make(on);
       await on.state(agent, (state) => state.agent['configurationValid'] === false, 'a rejected file');
 
       const [status, doctor] = [await ask('status'), await ask('doctor')];
       expect([status.status, doctor.status]).toEqual([65, 69]);
       for (const { text, stderr } of [status, doctor]) {
-        expect(text).toMatch(new RegExp(`^Agent: enforce, PID \\d+.*? ${REJECTED}${scope}\\S*${file}`));
+        expect(text).toMatch(new RegExp(`Agent: enforce, PID \\d+.*? ${REJECTED}${scope}\\S*${file}`));
         expect(stderr).toContain(file);
       }
       const seen = { agent: { mode: 'enforce', configurationValid: false } };
@@ -79,6 +79,6 @@ it('doctor does not guess the mode of an agent that cannot be reached', async ()
   await on.start(['--listen', 'none']).says('evictions: enabled');
   on.configure(...SETTINGS.slice(1), 'mode: off');
   for (const command of ['status', 'doctor'])
-    expect((await ask(command)).text).toMatch(/^Agent: PID \d+, whose state is not known/);
+    expect((await ask(command)).text).toMatch(/Agent: PID \d+, whose state is not known/);
   expect(statesOf(await report(), ['mode', 'lock'])).toEqual(['not-known', 'ok']);
 });

@@ -422,6 +422,13 @@ const feature = fields({
 
 const DOCTOR_REPORT = fields({
   ...envelope('DoctorReport'),
+  conclusion: fields({
+    memoryQos: text.min(1),
+    kernel: text.optional(),
+    agent: text.optional(),
+    protection: text.optional(),
+    evictions: text.optional(),
+  }),
   checks: z.array(
     fields({
       id: text.regex(/^[a-z0-9-]+$/),
@@ -431,6 +438,8 @@ const DOCTOR_REPORT = fields({
       found: text.min(1),
       consequence: text.min(1).nullable(),
       remedy: text.min(1).nullable(),
+      details: z.array(text).optional(),
+      isSkipped: z.literal(true).optional(),
     }),
   ),
   works: z.array(feature),

@@ -98,7 +98,11 @@ describe('the conclusion of doctor', () => {
       { own: { lock: { kind: 'unknown' } } },
       /\nAgent: its lock cannot be read/,
     ],
-    ['a host without a kubelet', {}, /\nEvictions: only logged for now; in enforce mode, nodeqos kills pods, since there is no kubelet\n/],
+    [
+      'a host without a kubelet',
+      {},
+      /\nEvictions: only logged for now; in enforce mode, nodeqos kills pods, since there is no kubelet\n/,
+    ],
     [
       'a threshold that cannot be observed',
       { own: { signals: { wanted: ['nodefs.available'], observed: ['memory.available'] } } },
