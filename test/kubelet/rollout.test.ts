@@ -1,5 +1,6 @@
 // The rollout of the install guide, typed in as it stands, beside a real kubelet.
 import { expect, it, onTestFinished } from 'vitest';
+import { screenRows } from '#test/fakes/program/screen-rows.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { runScript } from '../cluster/helm.ts';
 import { readmeCommand } from '../docs/readme.ts';
@@ -30,8 +31,8 @@ interface Operator {
   readonly take: (step: Step) => Promise<string>;
   /** The log of the node's agent. */
   readonly log: () => Promise<string>;
-  /** The output of `nodeqos status` on the node. */
-  readonly status: () => Promise<string>;
+  /** The output of a command of nodeqos on the node. */
+  readonly ask: (command: string) => Promise<string>;
 }
 
 /** Lowers the limit of kubepods until `act` is done. */
@@ -59,7 +60,7 @@ async function expectUntouched(node: KubeletNode): Promise<void> {
 /** Takes all steps. The first one has to print `checked`. */
 async function followRollout(
   node: KubeletNode,
-  { take, log, status }: Operator,
+  { take, log, ask }: Operator,
   checked: RegExp,
 ): Promise<void> {
   const untilLogged = (line: RegExp) => expect.poll(log, PATIENTLY).toMatch(line);
@@ -69,15 +70,22 @@ async function followRollout(
   expect(await take('check')).toMatch(checked);
   await take('dry-run');
   await untilLogged(/would write memory.low of default\/web/);
-  expect(await take('read')).toMatch(/would write .* yes +Protection .*\n[1-9]\d* values to write/s);
+  expect(await take('read')).toMatch(
+    /would write .*\nMemory QoS: can work on this node\n.*\nProtection: not enforced in dry-run.*\n[1-9]\d* values to write/s,
+  );
   await expectUntouched(node);
 
   for (const step of ['enforce on a few', 'enforce everywhere'] as const) {
     await take(step);
     await untilValues(node, recommended);
     await expect
-      .poll(status, PATIENTLY)
+      .poll(() => ask('status'), PATIENTLY)
       .toMatch(/^Values: (\d+) of \1 match the plan$.*^Protection: holds/ms);
+  }
+  for (const command of ['doctor', 'status', 'check']) {
+    const text = await ask(command);
+    console.log(text);
+    expect.soft(screenRows(text), text).toBeLessThanOrEqual(24);
   }
 
   await take('trial of evictions');
@@ -124,7 +132,7 @@ it.runIf(IS_LONG)(
       const operator = {
         take: (step: Step) => typeIn(node, scripts[step]),
         log: () => serviceLog(node),
-        status: () => typeIn(node, 'nodeqos status'),
+        ask: (command: string) => typeIn(node, `nodeqos ${command}`),
       };
       try {
         await followRollout(node, operator, /^Memory QoS: can work on this node\nKernel: /m);
@@ -159,7 +167,7 @@ it.runIf(IS_LONG)(
       take: (step: Step) =>
         runScript(plane.folder, scripts[step].replace(readmeCommand('npm run image'), '')),
       log: async () => await kubectl('logs', await agent()),
-      status: async () => await kubectl('exec', await agent(), '--', 'nodeqos', 'status'),
+      ask: async (command: string) => await kubectl('exec', await agent(), '--', 'nodeqos', command),
     };
     const follow = async (node: KubeletNode) => {
       await node.machine.succeed(`ctr -n k8s.io images tag {localhost,registry.example}/nodeqos:${VERSION}`);

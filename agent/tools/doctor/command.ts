@@ -6,7 +6,7 @@ import { API_VERSION } from '#config/api-version.ts';
 import { OUTPUT_OPTIONS } from '../shared/options.ts';
 import { printDocument } from '../shared/print.ts';
 import { gatherFacts } from './gather.ts';
-import { doctorText } from './report-text.rules.ts';
+import { doctorText } from './report-text.ts';
 import { doctorReport, firstBlocker } from './rules/report.ts';
 
 export const doctorCommand = defineCommand({

@@ -5,6 +5,7 @@ import { THROTTLING_SETUP } from '#test/fakes/memory-qos/throttling-setup.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 import { RunningNodeqos } from '#test/fakes/program/running-nodeqos.ts';
+import { screenRows } from '#test/fakes/program/screen-rows.ts';
 import { beside, isWritten, type State } from '../support/agent-on-node.ts';
 import { answerOf } from '../support/http-answer.ts';
 
@@ -167,8 +168,7 @@ it.each(['enforce', 'dry-run'])(
     const { ask } = await healthyNode(mode, { reservationPolicy: 'Soft', protection: 'safe' });
     for (const command of ['doctor', 'status', 'check']) {
       const text = await ask(command);
-      const rows = text.split('\n').reduce((sum, line) => sum + Math.max(1, Math.ceil(line.length / 80)), 0);
-      expect(rows, text).toBeLessThanOrEqual(24);
+      expect(screenRows(text), text).toBeLessThanOrEqual(24);
     }
   },
 );

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { doctorText } from '#agent/tools/doctor/report-text.rules.ts';
+import { doctorText } from '#agent/tools/doctor/report-text.ts';
 import { doctorReport } from '#agent/tools/doctor/rules/report.ts';
 import { doctorFacts } from '#test/fakes/program/doctor-facts.ts';
 
