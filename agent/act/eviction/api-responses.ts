@@ -170,6 +170,10 @@ function finalStatus(body: PlainValue | undefined, terminating: boolean): PodSta
   const status = asRecord(asRecord(body)?.['status']);
   const phase = asString(status?.['phase']);
   if (phase !== 'Succeeded' && phase !== 'Failed') return undefined;
-  const reason = asString(status?.['reason']);
-  return { phase, terminating, disruption: reason === undefined ? undefined : { reason } };
+  const condition = asList(status?.['conditions'])
+    ?.map(asRecord)
+    .find((one) => one?.['type'] === 'DisruptionTarget' && one['status'] === 'True');
+  const source = asString(status?.['reason']) === undefined ? condition : status;
+  const [reason, message] = [asString(source?.['reason']), asString(source?.['message'])];
+  return { phase, terminating, disruption: reason === undefined ? undefined : { reason, message } };
 }

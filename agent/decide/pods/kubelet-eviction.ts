@@ -26,15 +26,21 @@ const RESOURCES: ReadonlyMap<string, StarvedResource> = new Map([
 
 /** The reason for the kubelet's eviction of the pod; undefined if the kubelet has not evicted it. */
 export function kubeletEviction({ disruption }: Pick<Pod, 'disruption'>): KubeletEviction | undefined {
-  if (disruption?.reason !== 'Evicted') return undefined;
-  const { message = '' } = disruption;
+  const { reason, message = '' } = disruption ?? {};
+  if (reason === 'Evicted') return evictionIn(message) ?? { kind: 'unknown' };
+  // A pod that shuts down cleanly may have only the condition DisruptionTarget. The kubelet gives it the same reason when the node
+  // shuts down or a critical pod needs room, so the message decides.
+  return reason === 'TerminationByKubelet' ? evictionIn(message) : undefined;
+}
+
+function evictionIn(message: string): KubeletEviction | undefined {
   const conditions = /The node had condition: \[([^\]]+)\]/.exec(message)?.[1];
   if (conditions !== undefined) return { kind: 'rejected', conditions: conditions.split(' ').toSorted() };
   const resource = RESOURCES.get(/low on resource: ([\w-]+)/.exec(message)?.[1] ?? '');
   if (resource !== undefined) return { kind: 'shortage', resource, usedBytes: usageIn(message) };
   if (message.includes('Usage of EmptyDir volume')) return { kind: 'volume-limit' };
   const isAtLimit = /ephemeral local storage|local ephemeral storage/.test(message);
-  return { kind: isAtLimit ? 'storage-limit' : 'unknown' };
+  return isAtLimit ? { kind: 'storage-limit' } : undefined;
 }
 
 function usageIn(message: string): ReadonlyMap<string, bigint> {

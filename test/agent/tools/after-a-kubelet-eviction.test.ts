@@ -103,3 +103,36 @@ describe('advise', () => {
     expect(await adviceAfter(OVER.replaceAll('memory', 'ephemeral-storage'))).toEqual([]);
   });
 });
+
+describe('a pod that has only the condition DisruptionTarget', () => {
+  const afterTermination = (phase: string, message: string) => {
+    const conditions = [
+      { type: 'DisruptionTarget', status: 'True', reason: 'TerminationByKubelet', message },
+    ];
+    return afterEviction('', '1Gi', { phase, reason: undefined, message: undefined, conditions });
+  };
+
+  it.each(['Succeeded', 'Failed'])('counts as evicted in the phase %s, also in a capture', async (phase) => {
+    const node = await afterTermination(phase, OVER);
+    for (const { advice } of [await node.ask('advise'), await node.askCapture('advise')])
+      expect(advice).toContainEqual(
+        expect.objectContaining({ code: 'evicted', workload: { kind: 'ReplicaSet', name: 'ledger' } }),
+      );
+    const { stdout } = await node.run('explain', 'ledger-old');
+    expect(stdout).toMatch(/ran low on memory.*The kubelet evicted it.*request it/s);
+  });
+
+  it('gets the remedy for the resource that ran low', async () => {
+    const node = await afterTermination('Succeeded', low('pids'));
+    expect((await node.run('explain', 'ledger-old')).stdout).toContain('podPidsLimit');
+  });
+
+  it.each([
+    'Pod was terminated in response to imminent node shutdown.',
+    'Pod was preempted by Kubelet to accommodate a critical pod.',
+  ])('does not count as evicted if the message is "%s"', async (message) => {
+    const { stdout } = await (await afterTermination('Succeeded', message)).run('explain', 'ledger-old');
+    expect(stdout).toContain('The kubelet ended it');
+    expect(stdout).not.toContain('evicted');
+  });
+});

@@ -110,6 +110,22 @@ const ENDINGS = [
     ownReason: 'kubelet-eviction',
     text: 'was evicted by the kubelet',
   },
+  {
+    ending: 'shuts down cleanly when the kubelet evicts it',
+    status: {
+      phase: 'Succeeded',
+      conditions: [
+        {
+          type: 'DisruptionTarget',
+          status: 'True',
+          reason: 'TerminationByKubelet',
+          message: 'The node was low on resource: memory. ',
+        },
+      ],
+    },
+    ownReason: 'kubelet-eviction',
+    text: 'was evicted by the kubelet',
+  },
   { ending: 'disappears', status: undefined, ownReason: undefined, text: NOT_KNOWN },
 ];
 

@@ -71,9 +71,8 @@ function atText(time: string | undefined): string {
   return time === undefined ? '' : ` at ${clockText(time)}`;
 }
 
-/** The opening of the sentence for each `status.reason`, or reason of the condition DisruptionTarget. */
+/** The opening of the sentence for each `status.reason`, or reason of the condition DisruptionTarget, other than an eviction. */
 const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
-  ['Evicted', 'The kubelet evicted it'],
   ['TerminationByKubelet', 'The kubelet ended it'],
   ['Preempting', 'The kubelet terminated it to admit a critical pod'],
   ['PreemptionByScheduler', 'The scheduler preempted it'],
@@ -83,10 +82,11 @@ const DISRUPTIONS: ReadonlyMap<string, string> = new Map([
 
 function disruptionLine(disruption: Disruption): string {
   const { reason, message, time } = disruption;
-  const isRejected = kubeletEviction({ disruption })?.kind === 'rejected';
-  const what = isRejected
-    ? 'The kubelet did not admit it'
-    : (DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`);
+  const eviction = kubeletEviction({ disruption });
+  const what =
+    eviction === undefined
+      ? (DISRUPTIONS.get(reason) ?? `It was terminated with the reason ${reason}`)
+      : `The kubelet ${eviction.kind === 'rejected' ? 'did not admit' : 'evicted'} it`;
   return `${what}${atText(time)}${message === undefined ? '' : `: ${quotedMessage(message)}`}.`;
 }
 
