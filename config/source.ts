@@ -43,11 +43,23 @@ export function readSource(
   }
   const source: Source = { file: input.file, document, record: value };
   const errors = identityProblems(value, wanted, identity).map((problem) => diagnosticIn([source], problem));
-  if (errors.length > 0) return { errors };
+  if (errors.length > 0) return { errors: [repeatedKindError(source) ?? errors].flat() };
   const message = 'contains several documents, but only the first is read; remove the others';
   const warnings =
     nextDocumentAt === undefined ? [] : [{ file: input.file, ...nextDocumentAt, path: '', message }];
   return { source, warnings };
+}
+
+/** Detects documents that have lost the `---` between them. They parse as one map, which takes the kind of the last. */
+export function repeatedKindError({ file, document }: Source): Diagnostic | undefined {
+  const repeated = document.duplicates.filter(
+    ({ path, overridesMerge }) => path.length === 1 && overridesMerge !== true,
+  );
+  const kind = repeated.find(({ path }) => path[0] === 'kind');
+  if (kind === undefined) return undefined;
+  const start = repeated.find(({ path }) => path[0] === 'apiVersion' || path[0] === 'kind') ?? kind;
+  const message = `appears twice; if another document starts at line ${start.line}, put --- above that line, or else remove one`;
+  return { file, line: kind.line, column: kind.column, path: 'kind', message };
 }
 
 function identityProblems(

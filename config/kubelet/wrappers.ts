@@ -1,5 +1,5 @@
 import type { ConfigProblem, ConfigProblems, Diagnostic, TextFile } from '../diagnostic.ts';
-import { diagnosticIn, mergePatch, readSource, type Source } from '../source.ts';
+import { diagnosticIn, mergePatch, readSource, repeatedKindError, type Source } from '../source.ts';
 import { readDocuments } from '../text/document.ts';
 import { isRecord, type PlainRecord, type PlainValue } from '../text/plain-value.ts';
 import { formatPath, type KeyPath, type Position, type StructuredDocument } from '../text/position.ts';
@@ -88,7 +88,7 @@ export function openKubeletFile(input: TextFile, role: 'main' | 'drop-in'): Open
   if ('diagnostic' in reading) return { errors: [reading.diagnostic] };
   const documents = sourcesOf(input.file, reading.documents);
   const [taken, ...others] = role === 'main' ? candidatesOfFile(documents, input.text) : [];
-  if (taken === undefined) return nestedError(documents) ?? plain;
+  if (taken === undefined) return separatorError(documents, input.text) ?? nestedError(documents) ?? plain;
   if (others.length > 0) {
     return {
       errors: [taken, ...others].map(({ source, wrapper }) =>
@@ -112,6 +112,22 @@ function sourcesOf(file: string, documents: readonly StructuredDocument[]): read
   return documents.flatMap((document) =>
     isRecord(document.value) ? [{ file, document, record: document.value }] : [],
   );
+}
+
+/** A missing `---` hides a configuration behind the kind of the next document, in the file itself or in an embedded text. */
+function separatorError(documents: readonly Source[], fileText: string): Opened | undefined {
+  const errorsIn = (source: Source): readonly Diagnostic[] =>
+    [repeatedKindError(source) ?? innerSources(source, fileText).flatMap(errorsIn)].flat();
+  const errors = documents.flatMap(errorsIn);
+  return errors.length === 0 ? undefined : { errors };
+}
+
+/** The items of a List, and the documents in embedded texts. */
+function innerSources(source: Source, fileText: string): readonly Source[] {
+  return [
+    ...listAt(source.record, 'items').flatMap((item, index) => below(source, ['items', index], item)),
+    ...embeddedTexts(source.record).flatMap(([path, text]) => parseEmbedded(source, path, text, fileText)),
+  ];
 }
 
 function nestedError(sources: readonly Source[]): Opened | undefined {

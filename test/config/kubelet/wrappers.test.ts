@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { type KubeletReading, readKubeletConfiguration } from '#config/kubelet/read.ts';
+import { readSource } from '#config/source.ts';
 
 const HEAD = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n';
 const SETTING = 'systemReserved: {memory: 2Gi}';
@@ -144,5 +145,32 @@ describe('a wrapped configuration', () => {
       evictionThresholds: [],
       enforceNodeAllocatable: [],
     });
+  });
+});
+
+describe('documents without a --- between them', () => {
+  const INIT = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n';
+  const JOIN = 'kind: JoinConfiguration\napiVersion: kubeadm.k8s.io/v1beta4\n';
+
+  it.each([
+    ['at the start of the file', `${PLAIN}${INIT}`, 5, 4],
+    ['after another document', `${INIT}---\n${PLAIN}${JOIN}`, 7, 7],
+    ['between two others', `${INIT}${PLAIN}${JOIN}`, 4, 3],
+    ['in a ConfigMap', configMap(`${PLAIN}${INIT}`), 8, 7],
+  ])('are reported at the repeated kind, for a configuration %s', (_, text, line, start) => {
+    const message = `appears twice; if another document starts at line ${start}, put --- above that line, or else remove one`;
+    expect(read(text).errors).toMatchObject([{ path: 'kind', line, message }]);
+  });
+
+  it('are reported for a nodeqos.yaml too', () => {
+    const wanted = { apiVersion: 'nodeqos.dev/v1alpha1', kind: 'NodeQosConfiguration' };
+    const text = `apiVersion: ${wanted.apiVersion}\nkind: ${wanted.kind}\nmode: enforce\n${INIT}`;
+    expect(readSource({ file: 'f', text }, wanted, 'needed')).toMatchObject({
+      errors: [{ path: 'kind', line: 5, message: expect.stringContaining('starts at line 4') }],
+    });
+  });
+
+  it('do not matter if the configuration is a document of its own', () => {
+    expect(read(`${INIT}${JOIN}---\n${PLAIN}`).errors).toEqual([]);
   });
 });

@@ -347,9 +347,11 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     [],
     ['f:3:1: contains several documents, but only the first is read; remove the others'],
   ],
-  'another kind': [
+  'a second kind': [
     'kind: KubeletConfiguration',
-    ['f:3:1: kind: is "KubeletConfiguration"; write NodeQosConfiguration'],
+    [
+      'f:3:1: kind: appears twice; if another document starts at line 3, put --- above that line, or else remove one',
+    ],
     [],
   ],
 };
