@@ -18,6 +18,12 @@ const HIDDEN = /^\/(?:home|root|run\/user|tmp|var\/tmp)(?=\/)/;
 const UNSUPPORTED_OF_USER = ['username', 'password', 'as', 'as-uid', 'as-groups', 'as-user-extra'];
 /** In k3s the kubelet has no process of its own, so its kubeconfig cannot be found from a command line. */
 const K3S_KUBECONFIG = '/var/lib/rancher/k3s/agent/kubelet.kubeconfig';
+/** Where k3s, RKE2 and kubeadm keep the kubelet's kubeconfig. */
+const USUAL_KUBECONFIGS = [
+  K3S_KUBECONFIG,
+  '/var/lib/rancher/rke2/agent/kubelet.kubeconfig',
+  '/etc/kubernetes/kubelet.conf',
+];
 
 /**
  * Plans the drop-ins for a kubeconfig without writing them. Throws if they would not work, or would override the user's settings.
@@ -25,6 +31,7 @@ const K3S_KUBECONFIG = '/var/lib/rancher/k3s/agent/kubelet.kubeconfig';
  * @returns {Promise<{ files: [path: string, text: string][], summary: string }>}
  */
 export async function planDropIns(kubeconfig) {
+  if (!existsSync(kubeconfig)) throw new Error(`${kubeconfig} does not exist; ${missingKubeconfigRemedy()}`);
   const foreign = DROP_INS.find((path) => existsSync(path) && !isOwn(path));
   if (foreign !== undefined) throw new Error(`${foreign} is not from this script; rename or remove it`);
   const stated = configuredKubeconfigs().find(({ file, value }) => file !== SETTING && value !== kubeconfig);
@@ -52,9 +59,21 @@ export function ownDropIns() {
 
 /** @returns {string | undefined} the kubeconfig of a running kubelet, unless the service has one already */
 export function suggestedKubeconfig() {
-  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  const found = pids.map(kubeconfigOfProcess).find((path) => path !== undefined);
+  const found = runningKubeconfig();
   return found !== undefined && configuredKubeconfigs().length === 0 ? found : undefined;
+}
+
+function runningKubeconfig() {
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+  return pids.map(kubeconfigOfProcess).find((path) => path !== undefined);
+}
+
+/** What to do about a --kubeconfig that does not exist, which is usually the path of another distribution. */
+function missingKubeconfigRemedy() {
+  const found = [runningKubeconfig() ?? [], USUAL_KUBECONFIGS].flat().find((path) => existsSync(path));
+  return found === undefined
+    ? 'check the path'
+    : `to use the credentials of this node's kubelet, give --kubeconfig ${found}`;
 }
 
 /** @param {string} pid */

@@ -88,6 +88,25 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
     expect(output.match(/Burstable pods are not protected/g)).toHaveLength(1);
   });
 
+  it.each([
+    ['k3s', '/var/lib/rancher/k3s/agent/kubelet.kubeconfig', ''],
+    ['RKE2', '/var/lib/rancher/rke2/agent/kubelet.kubeconfig', ''],
+    ['kubeadm', '/etc/kubernetes/kubelet.conf', ''],
+    [
+      'a node whose kubelet runs',
+      '/var/lib/elsewhere/kubeconfig',
+      "cp /bin/sh /run/bin/kubelet; kubelet -c 'sleep 600; :' --kubeconfig=/var/lib/elsewhere/kubeconfig &",
+    ],
+  ])("names the kubelet's kubeconfig on %s, if the given one does not exist", (_, path, preparation) => {
+    const output = onEmptyMachine(`
+      install -D /etc/kubelet.conf ${path}
+      ${preparation}
+      if installer --kubeconfig /etc/absent.conf; then exit 1; fi
+      test ! -e /usr/local/lib`);
+    expect(output).toMatch(/\/etc\/absent\.conf does not exist; /);
+    expect(output).toContain(`give --kubeconfig ${path}\n`);
+  });
+
   it('treats an empty field of the kubeconfig as unset', () => {
     const user = { token: 'secret', as: '', 'as-groups': [], 'as-user-extra': {}, password: null, exec: {} };
     expect(onEmptyMachine('installer --kubeconfig /etc/kubelet.conf', undefined, user)).toContain(
@@ -96,7 +115,7 @@ describe.skipIf(lacksNamespaces)('install.js', () => {
   });
 
   it.each([
-    ['rm /etc/kubelet.conf', {}, 'does not exist'],
+    ['rm /etc/kubelet.conf', {}, 'does not exist; check the path'],
     ['echo "a: [" >/etc/kubelet.conf', {}, 'has no current context'],
     ['', { exec: { command: 'aws' } }, 'needs a credential plugin'],
     [
