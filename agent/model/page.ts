@@ -53,6 +53,8 @@ export interface PageDecision {
   readonly text: string;
   /** Set for an eviction: `namespace/name`, the signal or other cause, and the key of its report, if there is one. */
   readonly eviction?: { readonly pod: string; readonly cause: string; readonly report?: string };
+  /** Set for a pod that the kubelet has evicted, or may have. `text` then names the pod. */
+  readonly isEndedPod?: true;
 }
 
 /** The Memory QoS values that differ from their desired ones. */
@@ -87,7 +89,7 @@ export interface ShortageOutcome {
 export interface PredictedEviction {
   /** `namespace/name`. */
   readonly pod: string;
-  /** `hard threshold`, `soft threshold`, or the storage limit that the pod exceeds. */
+  /** `hard threshold`, `soft threshold`, with the signal unless it is memory.available, or the storage limit that the pod exceeds. */
   readonly cause: string;
   /** How long the shortage has to last first. */
   readonly afterMs: number;

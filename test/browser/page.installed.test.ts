@@ -6,7 +6,7 @@ import { visible } from '#agent/text/visible.ts';
 import { type AgentOnNode, CALM_MIB, FLOUR, onCalmNode } from '../e2e/support/agent-on-node.ts';
 import { container, podDocument } from '../fakes/cluster/pods.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
-import { BuiltNode } from '../fakes/node/built-node.ts';
+import { BuiltNode, runningPod } from '../fakes/node/built-node.ts';
 import { CONTROL_CHARACTER, HOSTILE_NAMES } from '../fakes/program/hostile-names.ts';
 import { run } from '../fakes/program/run-command.ts';
 import type { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
@@ -120,7 +120,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
     await shows(page, '#history-title', 'allocatableMemory.available');
     await shows(page, '#next', /Recovered\s+No shortage/);
     await picture('after');
-    expect(await leadingCard(page)).toBe('memory-qos');
+    expect(await leadingCard(page)).toBe('next');
     await expectUsable(page);
     expect(faults).toEqual([]);
   });
@@ -150,7 +150,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       await shows(page, '#decisions', /flour-report\S* has ended during a shortage/);
 
       on.kernel.use(FLOUR.leaf, CALM_MIB);
-      await shows(page, '#next', 'No shortage');
+      await shows(page, '#next', /No shortage now.*flour-report\S* has ended during a shortage/s);
       on.kernel.stop();
       const [stat, away] = [`${on.node.mount}/memory.stat`, on.node.path('memory.stat.away')];
       renameSync(stat, away);
@@ -166,6 +166,39 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       await expectUsable(page);
     }),
   );
+
+  it('counts a crossed threshold of allocatable memory in "What if"', async () => {
+    const node = await BuiltNode.of({
+      pods: [runningPod('encoder', '1Gi'), runningPod('store', '6Gi')],
+      usage: { 'encoder/app': '4900Mi', 'store/app': '5Gi' },
+      kubelet: { evictionHard: { 'memory.available': '400Mi' }, kubeReserved: { memory: '6Gi' } },
+    });
+    const { page, faults } = await openTab(browser, await viewed(node.root));
+    await shows(page, '#next', /Under pressure.*default\/encoder/s);
+    await page.locator('#available').fill('600');
+    await shows(page, '#outcome li', /default\/encoder.*hard threshold of allocatableMemory\.available/s);
+    await shows(page, '#outcome > p', 'Then 5.4Gi is available');
+    expect(faults).toEqual([]);
+  });
+
+  it.each([
+    [5, 'No shortage now', 'next'],
+    [45, 'No shortage', 'memory-qos'],
+  ])('%i minutes after an eviction by the kubelet, says "%s"', async (minutes, headline, card) => {
+    const lastTransitionTime = new Date(Date.now() - minutes * 60_000).toISOString();
+    const message = 'The node was low on resource: memory. ';
+    const conditions = [{ type: 'DisruptionTarget', status: 'True', lastTransitionTime }];
+    const status = { phase: 'Failed', reason: 'Evicted', message, conditions };
+    const node = await BuiltNode.of({
+      pods: [runningPod('encoder', '1Gi', { status }), runningPod('store', '6Gi')],
+      usage: { 'store/app': '5Gi' },
+    });
+    const { page } = await openTab(browser, await viewed(node.root));
+    expect(await page.locator('#next .victim').innerText()).toBe(headline);
+    const text = await page.locator('#next').innerText();
+    expect(text.includes('default/encoder was evicted by the kubelet')).toBe(card === 'next');
+    expect(await leadingCard(page)).toBe(card);
+  });
 
   it('shows hostile names as text, live and from a capture', async () => {
     const names = Object.values(HOSTILE_NAMES);

@@ -8,7 +8,7 @@ import type { ApiServer } from '../fakes/api-server/api-server.ts';
 import type { Evictions } from '../fakes/api-server/eviction.ts';
 import { run } from '../fakes/program/run-command.ts';
 import type { RunningNodeqos } from '../fakes/program/running-nodeqos.ts';
-import { CHROMIUM, launch, openTab, shows } from './browser.ts';
+import { CHROMIUM, launch, leadingCard, openTab, shows } from './browser.ts';
 import { forwarded } from './servers.ts';
 
 const VICTIM = { namespace: 'bakery', name: 'flour-report-28841760-kk8dp' } as const;
@@ -128,6 +128,37 @@ describe.skipIf(CHROMIUM === undefined && process.env['CI'] !== 'true')(
           })(),
       );
     });
+
+    it(
+      'counts in "What if" with the memory that it will free',
+      besideApi(async (on, server, evictions) => {
+        const { page } = await WatchedEviction.begin(browser, on, server, evictions);
+        await shows(page, '#next .victim', `${POD} is being evicted`);
+        await page.locator('#available').fill('90');
+        await shows(page, '#available-text', '90Mi');
+        await shows(page, '#outcome', `After the eviction of ${POD}, 380`);
+        expect(await page.locator('#outcome li').count()).toBe(0);
+      }),
+    );
+
+    it(
+      'stays at the top of the page once the shortage is over, also after a restart',
+      besideApi(async (on, server, evictions) => {
+        const eviction = await WatchedEviction.begin(browser, on, server, evictions);
+        const { page } = eviction;
+        const expectAtTop = async () => {
+          await shows(page, '#next .victim', 'No shortage now');
+          await shows(page, '#next.near', EVICTED);
+          expect(await leadingCard(page)).toBe('next');
+          const box = await page.locator('#next').getByText(EVICTED).boundingBox();
+          expect(box?.y).toBeLessThan(450);
+        };
+        eviction.endPod();
+        await expectAtTop();
+        await eviction.restart('SIGTERM');
+        await expectAtTop();
+      }),
+    );
 
     it(
       'does not stay listed as under way forever if pending.json is lost',

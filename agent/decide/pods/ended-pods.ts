@@ -21,12 +21,16 @@ export function kubeletEvictionEntry(pod: Pod, atMs: number | undefined): PageDe
   const eviction = kubeletEviction(pod);
   if (eviction === undefined || eviction.kind === 'rejected') return undefined;
   const why = pod.disruption?.message === undefined ? '' : `: ${pod.disruption.message}`;
-  return { atMs, text: `${podName(pod)} was evicted by the kubelet${why}` };
+  return { atMs, text: `${podName(pod)} was evicted by the kubelet${why}`, isEndedPod: true };
 }
 
 /** The web page's entry for a pod that has ended during a shortage for an unknown reason. */
 export function endedInShortageEntry(pod: Pod, atMs: number, hasKubelet: boolean): PageDecision {
   const name = podName(pod);
   const next = hasKubelet ? `; nodeqos explain ${name} says whether the kubelet evicted it` : '';
-  return { atMs, text: `${name} has ended during a shortage, and not through nodeqos${next}` };
+  return {
+    atMs,
+    text: `${name} has ended during a shortage, and not through nodeqos${next}`,
+    isEndedPod: true,
+  };
 }

@@ -1,5 +1,6 @@
 import type { PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
 import { byId, h, show } from './dom.ts';
+import { recentEvictions } from './recent-evictions.ts';
 
 const HEADLINES: Readonly<Record<PageMemoryQos['state'], readonly [text: string, tone: string]>> = {
   holds: ['Protection holds', 'ok'],
@@ -19,13 +20,15 @@ export function protectionAlarm(memoryQos: PageMemoryQos | undefined): string | 
 
 /**
  * Shows the Memory QoS setup and whether protection holds. It comes first on the page, unless it is unknown or a threshold is near
- * or met.
+ * or met. A recent eviction also goes before it, except while protection is failing.
  */
-export function showMemoryQos({ memoryQos, overview }: PageSnapshot): void {
+export function showMemoryQos(snapshot: PageSnapshot): void {
+  const { memoryQos, overview } = snapshot;
   const card = byId('memory-qos', HTMLElement);
   card.hidden = memoryQos === undefined;
   const isShort = overview.signals.some(({ severity }) => severity !== 'ok');
-  putFirst(memoryQos === undefined || isShort ? 'evictions' : 'qos');
+  const isAftermath = recentEvictions(snapshot).length > 0 && protectionAlarm(memoryQos) === undefined;
+  putFirst(memoryQos === undefined || isShort || isAftermath ? 'evictions' : 'qos');
   if (memoryQos === undefined) return;
   const [headline, tone] = HEADLINES[memoryQos.state];
   card.className = `card ${tone}`;

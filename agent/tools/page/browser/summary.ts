@@ -9,17 +9,22 @@ import { visible } from '#agent/text/visible.ts';
 import { byId, type Child, h, layer, show } from './dom.ts';
 import { bytes } from './format.ts';
 import { protectionAlarm } from './memory-qos.ts';
+import { recentEvictionLines } from './recent-evictions.ts';
 
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
 const CALM = 'No shortage';
+const CALM_AGAIN = 'No shortage now';
 const BLIND = 'Cannot see the node';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
 /** The top of the page: which node this is, who is evicted next, and the signals. */
-export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void {
+export function showSummary(snapshot: PageSnapshot): void {
+  const { origin, overview, memoryQos } = snapshot;
   const { agent, next, warnings } = overview;
   const name = overview.nodeName ?? (origin.kind === 'agent' ? '' : origin.file);
-  const urgency = urgencyOf(overview);
+  const recent = recentEvictionLines(snapshot);
+  const hasRecent = recent.length > 0;
+  const urgency = urgencyOf(overview, hasRecent);
   showTitle((next.severity === 'ok' ? protectionAlarm(memoryQos) : undefined) ?? urgency, name);
   show('node', name);
   const modes =
@@ -33,9 +38,10 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
       h(isClearing ? 'span.badge' : 'span.badge.met', label),
     ),
   );
-  const instead = quietText(overview) ?? next.underWay;
+  const instead = quietText(overview, hasRecent) ?? next.underWay;
   show('announcement', `${urgency}. ${instead ?? `${nextHeading(overview)}: ${next.pod ?? 'no pod'}`}.`);
-  byId('next', HTMLElement).className = `card wide ${isBlind(next) ? 'near' : next.severity}`;
+  const tone = isBlind(next) || (hasRecent && next.severity === 'ok') ? 'near' : next.severity;
+  byId('next', HTMLElement).className = `card wide ${tone}`;
   show(
     'next',
     h(
@@ -43,7 +49,7 @@ export function showSummary({ origin, overview, memoryQos }: PageSnapshot): void
       h('h2', instead === undefined ? nextHeading(overview) : 'Evictions'),
       h('span.badge', urgency),
     ),
-    ...nextEviction(overview),
+    ...nextEviction(overview, recent),
   );
   show('signals', ...signals(overview));
   show('warnings', ...warnings.map((warning) => h('li', warning)));
@@ -65,24 +71,27 @@ function nextHeading({ next }: NodeOverview): string {
   return next.isHypothetical === true ? 'Next in line for eviction' : 'Next to be evicted';
 }
 
-function urgencyOf({ signals, next, conditions }: NodeOverview): string {
+function urgencyOf({ signals, next, conditions }: NodeOverview, hasRecent: boolean): string {
   if (signals.length === 0) return 'No signal is observed';
   if (isBlind(next)) return 'State unknown';
   // A node condition stays set for the transition period after the pressure has ended.
-  return next.severity === 'ok' && conditions.length > 0 ? 'Recovered' : URGENCY[next.severity];
+  return next.severity === 'ok' && (hasRecent || conditions.length > 0)
+    ? 'Recovered'
+    : URGENCY[next.severity];
 }
 
 /** Why no eviction is expected; undefined if one is. */
-function quietText({ next, verdict }: NodeOverview): string | undefined {
+function quietText({ next, verdict }: NodeOverview, hasRecent: boolean): string | undefined {
   if (isBlind(next)) return BLIND;
   if (verdict?.noThreshold !== undefined) return `No threshold is set for ${verdict.signal}`;
-  return next.isCalm === true ? CALM : undefined;
+  if (next.isCalm !== true) return undefined;
+  return hasRecent ? CALM_AGAIN : CALM;
 }
 
-function nextEviction(overview: NodeOverview): readonly Child[] {
+function nextEviction(overview: NodeOverview, recent: readonly HTMLElement[]): readonly Child[] {
   const { next, assumes, pods } = overview;
   const { pod, underWay, why, when, caveat, isCalm = false } = next;
-  const quiet = quietText(overview);
+  const quiet = quietText(overview, recent.length > 0);
   const whyTerm = underWay === undefined ? 'Why' : 'Why no other';
   const occasion = isCalm || isBlind(next) ? 'in a shortage' : 'if a threshold were set';
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
@@ -104,12 +113,14 @@ function nextEviction(overview: NodeOverview): readonly Child[] {
     h(
       'dl',
       ...fact('Unknown', next.blindness ?? null),
+      ...(quiet === undefined ? [] : list('Recently', recent)),
       ...fact('First', quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasion}` : null),
       ...fact(isCalm && pod === null ? 'If short' : whyTerm, why),
       ...fact('When', pod === null ? null : when),
       ...fact('But', caveat),
       ...list('Growing', growing),
       ...list('Slowed', slowed),
+      ...(quiet === undefined ? list('Recently', recent) : []),
       ...fact('Assumed', assumes.length === 0 ? null : assumptionsText(assumes)),
     ),
   ];

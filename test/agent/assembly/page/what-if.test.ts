@@ -37,14 +37,14 @@ async function outcome(available: string, inputs: Partial<DecisionInputs> = {}):
 
 describe('a simulated shortage', () => {
   it('evicts no pod exactly at the threshold', async () => {
-    expect(await outcome('500Mi')).toEqual(['No threshold is met, so no pod is evicted.']);
+    expect(await outcome('500Mi')).toEqual(['No memory threshold is met, so no pod is evicted.']);
   });
 
   it('evicts for the hard threshold at once, and for the soft one after its grace period', async () => {
     expect(await outcome('150Mi')).toEqual([
       'default/lowly hard threshold 0s',
       'default/large soft threshold 90s',
-      'Then 550Mi is available, and no threshold is met.',
+      'Then 550Mi is available, and no memory threshold is met.',
     ]);
   });
 
@@ -79,8 +79,40 @@ describe('a simulated shortage', () => {
     const story = new Story(POLICY);
     story.look(0, { 'memory.available': '150Mi' }, { pods: PODS });
     const before = structuredClone(story.state);
-    expect((await outcome('400Mi', { state: story.state }))[0]).toBe('default/large soft threshold 60s');
+    expect((await outcome('350Mi', { state: story.state }))[0]).toBe('default/large soft threshold 60s');
     expect(story.state).toEqual(before);
+  });
+
+  it('adds the memory that an eviction under way will free', async () => {
+    const story = new Story(policyOf([HARD]));
+    story.look(29, { 'memory.available': '150Mi' }, { pods: PODS });
+    const inputs = { state: story.state, policy: story.policy };
+    expect(await outcome('120Mi', inputs)).toEqual([
+      'No other pod is evicted. After the eviction of default/lowly, 220Mi is available, and no memory threshold is met.',
+    ]);
+    expect(await outcome('50Mi', inputs)).toEqual([
+      'default/large hard threshold 0s',
+      'Then 450Mi is available, and no memory threshold is met.',
+    ]);
+  });
+
+  describe('on a node whose pods are short of allocatable memory', () => {
+    const policy = policyOf([HARD, hard('allocatableMemory.available', '200Mi')]);
+    const readings = readingsOf({ 'memory.available': '4Gi', 'allocatableMemory.available': '30Mi' });
+
+    it('evicts until that threshold is no longer met', async () => {
+      expect(await outcome('1Gi', { policy, observation: observed(PODS, { readings }) })).toEqual([
+        'default/lowly hard threshold of allocatableMemory.available 0s',
+        'default/large hard threshold of allocatableMemory.available 0s',
+        'Then 1.4Gi is available, and no memory threshold is met.',
+      ]);
+    });
+
+    it('says so if no pod may be evicted', async () => {
+      expect(await outcome('1Gi', { policy, observation: observed(PODS.slice(3), { readings }) })).toEqual([
+        'Memory stays short at 30Mi of allocatableMemory.available: no pod may be evicted (1 critical).',
+      ]);
+    });
   });
 
   it('obeys the rate limit and the stop file', async () => {
@@ -105,7 +137,7 @@ describe('a simulated shortage', () => {
     expect(await outcome('150Mi', { observation, policy: policyOf([HARD], { accounting }) })).toEqual([
       'default/swapped hard threshold 0s',
       'default/large hard threshold 0s',
-      'Then 460Mi is available, and no threshold is met.',
+      'Then 460Mi is available, and no memory threshold is met.',
     ]);
   });
 

@@ -86,7 +86,9 @@ describe('nodeqos view', () => {
     const get = await serving(node, 'view', unpacked, '--listen');
     const { origin, decisions } = JSON.parse(await get('/snapshot')) as PageSnapshot;
     expect(origin).toEqual({ kind: 'capture', file: 'unpacked', takenAtMs: Date.UTC(2026, 1, 3, 4, 5, 6) });
-    expect(decisions).toEqual([{ text: expect.stringContaining('default/gone was evicted by the kubelet') }]);
+    expect(decisions).toEqual([
+      { isEndedPod: true, text: expect.stringContaining('default/gone was evicted by the kubelet') },
+    ]);
   });
 
   it('opens a trace at its first eviction, and can show other points in time', async () => {
