@@ -157,6 +157,8 @@ export interface ContainerHistory extends WorkloadContainer, ContainerSize {
   readonly isFromSummary?: true;
   /** The container's current replicas; absent if it is gone. Never stored. */
   readonly listed?: ListedReplicas;
+  /** The largest request with which its pod fits one of its nodes, or would if it came back. Never stored. */
+  readonly roomBytes?: bigint;
   /** Only from Prometheus: the nodes that it was seen on, and whether the agents saw all its replicas of the week. */
   readonly nodes?: number;
   readonly coverage?: 'all' | 'partial' | 'unknown';
@@ -168,6 +170,14 @@ export interface ContainerHistory extends WorkloadContainer, ContainerSize {
   readonly wasTrialCause?: true;
 }
 
+/** The counters of a pod's cgroup, which outlive the restarts of its containers. Those that cannot be read are absent. */
+export interface PodOomCounters {
+  readonly kills?: bigint;
+  /** How often a limit in the pod was reached with nothing left to reclaim. A shortage of the node does not count. */
+  readonly limitBreaches?: bigint;
+  readonly peakBytes?: bigint;
+}
+
 /** Facts about a container from the pods that exist now. */
 export interface ListedReplicas {
   readonly replicas: number;
@@ -175,8 +185,6 @@ export interface ListedReplicas {
   readonly startTime?: string;
   /** The highest of their limits, which differ during a rollout. */
   readonly limitBytes?: bigint;
-  /** The largest request with which its pod fits one of their nodes. */
-  readonly roomBytes?: bigint;
 }
 
 export const SEVERITIES = ['high', 'medium', 'low'] as const;

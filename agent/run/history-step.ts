@@ -5,7 +5,7 @@ import { type ClockTimes, DailyHistory } from '../decide/sizing/today.ts';
 import type { OomKill } from '../model/agent-event.ts';
 import type { Lru } from '../model/node.ts';
 import type { Pod } from '../model/pod.ts';
-import type { ContainerHistory, WatchedContainer } from '../model/sizing.ts';
+import type { ContainerHistory, PodOomCounters, WatchedContainer } from '../model/sizing.ts';
 import type { Clock, HistoryStore } from '../ports.ts';
 import type { EventReporter } from './event-reporter.ts';
 
@@ -23,6 +23,7 @@ export interface HistoryDependencies {
   readonly containers: { readonly all: readonly WatchedContainer[] };
   /** Whether the kernel uses the classic or the multi-generational LRU, which can be switched at run time. */
   lru(): Lru | undefined;
+  readonly oomCounters: (pod: Pod) => PodOomCounters;
 }
 
 /**
@@ -65,7 +66,8 @@ export class HistoryStep {
   /** The histories that the metrics export. */
   recent(allocatableBytes: bigint | undefined): readonly ContainerHistory[] {
     const histories = [...(this.#ended?.histories ?? []), ...this.#today.histories];
-    return recentHistories(histories, this.#pods, allocatableBytes, this.#deps.clock.wallMs());
+    const { clock, oomCounters } = this.#deps;
+    return recentHistories(histories, this.#pods, allocatableBytes, clock.wallMs(), oomCounters);
   }
 
   /** Saves today's history before the agent exits. */

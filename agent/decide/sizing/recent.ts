@@ -7,7 +7,7 @@ import { byNumber, byText, orderedBy, reversed, whereFirst } from '#agent/text/o
 import { MINUTE_MS } from '#config/numbers/duration.ts';
 import { isFinished } from '../pods/pod.ts';
 import { byContainer } from './history.ts';
-import { statusKills, withListedPods } from './listed-pods.ts';
+import { type KillContext, statusKills, withListedPods } from './listed-pods.ts';
 import { workloadKey } from './workload.ts';
 
 /** How long a workload that has left the node, or a day that has ended, is still exported. */
@@ -19,9 +19,11 @@ export function recentHistories(
   pods: readonly Pod[],
   allocatableBytes: bigint | undefined,
   wallMs: number,
+  oomCounters: KillContext['oomCounters'],
 ): readonly ContainerHistory[] {
   const listed = pods.filter((pod) => !isFinished(pod));
-  const all = byContainer([...histories, ...statusKills(listed, histories, wallMs, wallMs)]);
+  const killed = statusKills(listed, histories, { seenMs: wallMs, todayMs: wallMs, oomCounters });
+  const all = byContainer([...histories, ...killed]);
   return withListedPods(all, listed, allocatableBytes)
     .filter(({ isGone, lastSeenMs }) => isGone === undefined || wallMs - lastSeenMs < LINGER_MS)
     .sort(

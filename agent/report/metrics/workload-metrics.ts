@@ -114,13 +114,13 @@ function workloadLabels({ namespace, kind, workload }: WorkloadContainer): Recor
   return { workload_namespace: namespace, workload_kind: kind, workload_name: workload };
 }
 
-function sizesOf({ requestBytes, limitBytes, listed }: ContainerHistory): Record<SizeName, Value> {
+function sizesOf({ requestBytes, limitBytes, listed, roomBytes }: ContainerHistory): Record<SizeName, Value> {
   return {
     request: requestBytes,
     // Export "no limit" as +Inf, so that a missing series is not mistaken for it.
     limit: limitBytes ?? Number.POSITIVE_INFINITY,
     'highest-limit': listed?.limitBytes === limitBytes ? undefined : listed?.limitBytes,
-    room: listed?.roomBytes,
+    room: roomBytes,
   };
 }
 

@@ -6,11 +6,11 @@ import { oldestFirst, statusKills, withListedPods } from '#agent/decide/sizing/l
 import { type ContainerNeed, needOf, rereadsAtLimit } from '#agent/decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
-import type { ContainerHistory } from '#agent/model/sizing.ts';
+import type { ContainerHistory, PodOomCounters } from '#agent/model/sizing.ts';
 import { CAPTURED_HISTORY } from '#agent/observe/captured/manifest.ts';
 import { readLru } from '#agent/observe/node/lru.ts';
 import { HISTORY_DIRECTORY, historyFiles, readHistoryFile } from '#agent/observe/sizing/history-files.ts';
-import { readContainers, readPodEvents } from '#agent/observe/sizing/read-sample.ts';
+import { readContainers, readPodEvents, readPodOomCounters } from '#agent/observe/sizing/read-sample.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { type FileTree, subtree } from '#cgroup/tree/file-tree.ts';
 import type { Warning } from '#cgroup/warning.ts';
@@ -61,13 +61,16 @@ export function loadHistory(node: LoadedNode, wallMs: number): NodeHistory {
   // A capture is dated by its manifest, or else by its history. If neither has a date, use the current time.
   const takenAt = node.root?.capture?.takenAt;
   const todayMs = takenAt === undefined ? nowMs || wallMs : Date.parse(takenAt);
+  const { root, layout } = node;
+  const oomCounters = (pod: Pod): PodOomCounters =>
+    root === undefined ? {} : readPodOomCounters({ tree: root.cgroups, layout }, pod);
   const killedIn = (pods: readonly Pod[]): readonly ContainerHistory[] =>
-    statusKills(pods, stored, nowMs, todayMs);
+    statusKills(pods, stored, { seenMs: nowMs, todayMs, oomCounters });
   const ended = newestOfEachWorkload(node.podSnapshot?.pods ?? []).filter(isFinished);
   const evicted = oldestFirst(node.podSnapshot?.pods ?? []).flatMap((pod) => evictedIn(pod, nowMs, todayMs));
   const all = byContainer([...evicted, ...killedIn(ended), ...stored, ...killedIn(node.pods), ...present]);
   return {
-    histories: withListedPods(all, node.pods, allocatableBytesOf(node)),
+    histories: withListedPods(all, node.pods, allocatableBytesOf(node), ended),
     pods,
     peaksBytes: [
       ...present.map((one) => all.get(workloadKey(one))?.heldBytes ?? 0n),

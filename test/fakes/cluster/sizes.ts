@@ -14,7 +14,8 @@ export function exported(
     ...{ requestBytes: mi(2048), limitBytes, isGuaranteed: true, podStartMs: 1000 },
     ...{ firstSeenMs: 1000, lastSeenMs: 1000, watchedMs: 600_000, oomKills: 0, hasStart: true },
     ...{ heldBytes, neededBytes: heldBytes, mostBytes: heldBytes, peakBytes: heldBytes },
-    listed: { replicas: 1, limitBytes, roomBytes: mi(8192) },
+    listed: { replicas: 1, limitBytes },
+    roomBytes: mi(8192),
     ...parts,
   };
 }

@@ -130,6 +130,7 @@ export class WatchedNode {
     return {
       watch,
       step: new HistoryStep({
+        oomCounters: () => ({}),
         clock,
         reporter: { reportFailure },
         store: { ...files, write },

@@ -1,5 +1,5 @@
 import { byContainer, joinHistories } from '#agent/decide/sizing/history.ts';
-import { joinedReplicas, startMs } from '#agent/decide/sizing/listed-pods.ts';
+import { joinedReplicas, joinedRoomBytes, startMs } from '#agent/decide/sizing/listed-pods.ts';
 import { workloadKey } from '#agent/decide/sizing/workload.ts';
 import { type ContainerHistory, SEVERITIES, type SizingAdvice } from '#agent/model/sizing.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
@@ -99,6 +99,7 @@ export function mergeAcrossNodes(histories: readonly ContainerHistory[]): readon
     lastSeenMs: Math.max(a.lastSeenMs, b.lastSeenMs),
     isGone: a.isGone && b.isGone,
     listed: joinedReplicas(a.listed, b.listed),
+    roomBytes: joinedRoomBytes(a, b),
   });
   return [...byContainer(oldestFirst, join).values()];
 }

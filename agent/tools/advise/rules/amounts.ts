@@ -35,11 +35,11 @@ const PRESUMED_CACHE_CAP = { nodeShareDivisor: 8n, fallbackBytes: 256n * MIB } a
  * Page cache that has stopped growing, and that the request should cover on top of the measured need. 0 if including it would keep
  * the pod from fitting its node.
  */
-export function presumedCacheBytes({ neededBytes, settledBytes = 0n, listed }: ContainerHistory): bigint {
+export function presumedCacheBytes({ neededBytes, settledBytes = 0n, roomBytes }: ContainerHistory): bigint {
   const cacheBytes = greatest(settledBytes - neededBytes, 0n);
-  if (listed?.roomBytes === undefined) return least(cacheBytes, PRESUMED_CACHE_CAP.fallbackBytes);
-  const bytes = least(cacheBytes, listed.roomBytes / PRESUMED_CACHE_CAP.nodeShareDivisor);
-  return roundedUp(percentOf(neededBytes + bytes, MARGINS.request)) > listed.roomBytes ? 0n : bytes;
+  if (roomBytes === undefined) return least(cacheBytes, PRESUMED_CACHE_CAP.fallbackBytes);
+  const bytes = least(cacheBytes, roomBytes / PRESUMED_CACHE_CAP.nodeShareDivisor);
+  return roundedUp(percentOf(neededBytes + bytes, MARGINS.request)) > roomBytes ? 0n : bytes;
 }
 
 /** Formats bytes as an exact quantity for a manifest. */

@@ -129,7 +129,6 @@ function newestPodOn(
   const listed = {
     startTime: new Date(podStartMs).toISOString(),
     limitBytes: bytesOf(size('highest-limit')) ?? limitBytes,
-    roomBytes: bytesOf(size('room')),
     replicas: isCounted ? replicas : 0,
   };
   return {
@@ -151,6 +150,7 @@ function newestPodOn(
     heldBytes: 0n,
     neededBytes: 0n,
     oomKills: 0,
+    roomBytes: bytesOf(size('room')),
     ...(replicas > 0 ? { listed } : { isGone: true }),
   };
 }

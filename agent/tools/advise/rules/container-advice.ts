@@ -204,7 +204,6 @@ function adviceOf(
     sentence: [`It ${what} (${basis}${whereSeen(history)}).`, ...notes, ...where].join(' '),
     evidence: {
       ...evidence,
-      roomBytes: listed?.roomBytes,
       replicas: listed?.replicas,
       since,
       until: since && new Date(lastSeenMs).toISOString(),

@@ -25,7 +25,7 @@ export interface SizingProblem extends Pick<SizingAdvice, 'code' | 'severity'> {
 
 /** Suggests no value if it would be a guess, would lower a limit, or would leave the pod Pending. */
 export function suggestMemoryIncrease(history: ContainerHistory, problem: SizingProblem): Remedy {
-  const { wasCutShort, isGrowing, listed, requestBytes } = history;
+  const { wasCutShort, isGrowing, listed, requestBytes, roomBytes } = history;
   if (isVirtualMachine(history))
     return {
       notes: ["KubeVirt sizes this pod from the guest's memory and an overhead, so check those settings."],
@@ -45,7 +45,7 @@ export function suggestMemoryIncrease(history: ContainerHistory, problem: Sizing
   // For a container that still grows, a higher limit buys time, but no request would be high enough.
   if (isGrowing === true && problem.limitBytes === undefined) return { notes };
   const resize = raised(history, problem);
-  const { limitBytes: highestBytes = 0n, roomBytes } = listed ?? {};
+  const highestBytes = listed?.limitBytes ?? 0n;
   if ((resize.limitBytes ?? highestBytes) < highestBytes)
     return {
       notes: [

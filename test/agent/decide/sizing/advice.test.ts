@@ -196,7 +196,7 @@ describe('the advice for a container', () => {
       'raise its limit to',
     ],
     ['is a full virtual machine', { ...guaranteed(420), kind: 'VirtualMachineInstance' }, 'KubeVirt sizes'],
-    ['would fit no node', { heldBytes: mi(600), listed: { roomBytes: mi(700) } }, 'room for 700Mi'],
+    ['would fit no node', { heldBytes: mi(600), roomBytes: mi(700) }, 'room for 700Mi'],
     [
       'has a larger replica',
       { ...killed, limitBytes: mi(1024), listed: { limitBytes: mi(4096) } },
@@ -209,7 +209,7 @@ describe('the advice for a container', () => {
 
   const settled = (cacheMib: number, roomMib?: number) => ({
     ...{ settledBytes: mi(400 + cacheMib), mostBytes: mi(400 + cacheMib), unjudgedCacheBytes: mi(cacheMib) },
-    listed: roomMib === undefined ? undefined : { replicas: 1, roomBytes: mi(roomMib) },
+    roomBytes: roomMib === undefined ? undefined : mi(roomMib),
   });
 
   it.each<[string, Partial<ContainerHistory>, string | undefined]>([
@@ -345,6 +345,13 @@ describe('a sizing report', () => {
     ]);
     expect(joined).toMatchObject({ requestBytes: mi(300), heldBytes: mi(900), watchedMs: 10, oomKills: 3 });
     expect(others).toEqual([]);
+  });
+
+  it('take the room from a node that the workload has left only if it runs on no other', () => {
+    const left = history({ isGone: true, listed: undefined, roomBytes: mi(9000) });
+    const roomWith = (other) => mergeAcrossNodes([left, other])[0]?.roomBytes;
+    expect(roomWith(history({ roomBytes: mi(3000) }))).toBe(mi(3000));
+    expect(roomWith({ ...left, roomBytes: mi(3000) })).toBe(mi(9000));
   });
 });
 
