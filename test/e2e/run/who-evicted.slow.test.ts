@@ -162,6 +162,9 @@ describe.each(['kubelet', 'protect'] as const)('under the profile %s', (profile)
         const [held, shortage] = [heldRequests(server), new Shortage(on, server)];
         await shortage.begin(profile);
         await shortage.agent.until(() => held.length > 0, 'the request');
+        const file = join(on.node.state, 'pending.json');
+        const isSaved = () => existsSync(file) && readFileSync(file, 'utf8').includes(NAME);
+        await shortage.agent.until(isSaved, 'the saved eviction');
         await shortage.agent.kill(profile === 'protect' ? 'SIGTERM' : 'SIGKILL');
         shortage.endPod(status);
         await shortage.startAgent();
