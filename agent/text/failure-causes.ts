@@ -39,7 +39,7 @@ export const FAILURE_CAUSES = {
     code: 'unknown',
     message: `the agent does not know (${freeText(freeBytes)}${readersText(readers)})`,
     remedy:
-      'if little memory was free, set memory limits on the workloads that read or allocate the most; otherwise, look for a full NUMA node or a program that writes to memory.reclaim',
+      'if the node was full even briefly, set memory limits on the workloads that read or allocate the most; otherwise, look for a full NUMA node or a program that writes to memory.reclaim',
     freeBytes,
     readers,
   }),

@@ -21,11 +21,11 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
   const { setup, values, protected: amounts, keepFree } = summary;
   const texts = {
     'Memory QoS': setupText(setup),
+    Protection: outcomeText(summary),
     Values: values && valuesText(values, isDryRun),
     [coveredTerm(summary)]:
       amounts &&
       `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
-    Protection: outcomeText(summary),
     'Kept free': keepFree && keptFreeText(keepFree),
     'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
   };

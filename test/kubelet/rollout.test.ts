@@ -82,7 +82,7 @@ async function followRollout(
     await untilValues(node, recommended);
     await expect
       .poll(() => ask('status'), PATIENTLY)
-      .toMatch(/^Values: (\d+) of \1 match the plan$.*^Protection: holds/ms);
+      .toMatch(/^Protection: holds.*^Values: (\d+) of \1 match the plan$/ms);
   }
   for (const command of ['doctor', 'status', 'check']) {
     const text = (await ask(command)).replaceAll(PROBLEMS_OF_TEST_NODE, '');

@@ -44,7 +44,7 @@ export function writingKubelet(node: ConfiguredNode): WritingKubelet | undefined
     policy.scheme.min === 'none' && policy.scheme.low !== 'none'
       ? 'unused requests then protect the page cache of other pods'
       : 'its memory.min can get healthy pods OOM-killed';
-  const message = `the kubelet protects requests itself, so nodeqos leaves the parent cgroups to it, and ${risk}; to hand over to nodeqos, ${FOLLOW_HAND_OVER}`;
+  const message = `the kubelet's own Memory QoS is on, so nodeqos leaves the parent cgroups to it, and ${risk}; to hand over to nodeqos, ${FOLLOW_HAND_OVER}`;
   const isInTheWay = sums.length > 0 && node.policy.scheme.kubeletSetsSums !== true;
   return { policy, sums: new Set(sums), warnings: isInTheWay ? [message] : [] };
 }

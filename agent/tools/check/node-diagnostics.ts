@@ -1,3 +1,4 @@
+import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { settingWarnings } from '#agent/decide/node/setting-warnings.ts';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles } from '#agent/inputs/params.ts';
@@ -6,6 +7,7 @@ import type { Diagnostic } from '#config/diagnostic.ts';
 import { withinCapacity } from '#config/eviction/capacity.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { memoryQosPolicy } from '#config/policy.ts';
 
 type CheckedNode = Pick<NodeSetup, 'nodeqos' | 'texts' | 'root' | 'layout' | 'machine' | 'nodeObject'>;
 
@@ -28,15 +30,28 @@ export function nodeDiagnostics(
   // Assume that a kubelet may be running, unless this is the live node, which alone can show that it has none.
   const context = { capacities, facts, mayHaveKubelet: node.root?.kind !== 'host' };
   const isCapacityUncertain = mayBeOtherNode && !hasNode;
-  const warnings = settingWarnings(possible, context).map((one) => {
+  const ofSettings = settingWarnings(possible, context).map((one) => {
     const diagnostic = locatedProblem(one, node.texts);
     return isCapacityUncertain && DEPEND_ON_CAPACITY.includes(one.code)
       ? withOtherMachineHint(diagnostic)
       : diagnostic;
   });
+  const warnings = [...ofSettings, ...(facts.hasKubelet ? writingKubeletWarnings(node, kubelet) : [])];
   return isCapacityUncertain
     ? { errors: [], warnings: [...impossible.map(withOtherMachineHint), ...warnings] }
     : { errors: impossible, warnings };
+}
+
+/** Warns if nodeqos has a reservation policy of its own, and the kubelet's Memory QoS would be in its way. */
+function writingKubeletWarnings(node: CheckedNode, kubelet: KubeletSettings): readonly Diagnostic[] {
+  const { memoryQos, profile } = node.nodeqos;
+  if (!memoryQos.enabled || (memoryQos.reservationPolicy === undefined && profile !== 'protect')) return [];
+  const policy = memoryQosPolicy(kubelet, node.nodeqos);
+  return (writingKubelet({ ...node, kubelet, policy })?.warnings ?? []).map((message) => ({
+    file: 'KubeletConfiguration',
+    path: '',
+    message,
+  }));
 }
 
 const DEPEND_ON_CAPACITY = ['threshold-never-met', 'threshold-always-met', 'keep-free-too-large'];

@@ -72,7 +72,7 @@ function countsText({ checks, summary }: DoctorReport, problems: number, { shows
     ...(problems === 0 ? [] : [counted(BigInt(problems), 'found a problem', 'found problems')]),
     ...(skipped === 0 ? [] : [`${skipped} cannot be made from here`]),
   ]);
-  return `Of ${checks.length} checks, ${counts}.${showsAll === true ? '' : ' Add --all to list them.'}`;
+  return `Of ${checks.length} checks of the setup, ${counts}.${showsAll === true ? '' : ' Add --all to list them.'}`;
 }
 
 function problemLines(check: DoctorCheck, view: DoctorView): Paragraph {

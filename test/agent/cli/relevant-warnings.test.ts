@@ -34,7 +34,7 @@ async function warnedOf(node: ClusterNode, command: string): Promise<readonly st
   return settingsIn(stderr);
 }
 
-const OF_AGENT = ['run --once --listen none', 'status --listen none'];
+const RUN = 'run --once --listen none';
 
 describe('the warnings about settings', () => {
   it.each([
@@ -42,7 +42,7 @@ describe('the warnings about settings', () => {
     ['apply', ['memoryThrottlingFactor', 'kubeReserved']],
     ['rank', ['evictionHard', 'evictionSoft', 'kubeReserved']],
     ['explain oven', ['memoryThrottlingFactor', 'kubeReserved']],
-    ...OF_AGENT.map((command) => [command, ['memoryThrottlingFactor', 'audit', 'kubeReserved']] as const),
+    [RUN, ['memoryThrottlingFactor', 'audit', 'kubeReserved']],
   ] as const)('are limited to what affects %s beside a kubelet', async (command, expected) => {
     expect(await warnedOf(await mistakenNode(), command)).toEqual(expected);
   });
@@ -53,17 +53,22 @@ describe('the warnings about settings', () => {
     expect(await warnedOf(node, command)).toEqual(['kubeReserved']);
   });
 
-  it.each([...OF_AGENT, 'explain oven'])(
-    'cover evictions in %s only where nodeqos evicts',
-    async (command) => {
-      const alone = { hasKubelet: false };
-      expect(await warnedOf(await mistakenNode(alone), command)).toContain('evictionHard');
-      expect(await warnedOf(await mistakenNode({}, 'profile: protect'), command)).toContain('evictionHard');
-      expect(await warnedOf(await mistakenNode(alone, 'eviction: {enabled: false}'), command)).not.toContain(
-        'evictionHard',
-      );
-    },
-  );
+  it.each([RUN, 'explain oven'])('cover evictions in %s only where nodeqos evicts', async (command) => {
+    const alone = { hasKubelet: false };
+    expect(await warnedOf(await mistakenNode(alone), command)).toContain('evictionHard');
+    expect(await warnedOf(await mistakenNode({}, 'profile: protect'), command)).toContain('evictionHard');
+    expect(await warnedOf(await mistakenNode(alone, 'eviction: {enabled: false}'), command)).not.toContain(
+      'evictionHard',
+    );
+  });
+
+  it('cover evictions in status only while it shows the signals', async () => {
+    const [node, status] = [await mistakenNode(), 'status --listen none'];
+    expect(await warnedOf(node, status)).toEqual(SETTINGS);
+    node.writeKubeletFile(KUBELET_FILE, MISTAKES.replaceAll(/^evictionSoft.*\n/gm, ''));
+    expect(await warnedOf(node, status)).toEqual(['memoryThrottlingFactor', 'audit', 'kubeReserved']);
+    expect(await warnedOf(node, `${status} --all`)).toContain('evictionHard');
+  });
 
   it('cover evictions in the explanation of an evicted pod', async () => {
     const status = { phase: 'Failed', reason: 'Evicted', message: 'The node was low on resource: memory.' };

@@ -123,3 +123,18 @@ describe('a k3s node whose drop-in has only disk thresholds', () => {
     );
   });
 });
+
+it.each([
+  ['memoryQos: {reservationPolicy: Soft, protection: safe}', true],
+  ['profile: protect', true],
+  ['memoryQos: {reservationPolicy: Soft, enabled: false}', false],
+  ['mode: dry-run', false],
+])("with %s, check warns that the kubelet's own Memory QoS is in the way: %s", async (settings, warns) => {
+  const node = await BuiltNode.of({ pods: [runningPod('web', '64Mi')] });
+  await run('fake-tree', '--dir', node.root, '--kubelet-state', 'running');
+  const head = 'apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration';
+  node.write('var/lib/kubelet/config.yaml', `${head}\nmemoryReservationPolicy: TieredReservation`);
+  node.write('etc/nodeqos/nodeqos.yaml.d/own.yaml', settings);
+  const { status, stdout } = await node.run('check');
+  expect([status, /warning: .*own Memory QoS is on.*"Other writers"/.test(stdout)]).toEqual([0, warns]);
+});

@@ -130,9 +130,9 @@ it('status and doctor begin with Memory QoS, and leave the evictions to the kube
   const status = (await ask('status')).replaceAll('\n  ', ' ');
   expect(status.split('\n').slice(0, 15)).toEqual([
     `Memory QoS: reservation policy ${THROTTLING_SETUP.reservationPolicy}, throttling factor 0.8, protection safe`,
+    expect.stringMatching(/^Protection: holds; no failures since the agent started watching at .* UTC$/),
     expect.stringMatching(/^Values: (\d+) of \1 match the plan$/),
     expect.stringMatching(/^Protected: 1.7Gi in pods and \d+Mi in system services$/),
-    expect.stringMatching(/^Protection: holds; no failures since the agent started watching at .* UTC$/),
     expect.stringMatching(/^Kept free: up to 491.5Mi above the kernel's watermarks/),
     expect.stringMatching(/^Most throttled: default\/pipeline \(c1\) 31 times[^;]*$/),
     expect.stringMatching(/^Most rereads: default\/ledger \(c0\) 70Mi[^;]*$/),

@@ -65,11 +65,11 @@ it("protection is not in force while the kubelet's own sums are 0", async () => 
   const kubelet = { memoryReservationPolicy: 'TieredReservation' };
   const node = await RereadingNode.start({ mode: 'enforce', pods: PODS, kubelet });
   expect(await node.ask('status')).toMatch(
-    /Values cover: 0 bytes in pods .* Protection: not in force; the kubelet manages kubepods.memory.low .* hand/,
+    /Protection: not in force; the kubelet manages kubepods.memory.low .* hand.* Values cover: 0 bytes in pods/,
   );
   for (const parent of ['kubepods', 'kubepods/burstable'])
     node.files.write(`sys/fs/cgroup/${parent}/memory.low`, `${2 ** 31}\n`);
-  expect(await node.ask('status')).toMatch(/Protected: 600\S+ in pods .* Protection: holds/);
+  expect(await node.ask('status')).toMatch(/Protection: holds.* Protected: 600\S+ in pods/);
 });
 
 it.each([
@@ -107,7 +107,7 @@ it("a loss under the kubelet's tiers and the multi-generational LRU is not blame
   node.turnOver({ mail: { reclaimedMib: 110, rereadMib: 35 } });
   await node.untilCounted(35);
   const cause =
-    / UTC: the agent does not know \([\d.]+[MG]i of memory was free, and [^;]+\); remedy: if little/;
+    / UTC: the agent does not know \([\d.]+[MG]i of memory was free, and [^;]+\); remedy: if the node was full/;
   const [described] = cause.exec(await node.ask('status')) ?? [];
   expect(described).toBeDefined();
   await node.restart('SIGTERM');

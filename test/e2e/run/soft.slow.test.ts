@@ -93,7 +93,7 @@ describe.concurrent('an agent with Soft protects the pods, leaves the sums alone
         on.configure(recommendedSettings());
         const agent = await on.started(['--enforce', '--kubelet-version', version]);
         await on.written(agent);
-        await agent.says(/the kubelet protects requests itself.*to hand over to nodeqos/);
+        await agent.says(/the kubelet's own Memory QoS is on.*to hand over to nodeqos/);
         await agent.kill('SIGTERM');
 
         expect(limitsOf(on)).toMatchObject(Object.fromEntries(sums.map((sum) => [sum, SUM])));
@@ -145,7 +145,7 @@ describe.concurrent('beside kubelet 1.38 with Soft', () => {
     onCalmNode(async (on) => {
       runSoftKubelet(on);
       on.configure('memoryQos: {reservationPolicy: TieredReservation, protection: safe}');
-      expect(await logOf(on)).toMatch(/the kubelet protects requests itself.*to hand over to nodeqos/);
+      expect(await logOf(on)).toMatch(/the kubelet's own Memory QoS is on.*to hand over to nodeqos/);
     }),
   );
 

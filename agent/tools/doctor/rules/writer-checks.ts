@@ -83,15 +83,18 @@ function kubeletCheck({ kubelet, own }: DoctorFacts): DoctorCheck {
       },
     );
   }
-  const found =
-    gate === true
-      ? 'its MemoryQoS feature gate is enabled in the KubeletConfiguration'
-      : 'its MemoryQoS feature gate is not turned off, and has been on by default since 1.37';
-  return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', found, {
+  return problem(KUBELET, alive === undefined ? 'not-known' : 'warning', whyKubeletWrites(kubelet), {
     consequence:
       'the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values',
-    remedy: `${kubelet.handOver ?? 'turn off Memory QoS in the KubeletConfiguration'}, or leave Memory QoS to the kubelet (memoryQos.enabled: false)`,
+    remedy: `${kubelet.handOver ?? 'turn off Memory QoS in the KubeletConfiguration'}, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)`,
   });
+}
+
+function whyKubeletWrites({ gate, reservesMemory }: KubeletFacts): string {
+  if (gate === true) return 'its MemoryQoS feature gate is enabled in the KubeletConfiguration';
+  return reservesMemory === true
+    ? 'its memoryReservationPolicy is set, so it writes Memory QoS values itself'
+    : 'its MemoryQoS feature gate is not turned off, and has been on by default since 1.37';
 }
 
 /** A unit's runtime properties, which is where systemd keeps what the kubelet and the container runtime set. */

@@ -108,7 +108,7 @@ describe('planWarnings', () => {
     [{ isMemoryQosExplicitlyOn: true }, /^the kubelet .* follow "Other writers"/],
     [
       { ...release(37), memoryThrottlingFactor: 0.9 },
-      /nodeqos, move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml$/,
+      /nodeqos, move memoryThrottlingFactor to memoryQos.throttlingFactor in nodeqos.yaml, and restart the kubelet$/,
     ],
     [{ ...release(99), unmodelled: ['protection'] }, /^kubelet 1\.99 .* follow "Other writers"/],
     [{ memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'Soft' }, /nodeqos, follow "Other writers"/],

@@ -26,7 +26,7 @@ describe('the conclusion of doctor', () => {
       'Agent: not running; a dry run shows which pods would benefit from protection',
       'Evictions: left to the kubelet',
       '',
-      'Of 45 checks, 45 passed. Add --all to list them.',
+      'Of 45 checks of the setup, 45 passed. Add --all to list them.',
       '',
     ]);
   });
@@ -128,7 +128,9 @@ describe('the problems that doctor lists', () => {
     expect(
       paragraphs.slice(1, -1).map((one) => /^(\S+: [^:]+): .*\n {2}why: .*\n {2}do: {2}/s.exec(one)?.[1]),
     ).toEqual(['missing: Native module', 'warning: Kernel', 'not-known: Memory QoS plan']);
-    expect(paragraphs.at(-1)).toBe('Of 44 checks, 41 passed and 3 found problems. Add --all to list them.\n');
+    expect(paragraphs.at(-1)).toBe(
+      'Of 44 checks of the setup, 41 passed and 3 found problems. Add --all to list them.\n',
+    );
   });
 
   it("include each of a configuration's warnings", () => {
@@ -160,7 +162,7 @@ describe('the problems that doctor lists', () => {
       own: { user: undefined, lock: { kind: 'unknown' } },
     };
     expect(textOf(change).split('\n\n').slice(1)).toEqual([
-      'Of 44 checks, 41 passed and 3 cannot be made from here. Add --all to list them.\n',
+      'Of 44 checks of the setup, 41 passed and 3 cannot be made from here. Add --all to list them.\n',
     ]);
     expect(textOf(change, { showsAll: true })).toContain(
       '\n  not-known Lock                          it cannot be read\n            why: whether an agent runs is not known\n            do:  run as root; if root cannot read it and no nodeqos runs, remove lock from stateDir\n',
@@ -208,5 +210,5 @@ it('doctor --all lists the features and the checks after the conclusion, with no
     /^Memory QoS: .*\n\nWHAT WILL WORK\n.*\n\nKERNEL AND MACHINE\n {2}ok {8}Kernel {24}6\.1\.0/s,
   );
   expect(text).not.toMatch(/ (?:why|do): /);
-  expect(text.endsWith('\n\nOf 44 checks, 44 passed.\n')).toBe(true);
+  expect(text.endsWith('\n\nOf 44 checks of the setup, 44 passed.\n')).toBe(true);
 });

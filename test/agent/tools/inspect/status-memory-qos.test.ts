@@ -72,5 +72,5 @@ it.each([
     protected: { podsBytes: 3n << 30n, servicesBytes: 0n },
     protection: state && { state, containers: [] },
   };
-  expect(memoryQosLines(status, { pid: 3 })[1]).toMatch(`${term}: 3Gi in pods`);
+  expect(memoryQosLines(status, { pid: 3 })[2]).toMatch(`${term}: 3Gi in pods`);
 });

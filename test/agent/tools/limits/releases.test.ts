@@ -206,7 +206,11 @@ describe('Kubernetes 1.38', () => {
     [policy('Soft'), ['--protection', 'safe'], undefined],
     [policy('Soft'), TIERED, /replace memoryReservationPolicy/],
     [policy('Hard'), [], /replace memoryReservationPolicy/],
-    [`${policy('Soft')}\nmemoryThrottlingFactor: 0.7`, [], /, move memoryThrottlingFactor to [^,]*$/],
+    [
+      `${policy('Soft')}\nmemoryThrottlingFactor: 0.7`,
+      [],
+      /, move memoryThrottlingFactor to [^,]*, and restart the kubelet$/,
+    ],
   ])('warns of a second writer only if it competes: %j with %j', async (kubelet, args, remedy) => {
     const { warnings } = await plan(kubelet, ...V38, ...args);
     const message = warnings.find(({ code }) => code === 'memory-qos-gate')?.message;

@@ -44,25 +44,25 @@ describe('the checks for other writers', () => {
       'a kubelet before 1.37 whose gate is on',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.36.9', gate: true } },
-      'warning: its MemoryQoS feature gate is enabled in the KubeletConfiguration | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its MemoryQoS feature gate is enabled in the KubeletConfiguration | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)',
     ],
     [
       'a kubelet of 1.37',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'v1.37.0' } },
-      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)',
     ],
     [
       'a kubelet of unknown version',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: undefined } },
-      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)',
     ],
     [
       'a kubelet with an unparsable version',
       'kubelet-memory-qos',
       { kubelet: { alive: ALIVE, version: 'devel' } },
-      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'warning: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)',
     ],
     [
       'a version without a v',
@@ -74,7 +74,7 @@ describe('the checks for other writers', () => {
       'a kubelet that cannot be seen',
       'kubelet-memory-qos',
       { kubelet: { alive: undefined, version: undefined } },
-      'not-known: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false)',
+      'not-known: its MemoryQoS feature gate is not turned off, and has been on by default since 1.37 | the kubelet may rewrite the protection of kubepods every minute, so the agent does not manage those values | turn off Memory QoS in the KubeletConfiguration, or leave Memory QoS to the kubelet (memoryQos.enabled: false in nodeqos.yaml)',
     ],
     ['no drop-ins', 'unit-drop-ins', {}, 'ok: none sets a memory limit'],
     [
