@@ -35,7 +35,7 @@ const BUS_TIMEOUTS = { answerMs: 3000, tryAgainMs: 10_000 };
 export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promise<DoctorFacts> {
   const context = await loadContext(params, io);
   const { root, layout, machine, native, kubelet, kubeletFacts, nodeObject } = context;
-  const plan = await planFacts(context, io);
+  const { plan, settingWarnings } = await planFacts(context, io);
   const own = await ownFacts(context, plan && 'podSource' in plan ? plan.podSource : undefined);
   const isPageSizeGiven = params.machine.pageSizeBytes !== undefined;
   return {
@@ -66,6 +66,7 @@ export async function gatherFacts(params: OnNodeParams, io: LoadContext): Promis
     writers: await writerFacts(context, own),
     own,
     plan,
+    settingWarnings,
   };
 }
 

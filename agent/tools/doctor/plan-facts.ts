@@ -1,14 +1,20 @@
 import { Failure } from '#agent/exit.ts';
-import type { LoadContext } from '#agent/inputs/params.ts';
+import { configurationWarnings } from '#agent/inputs/configuration-warnings.ts';
+import type { LoadContext, OnNodeParams } from '#agent/inputs/params.ts';
+import { impossibleAmountWarnings, readCapacities } from '#agent/inputs/possible-amounts.ts';
+import { readNodeFacts } from '#agent/inputs/thresholds.ts';
 import { forPlanning, planOfNode } from '../limits/load-plan.ts';
 import { loadHistory } from '../shared/history.ts';
-import { loadNode } from '../shared/load-node.ts';
+import { type LoadedNode, loadNode } from '../shared/load-node.ts';
 import { withBriefDeadline } from '../shared/with-own-node.ts';
 import type { DoctorContext } from './context.ts';
-import type { PlanFacts } from './rules/facts.ts';
+import type { DoctorFacts, PlanFacts } from './rules/facts.ts';
 
-/** Lists the pods and plans their values as `apply` does, but writes nothing. Problems with the node never throw. */
-export async function planFacts(context: DoctorContext, io: LoadContext): Promise<PlanFacts | undefined> {
+/** Loads the node and plans its values as `apply` does, but writes nothing. Problems with the node never throw. */
+export async function planFacts(
+  context: DoctorContext,
+  io: LoadContext,
+): Promise<Pick<DoctorFacts, 'plan' | 'settingWarnings'>> {
   const { nodeqos, params: asked } = context;
   const deadline = {
     file: 'doctor',
@@ -18,18 +24,26 @@ export async function planFacts(context: DoctorContext, io: LoadContext): Promis
   const quiet = { env: io.env, signal: io.signal, warn: () => undefined };
   try {
     const loaded = await loadNode(params, { pods: 'optional', cgroups: 'required' }, quiet);
-    const { podSnapshot, podsFailure } = loaded;
-    if (podSnapshot === undefined) return podsFailure && { whyUnavailable: podsFailure.message };
-    // Drop the warnings about the configuration, since other checks report them.
-    const node = await forPlanning({ ...loaded, warnings: [] }, params);
+    const amounts = { capacities: readCapacities(loaded), facts: readNodeFacts(loaded) };
     return {
-      warnings: planOfNode(node).plan.warnings,
-      pods: loaded.pods,
-      histories: loadHistory(loaded, Date.now()).histories,
-      podSource: podSnapshot.source,
+      plan: await planOf(loaded, params),
+      settingWarnings: [...impossibleAmountWarnings(loaded), ...configurationWarnings(loaded, amounts)],
     };
   } catch (error) {
-    if (error instanceof Failure) return undefined;
+    if (error instanceof Failure) return {};
     throw error;
   }
+}
+
+async function planOf(loaded: LoadedNode, params: OnNodeParams): Promise<PlanFacts | undefined> {
+  const { podSnapshot, podsFailure } = loaded;
+  if (podSnapshot === undefined) return podsFailure && { whyUnavailable: podsFailure.message };
+  // Drop the warnings about the configuration, since other checks report them.
+  const node = await forPlanning({ ...loaded, warnings: [] }, params);
+  return {
+    warnings: planOfNode(node).plan.warnings,
+    pods: loaded.pods,
+    histories: loadHistory(loaded, Date.now()).histories,
+    podSource: podSnapshot.source,
+  };
 }

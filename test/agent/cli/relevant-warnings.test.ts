@@ -88,6 +88,11 @@ describe('the warnings about settings', () => {
     expect(settingsIn(stdout + stderr)).toEqual(SETTINGS);
   });
 
+  it('are all reported by doctor', async () => {
+    const { stdout } = await (await mistakenNode()).run('doctor');
+    expect(settingsIn(stdout.replaceAll(/\s+/g, ' '))).toEqual(SETTINGS);
+  });
+
   it('stay in a JSON document, without their subject', async () => {
     const { stdout } = await (await mistakenNode()).run('rank', '-o', 'json');
     expect(JSON.parse(stdout).warnings).toContainEqual({
@@ -106,7 +111,7 @@ describe.each(['k3s', 'rke2'])("the thresholds in %s's own drop-in", (name) => {
     node.writeKubeletFile(dropIn, 'evictionHard: {nodefs.available: 5%, imagefs.available: 5%}');
     const annotations = { [`${name}.io/node-args`]: '["server"]' };
     const withNode = `--node ${node.publish(0, 0, annotations)}`;
-    for (const command of ['plan', 'apply', 'explain oven', ...OF_AGENT])
+    for (const command of ['plan', 'apply', 'explain oven', RUN, 'status --listen none'])
       expect(await warnedOf(node, `${command} ${withNode}`), command).toEqual([]);
     const { stderr } = await node.run('rank', ...withNode.split(' '));
     expect(stderr).toContain(`kubelet-arg: eviction-hard=… in /etc/rancher/${name}/config.yaml`);

@@ -160,7 +160,12 @@ export function configurationCheck(
 
 function acceptedCheck(subject: Subject, file: string, warnings: readonly string[]): DoctorCheck {
   if (warnings.length === 0) return ok(subject, `${file} is valid`);
-  const found = `${file} is accepted, with ${counted(BigInt(warnings.length), 'warning', 'warnings')}`;
+  return warningsCheck(subject, `${file} is accepted, with`, warnings);
+}
+
+/** A check that lists warnings about settings. Their number follows `opening`. */
+export function warningsCheck(subject: Subject, opening: string, warnings: readonly string[]): DoctorCheck {
+  const found = `${opening} ${counted(BigInt(warnings.length), 'warning', 'warnings')}`;
   const advice = {
     consequence: 'a setting probably does not do what was intended',
     remedy: `change it as the ${warnings.length === 1 ? 'warning says' : 'warnings say'}`,

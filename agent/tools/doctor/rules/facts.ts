@@ -28,6 +28,8 @@ export interface DoctorFacts {
   readonly own: NodeqosFacts;
   /** Absent if no plan can be made, for a reason that another check reports. */
   readonly plan?: PlanFacts;
+  /** The settings that do not suit this node, or each other. */
+  readonly settingWarnings?: readonly Warning[];
 }
 
 /** The plan that `apply` would write. */

@@ -1,17 +1,27 @@
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import type { Warning } from '#cgroup/warning.ts';
-import { type DoctorCheck, ok, problem, type Subject } from './check.ts';
+import { type DoctorCheck, ok, problem, type Subject, warningsCheck } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
 
 const PLAN: Subject = { id: 'plan', group: 'nodeqos', title: 'Memory QoS plan' };
+const SETTINGS: Subject = { id: 'settings', group: 'nodeqos', title: 'Settings' };
 
-/** Plan warnings that another check reports in more detail. */
+/** Warnings that another check reports in more detail. */
 const CHECKED_ELSEWHERE: ReadonlySet<string> = new Set([
   'kernel-too-old',
   'kubepods-not-found',
   'memory-qos-gate',
   'memory-recursiveprot-unknown',
+  'swap-not-counted',
 ]);
+
+/** Reports a check only if a setting does not suit the node, or another setting. */
+export function settingChecks({ settingWarnings = [] }: DoctorFacts): readonly DoctorCheck[] {
+  const messages = settingWarnings.flatMap(({ code, message }) =>
+    CHECKED_ELSEWHERE.has(code) ? [] : message,
+  );
+  return messages.length === 0 ? [] : [warningsCheck(SETTINGS, 'on this node, they cause', messages)];
+}
 
 /** One check for each kind of warning that `apply` would give. */
 export function planChecks({ plan }: DoctorFacts): readonly DoctorCheck[] {

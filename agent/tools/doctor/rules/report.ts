@@ -9,7 +9,7 @@ import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
 import { memoryQosFeatures } from './memory-qos-features.ts';
 import { nodeqosChecks, runningAgent } from './nodeqos-checks.ts';
-import { planChecks } from './plan-checks.ts';
+import { planChecks, settingChecks } from './plan-checks.ts';
 import { pressureChecks } from './pressure-checks.ts';
 import { requestChecks } from './request-checks.ts';
 import { reservationChecks } from './reservation-checks.ts';
@@ -62,6 +62,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...runtimeChecks(facts),
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
+    ...settingChecks(facts),
     ...planChecks(facts),
     ...requestChecks(facts),
     ...keepFreeChecks(facts),
