@@ -54,7 +54,9 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = 
   const agent = await node.startAgent();
   await readFileAgain(database.container, DATABASE_MIB);
   await hog(neighbour.container, Math.floor(meminfoBytes('MemFree') / MIB) - 400);
-  await until(() => numberIn(node.kubepods, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
+  // The parents are raised one after the other, which takes seconds on a busy emulated machine.
+  for (const parent of [node.kubepods, dirname(database.cgroup)])
+    await until(() => numberIn(parent, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
   await agent.recorded('keep-free');
 
   await floodCache(neighbour.container, FLOOD);
