@@ -21,8 +21,11 @@ const wanted = batchesOf(
 );
 const isEmulated = wanted.some(({ kernel }) => kernel.startsWith('qemu'));
 
-/** On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. */
-const machinesPerCpu = isEmulated ? 1.5 : 3;
+/**
+ * On User-mode Linux, cases spend much of their time waiting for ticks and grace periods. An emulated machine needs a CPU of its
+ * own, or a flood outruns its agent.
+ */
+const machinesPerCpu = isEmulated ? 1 : 3;
 const fitting = Math.min(availableParallelism() * machinesPerCpu, totalmem() / 2 ** 30 / 1.5, 12);
 const machines = Number(process.env['NODEQOS_KERNEL_MACHINES'] ?? Math.ceil(fitting));
 
