@@ -3,6 +3,7 @@
 import { entriesAt, fieldAt, listAt, numberAt, textAt } from '#config/kubelet/values.ts';
 import { parseQuantity, quantityToMilli } from '#config/numbers/quantity.ts';
 import { asString, type PlainValue } from '#config/text/plain-value.ts';
+import { requirementText } from '../shared/requirement-text.rules.ts';
 
 /** The CPU that the guide recommends for an agent that keeps memory free. */
 const RECOMMENDED_CPU = { text: '200m', milliCores: 200n } as const;
@@ -21,7 +22,9 @@ export function nodeSelectorsOf(pod: PlainValue | undefined): readonly string[] 
   const labels = entriesAt(pod, 'nodeSelector').map(([key, value]) => `${key}=${asString(value) ?? ''}`);
   // A term without requirements matches no node.
   const terms = listAt(pod, REQUIRED_TERMS)
-    .map((term) => [...listAt(term, 'matchExpressions'), ...listAt(term, 'matchFields')].map(requirementText))
+    .map((term) =>
+      [...listAt(term, 'matchExpressions'), ...listAt(term, 'matchFields')].map(kubectlRequirement),
+    )
     .filter((term) => term.length > 0);
   const selectors = (terms.length === 0 ? [[]] : terms).map((term) =>
     [...labels, ...term].filter((requirement) => !IMPLIED.has(requirement)).join(','),
@@ -29,21 +32,11 @@ export function nodeSelectorsOf(pod: PlainValue | undefined): readonly string[] 
   return selectors.includes('') ? [] : selectors;
 }
 
-function requirementText(requirement: PlainValue): string {
+function kubectlRequirement(requirement: PlainValue): string {
   const [key, operator] = [textAt(requirement, 'key'), textAt(requirement, 'operator')];
-  const values = listAt(requirement, 'values').map(asString).join(',');
-  switch (operator) {
-    case 'Exists':
-      return key;
-    case 'DoesNotExist':
-      return `!${key}`;
-    case 'Gt':
-      return `${key}>${values}`;
-    case 'Lt':
-      return `${key}<${values}`;
-    default:
-      return `${key} ${operator.toLowerCase()} (${values})`;
-  }
+  const values = listAt(requirement, 'values').map((value) => asString(value) ?? '');
+  if (operator === 'Gt') return `${key}>${values.join(',')}`;
+  return operator === 'Lt' ? `${key}<${values.join(',')}` : requirementText({ key, operator, values });
 }
 
 /** The warning for a container that gets less CPU than it needs to keep memory free; undefined if it gets enough. */

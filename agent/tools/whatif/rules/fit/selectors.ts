@@ -1,6 +1,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
 import type { LabelSelector, Labels, NodeSelectorTerm, SelectorRequirement } from '#agent/model/selector.ts';
+import { requirementText } from '#agent/tools/shared/requirement-text.rules.ts';
 import { type Notice, remark } from '../notice.ts';
 
 /**
@@ -60,11 +61,6 @@ export function nodeTermsText(terms: readonly NodeSelectorTerm[]): string {
   return terms
     .map((term) => [...term.matchExpressions, ...term.matchFields].map(requirementText).join(','))
     .join(' or ');
-}
-
-function requirementText({ key, operator, values }: SelectorRequirement): string {
-  if (operator === 'Exists') return key;
-  return operator === 'DoesNotExist' ? `!${key}` : `${key} ${operator.toLowerCase()} (${values.join(',')})`;
 }
 
 /** `value` is undefined if the label is absent, which matches NotIn and DoesNotExist. */
