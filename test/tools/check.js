@@ -14,13 +14,13 @@ if (await steps.run('build')) {
   await Promise.all([
     // One idle step for each of two processors, so that neither is left to run alone at the end.
     steps.run('check:lint', IDLE),
-    inTurn(['test:simulation', 'check:types', 'check:architecture', 'check:dead-code'], IDLE),
+    inTurn(['check:types', 'check:architecture', 'check:dead-code'], IDLE),
     (async () => {
       // The tests against real servers mostly wait. The machines with real kernels need the processors to themselves.
-      // The slow tests wait for running agents, which would starve in an idle step.
+      // No suite can be an idle step: its agents would starve, and vitest gives up on a worker that takes a minute to start.
       await Promise.all([
         inTurn(['test:installed', 'test:peers', 'test:slow']),
-        steps.run('test:cluster', { background: true }),
+        inTurn(['test:cluster', 'test:simulation'], { background: true }),
       ]);
       await inTurn(['test:kubelet', 'test:uml', 'test:kernel']);
     })(),

@@ -27,10 +27,13 @@ export const REPORT = reportOf(process.env.NODEQOS_KERNEL === 'uml' ? 'uml' : (O
 /** What a suite's report says; undefined where it wrote none. */
 export function tallyOf(suite) {
   if (!existsSync(reportOf(suite))) return undefined;
-  const files = JSON.parse(readFileSync(reportOf(suite), 'utf8')).testResults;
+  const { testResults: files, success } = JSON.parse(readFileSync(reportOf(suite), 'utf8'));
   const others = files.flatMap((file) => file.assertionResults).filter(({ status }) => status !== 'failed');
   const passed = others.filter(({ status }) => status === 'passed').length;
-  return { passed, failures: files.flatMap(failuresOf), skipped: others.length - passed };
+  const failures = files.flatMap(failuresOf);
+  if (success === false && failures.length === 0)
+    failures.push(`${reportOf(suite)}: the run failed outside any test, as when its worker cannot start`);
+  return { passed, failures, skipped: others.length - passed };
 }
 
 export function tallyText({ passed, failures, skipped }) {
