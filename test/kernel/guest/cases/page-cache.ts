@@ -18,6 +18,11 @@ import { floodCache, hog, readFileAgain, readFileIn, runCode, Workload } from '.
 const DATABASE_MIB = 128;
 /** The kernel turns to protected cgroups only once a neighbour rereads what it has lost. */
 const FLOOD = { fileMib: 768, rounds: 4, mibPerSecond: 200 };
+/**
+ * On an emulated CPU, one tick can hold the agent up for over a second, which is longer than the default of 64Mi lasts in a flood.
+ * So this node keeps more free. bench:workloads measures the default at real speed.
+ */
+const ROOMY_NODE = { unprotectedMib: 800, keepFree: '192Mi', flood: { ...FLOOD, fileMib: 1280, rounds: 3 } };
 const TIERED = { reservationPolicy: 'TieredReservation', protection: 'safe' };
 
 function configure(node: TestNode, memoryQos: object): void {
@@ -44,22 +49,22 @@ function startStreamer(node: TestNode): TestPod {
   return pod;
 }
 
-/** The node has room for half of the neighbour's file. */
+/** The node has room for little more than half of the neighbour's file. */
 async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = false): Promise<void> {
   assert.notEqual(Number(readFileSync('/sys/kernel/mm/lru_gen/enabled', 'utf8')), 0);
   const database = node.add({ name: 'database', class: 'Burstable', request: '192Mi', limit: '512Mi' });
   const neighbour = node.add({ name: 'neighbour', class: 'BestEffort' });
   const streamer = hasStreamer ? startStreamer(node) : undefined;
-  configure(node, RECOMMENDED);
+  configure(node, { ...RECOMMENDED, keepFree: ROOMY_NODE.keepFree });
   const agent = await node.startAgent();
   await readFileAgain(database.container, DATABASE_MIB);
-  await hog(neighbour.container, Math.floor(meminfoBytes('MemFree') / MIB) - 400);
+  await hog(neighbour.container, Math.floor(meminfoBytes('MemFree') / MIB) - ROOMY_NODE.unprotectedMib);
   // The parents are raised one after the other, which takes seconds on a busy emulated machine.
   for (const parent of [node.kubepods, dirname(database.cgroup)])
     await until(() => numberIn(parent, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
   await agent.recorded('keep-free');
 
-  await floodCache(neighbour.container, FLOOD);
+  await floodCache(neighbour.container, ROOMY_NODE.flood);
   const keptMib = cacheMib(database);
   if (streamer !== undefined) {
     const events = counter(streamer.cgroup, 'memory.events', 'low');
@@ -68,7 +73,7 @@ async function keepsCacheOnFullNode(node: TestNode, notes: Notes, hasStreamer = 
   }
   configure(node, { ...RECOMMENDED, keepFree: 0 });
   await agent.recorded('keep-free', 2);
-  await floodCache(neighbour.container, FLOOD);
+  await floodCache(neighbour.container, ROOMY_NODE.flood);
   const leftMib = cacheMib(database);
 
   notes(`of ${DATABASE_MIB}Mi, the database kept ${keptMib}Mi, and ${leftMib}Mi with keepFree: 0`);
