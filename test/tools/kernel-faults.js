@@ -1,5 +1,6 @@
 // Plants deliberate faults in a copy of the sources, one at a time, and runs on a real kernel the cases that must notice each
-// (`npm run faults:kernel [WORD]`, WORD being a part of what a fault breaks). A fault that no case notices is a gap in them.
+// (`npm run test:kernel-faults [WORD]`, WORD being a part of what a fault breaks). A fault that no case notices is a gap
+// in them.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

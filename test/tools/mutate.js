@@ -1,4 +1,4 @@
-// Mutation tests, room by room (`npm run mutation [config|cgroup|decide|protect]`), and one score over all that was run.
+// Mutation tests, room by room (`npm run test:mutation [config|cgroup|decide|protect]`), and one score over all that was run.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 

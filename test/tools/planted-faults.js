@@ -1,5 +1,5 @@
-// Plants deliberate faults in a copy of the sources, one at a time (`npm run faults [WORD]`, WORD being a part of what a fault
-// breaks). The test that a fault names has to pass without it, and fail with it.
+// Plants deliberate faults in a copy of the sources, one at a time (`npm run test:faults [WORD]`, WORD being a part of what a
+// fault breaks). The test that a fault names has to pass without it, and fail with it.
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// npm run differential -- [--scenes N] [--from SEED] [--seed SEED]
+// npm run sim:differential -- [--scenes N] [--from SEED] [--seed SEED]
 // Plays seeded scenes and prints each breach. --seed tells what happened in one scene.
 import { parseArgs } from 'node:util';
 import { playKubelet } from './kubelet.ts';

@@ -25,7 +25,7 @@ it.each([
   },
 );
 
-// The sample. `npm run grid` plays the full size.
+// The sample. `npm run sim:grid` plays the full size.
 describe.each(Object.entries(scenesOf(false)))('%s scenes', (_, scenes) => {
   const player = new Player();
 

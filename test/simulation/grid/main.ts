@@ -1,4 +1,4 @@
-// npm run grid -- [--sample] [--only grid|varied] [--share 1/2] [--scene N]
+// npm run sim:grid -- [--sample] [--only grid|varied] [--share 1/2] [--scene N]
 // Plays the full size, or the sample of `test:slow`, and prints each breach. `--share 1/2` and `2/2` split the work.
 import { parseArgs } from 'node:util';
 import { Player } from './referee.ts';

@@ -1,4 +1,4 @@
-// npm run node-life -- [--lives N] [--from SEED] [--seed SEED]
+// npm run sim:node-life -- [--lives N] [--from SEED] [--seed SEED]
 // Plays seeded lives of a node, and prints where a running agent differs from a fresh one. --seed tells the story of one.
 import { parseArgs } from 'node:util';
 import { playLife } from './life.ts';

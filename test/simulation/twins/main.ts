@@ -1,4 +1,4 @@
-// npm run twins -- [--profile protect|kubelet] [--family NAME] [--without-threshold] [--override-budgets]
+// npm run sim:twins -- [--profile protect|kubelet] [--family NAME] [--without-threshold] [--override-budgets]
 //   [--one-node] [--without-taint] [--stories N] [--from SEED] [--accounts N]
 // --seed SEED tells one story.
 import { parseArgs } from 'node:util';
