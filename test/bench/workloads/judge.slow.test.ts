@@ -300,6 +300,18 @@ describe('a run of the workload benchmark', () => {
     ]);
   });
 
+  it('is in the sum of rereads beyond requests only if its scenario has such a pod', () => {
+    const text = report([
+      run('loader-small-request', 'recommended'),
+      run('loader-large-request', 'recommended'),
+    ]);
+    const [byPod, together] = text.split('### Pages that the pods beyond their requests reread together');
+
+    expect(byPod).toContain('| loader-large-request | loader |');
+    expect(together).toContain('| loader-small-request |');
+    expect(together).not.toContain('| loader-large-request |');
+  });
+
   it('gets a row in the report, with ratios to the run of the program alone', () => {
     const text = report([run('db-grow', 'alone'), run('db-grow', 'none', { perSecond: 50, p99Ms: 20 })]);
 

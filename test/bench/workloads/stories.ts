@@ -368,6 +368,11 @@ const STORIES = {
   'unprotected-removed-pods': unprotected(),
   'warm-up': unprotectedOthers(smallRequest),
   'warm-up-small-pods': unprotectedOthers(smallRequest, ...numbered('idle', 18, { isExtra: true })),
+  'broker-small-request': unprotectedOthers({ ...smallRequest, name: 'broker' }),
+  // The request covers the data in use, but not the cache of the older segments.
+  'broker-large-request': unprotectedOthers({ name: 'broker', requestMib: 768, ...beyondRequest }),
+  'loader-small-request': unprotectedOthers({ ...smallRequest, name: 'loader' }),
+  'loader-large-request': unprotectedOthers({ name: 'loader', requestMib: 1024 }),
   nginx: {
     aim: 'cache',
     programs: 'files',

@@ -181,6 +181,7 @@ function unprotectedRereads(
   variant: VariantName,
 ): readonly number[] {
   const names = storyOf(story).pods.flatMap(({ name, isBeyondRequest }) => (isBeyondRequest ? [name] : []));
+  if (names.length === 0) return [];
   return results
     .filter((one) => one.story === story && one.variant === variant)
     .map(({ pods }) => pods.reduce((sum, pod) => sum + (names.includes(pod.name) ? pod.refaults : 0), 0));

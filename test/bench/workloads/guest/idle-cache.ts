@@ -15,6 +15,9 @@ const CALM_MS = 10_000;
 const AFTERMATH_MS = 15_000;
 /** Where the busy pods' data begins in the archive. */
 const BUSY_DATA_MIB = 41_000;
+/** It fits in the disk's spare room. Deleting old segments would free their cache, and so spare the node its reclaim. */
+const LOG_MIB = 4000;
+const LOG_MIB_PER_SECOND = 40;
 
 function podsNamed({ pods }: Stage, prefix: string): readonly Container[] {
   return pods.filter(({ plan }) => plan.name.startsWith(`${prefix}-`));
@@ -109,6 +112,24 @@ export const coldStartBesideAllocation: Play = async (stage) => {
   await sleep(3000);
   await grow(podOf(stage, 'starter'), 500, 100);
   await sleep(AFTERMATH_MS);
+};
+
+/** A log broker writes nearly three times what the node has left for page cache, and its consumer reads 400Mi behind. */
+export const logBroker: Play = async (stage) => {
+  const broker = podOf(stage, 'broker');
+  await sleep(CALM_MS);
+  await broker.start(load(`broker ${LOG_MIB} ${LOG_MIB_PER_SECOND} 400`));
+  const jobMs = broker.ageMs;
+  broker.work = { jobMs };
+  const pace = LOG_MIB / (jobMs / 1000);
+  if (pace < 0.75 * LOG_MIB_PER_SECOND)
+    throw new Error(`the broker wrote only ${pace.toFixed(1)} of ${LOG_MIB_PER_SECOND} MiB/s`);
+};
+
+/** A program such as a model server maps 800Mi at its start, and keeps going through all of it. */
+export const mappedLoader: Play = async (stage) => {
+  await sleep(CALM_MS);
+  await running('mapped 800 400', 'loader')(stage);
 };
 
 /** Each Job's whole pod is removed, so its cache can only be reclaimed through the tier that it shares with a critical pod. */

@@ -4,6 +4,7 @@ load.py reread | stream | spin | hot MIB | spike MIB | saw MIB MORE_MIB
 load.py once | grow | mapped | write MIB MIB_PER_SECOND
 load.py bursts MIB MIB_PER_SECOND PAUSE_SECONDS
 load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
+load.py broker MIB MIB_PER_SECOND LAG_MIB
 load.py code | data MIB SECONDS
 load.py flood MIB_PER_SECOND SECONDS [FIRST_MIB]
 load.py database | random FIRST_MIB MIB READS_PER_SECOND KIB
@@ -18,6 +19,7 @@ import time
 
 MIB = 1 << 20
 PART_MIB = 32
+SEGMENT_MIB = 128
 
 
 def read(parts, times):
@@ -98,6 +100,19 @@ def rewrite(size_mib, mib_per_second):
             os.pwrite(file, bytes(4 * MIB), mib * MIB)
 
 
+def broker(goal_mib, mib_per_second, lag_mib):
+    """Appends to a log of segment files without fsync, and reads it so far behind its end, as a consumer does."""
+    batch, sink, segments = bytes(4 * MIB), os.open(os.devnull, os.O_WRONLY), []
+    for mib in paced(goal_mib, mib_per_second):
+        if mib % SEGMENT_MIB == 0:
+            segments.append(os.open(f"/tmp/segment-{mib}", os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_APPEND))
+        if os.write(segments[-1], batch) < len(batch):
+            sys.exit("the disk is full")
+        if mib >= lag_mib:
+            index, offset_mib = divmod(mib - lag_mib, SEGMENT_MIB)
+            os.sendfile(sink, segments[index], offset_mib * MIB, 4 * MIB)
+
+
 def touch(pages, mib_per_second):
     """Goes over each page of a mapping again and again."""
     while True:
@@ -159,6 +174,8 @@ match sys.argv[1:]:
         touch(mmap.mmap(os.open("archive", os.O_RDONLY), int(mib) * MIB, mmap.MAP_SHARED, mmap.PROT_READ), int(rate))
     case ["write", mib, rate]:
         rewrite(int(mib), int(rate))
+    case ["broker", mib, rate, lag]:
+        broker(int(mib), int(rate), int(lag))
     case ["bursts", mib, rate, pause]:
         read_in_bursts(int(mib), int(rate), int(pause))
     case ["flood", *numbers]:
