@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { API_VERSION } from '#config/api-version.ts';
 import type { State } from '../e2e/support/agent-on-node.ts';
@@ -14,7 +14,6 @@ export interface Usage {
   readonly residentMb: number;
   readonly anonymousMb: number;
   readonly peakMb: number;
-  readonly descriptors: number;
 }
 
 const CLOCK_TICK_MS = 10;
@@ -35,7 +34,7 @@ function cpuMsOf(pid: number): number {
   );
 }
 
-export function usageOf({ pid = Number.NaN }: { readonly pid?: number }): Usage {
+function usageOf({ pid = Number.NaN }: { readonly pid?: number }): Usage {
   const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'latin1');
   const status = read('status');
   const mb = (key: string): number =>
@@ -45,7 +44,6 @@ export function usageOf({ pid = Number.NaN }: { readonly pid?: number }): Usage 
     residentMb: mb('VmRSS'),
     anonymousMb: mb('RssAnon'),
     peakMb: mb('VmHWM'),
-    descriptors: readdirSync(`/proc/${pid}/fd`).length,
   };
 }
 
@@ -57,7 +55,7 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 
 /** Node.js in the environment of the service. NODE_EXTRA_CA_CERTS, for one, would make an empty process larger. */
-export function startNode(binary: string, args: readonly string[]): ChildProcess {
+function startNode(binary: string, args: readonly string[]): ChildProcess {
   const env = { NODE_OPTIONS: '--max-old-space-size=128' };
   // The scheduler shares the CPU among sessions. In one session, agents would starve each other on a busy host.
   const child = spawn(binary, args, { env, detached: true, stdio: ['ignore', 'ignore', 'inherit'] });
@@ -70,15 +68,13 @@ const NODE_OPTIONS = (process.env['NODEQOS_BENCH_NODE_OPTIONS'] ?? '')
   .split(' ')
   .filter((word) => word !== '');
 
-export interface Launch {
+interface Launch {
   readonly binary?: string;
   readonly entry?: string;
-  readonly nodeOptions?: readonly string[];
 }
 
 /** The built agent, enforcing on a fake node and serving its routes. */
 export class BenchAgent {
-  readonly #node: BenchNode;
   readonly #socketPath: string;
   readonly #process: ChildProcess;
   readonly #exited: Promise<unknown>;
@@ -87,31 +83,18 @@ export class BenchAgent {
     node: BenchNode,
     options: readonly string[],
     settings = '',
-    { binary = process.execPath, entry = 'dist/nodeqos.mjs', nodeOptions = [] }: Launch = {},
+    { binary = process.execPath, entry = 'dist/nodeqos.mjs' }: Launch = {},
   ) {
-    this.#node = node;
     this.#socketPath = join(node.root, 'agent.sock');
     const config = join(node.root, 'nodeqos.yaml');
     writeFileSync(config, `apiVersion: ${API_VERSION}\nkind: NodeQosConfiguration\n${settings}`);
     const places = ['--root', node.root, '--config', config, '--listen', `unix:${this.#socketPath}`];
-    this.#process = startNode(binary, [
-      ...NODE_OPTIONS,
-      ...nodeOptions,
-      entry,
-      'run',
-      '--enforce',
-      ...places,
-      ...options,
-    ]);
+    this.#process = startNode(binary, [...NODE_OPTIONS, entry, 'run', '--enforce', ...places, ...options]);
     this.#exited = once(this.#process, 'exit');
   }
 
   usage(): Usage {
     return usageOf(this.#process);
-  }
-
-  signal(name: NodeJS.Signals): void {
-    this.#process.kill(name);
   }
 
   async ask(path: string): Promise<{ readonly text: string } | undefined> {
@@ -133,11 +116,5 @@ export class BenchAgent {
   async terminate(): Promise<void> {
     this.#process.kill('SIGTERM');
     await this.#exited;
-  }
-
-  /** Also removes its node. */
-  async stop(): Promise<void> {
-    await this.terminate();
-    rmSync(dirname(this.#node.root), { recursive: true, force: true });
   }
 }

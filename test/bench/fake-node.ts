@@ -48,27 +48,21 @@ const KUBELET = {
   kind: 'KubeletConfiguration',
   cgroupDriver: 'systemd',
 };
-const MEMORY_QOS = { memoryThrottlingFactor: 0.9, memoryReservationPolicy: 'TieredReservation' };
 
 export interface BenchNode {
   readonly root: string;
   readonly pods: string;
 }
 
-/** Builds a fake node of `count` pods on a tmpfs with the shipped command. `stated` is the kubelet's Memory QoS. */
-export function benchNode(
-  count: number,
-  containers = 3,
-  stated: object = MEMORY_QOS,
-  capacity = '256Gi',
-): BenchNode {
+/** Builds a fake node of `count` pods on a tmpfs with the shipped command. */
+export function benchNode(count: number, containers: number, capacity: string): BenchNode {
   const base = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
   const folder = mkdtempSync(join(base, `nodeqos-bench-${count}-`));
   const pods = join(folder, 'pods.json');
   const kubelet = join(folder, 'kubelet.json');
   const root = join(folder, 'root');
   writeFileSync(pods, podList(count, containers));
-  writeFileSync(kubelet, JSON.stringify({ ...KUBELET, ...stated }));
+  writeFileSync(kubelet, JSON.stringify(KUBELET));
   const args = ['dist/nodeqos.mjs', 'fake-tree', '--pods', pods, '--dir', root, '--kubelet-config', kubelet];
   const run = spawnSync(process.execPath, [...args, '--memory-capacity', capacity], { encoding: 'utf8' });
   if (run.status !== 0) throw new Error(run.stderr);

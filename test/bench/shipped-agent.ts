@@ -8,7 +8,7 @@ import { nodeRuntime } from '#systemd/deb/runtime.ts';
 import { AGENT, kubeconfigOf, SECRET_TOKEN } from '../fakes/api-server/agent-client.ts';
 import { ApiServer } from '../fakes/api-server/api-server.ts';
 import { EventWrites } from '../fakes/api-server/events.ts';
-import { BenchAgent, type Launch } from './bench-agent.ts';
+import { BenchAgent } from './bench-agent.ts';
 import { type BenchNode, NODE_NAME } from './fake-node.ts';
 import { servedPod } from './served-pod.ts';
 
@@ -23,13 +23,13 @@ api: {kubeconfig: /kubeconfig}
 page: {listen: "127.0.0.1:0"}
 `;
 
-export interface ListedPod {
+interface ListedPod {
   readonly metadata: { name: string; uid: string; readonly namespace: string };
   readonly spec: { readonly containers: readonly object[] };
   readonly status: { readonly qosClass: QosClass };
 }
 
-export function podsOf({ pods }: BenchNode): readonly ListedPod[] {
+function podsOf({ pods }: BenchNode): readonly ListedPod[] {
   return (JSON.parse(readFileSync(pods, 'utf8')) as { readonly items: readonly ListedPod[] }).items;
 }
 
@@ -43,21 +43,15 @@ export async function servePods(node: BenchNode): Promise<ApiServer> {
 }
 
 /** The setup that a build recommends, as the README of its checkout has it. */
-function recommendedBy(entry: string | undefined): string {
-  if (entry === undefined) return recommendedSettings();
+function recommendedBy(entry: string): string {
   const readme = readFileSync(join(dirname(entry), '../README.md'), 'utf8');
   return /^memoryQos:\n(?: {2}.*\n)+/m.exec(readme)?.[0] ?? recommendedSettings();
 }
 
-export function shippedAgent(
-  node: BenchNode,
-  server: ApiServer,
-  { options = [], entry, ...launch }: Launch & { readonly options?: readonly string[] },
-): BenchAgent {
+export function shippedAgent(node: BenchNode, server: ApiServer, entry: string): BenchAgent {
   writeFileSync(`${node.root}/kubeconfig`, JSON.stringify(kubeconfigOf(server)));
-  return new BenchAgent(node, [...options, '--node-name', NODE_NAME], recommendedBy(entry) + SETTINGS, {
+  return new BenchAgent(node, ['--node-name', NODE_NAME], recommendedBy(entry) + SETTINGS, {
     binary,
     entry,
-    ...launch,
   });
 }

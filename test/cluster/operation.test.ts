@@ -28,7 +28,7 @@ function onNode(test: (story: Story) => Promise<void>): () => Promise<void> {
   return () => play(cluster, [1], (each) => each(test));
 }
 
-/** Waits for it, since a starved agent rightly fails its probes. How quick they are, the benchmark pod-churn says. */
+/** Waits for it, since a starved agent rightly fails its probes. */
 async function answers(story: Story, path: string, status: number): Promise<void> {
   await story.until(`${path} answers ${status}`, async () => (await story.node.ask(path))?.status === status);
 }

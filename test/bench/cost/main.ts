@@ -9,7 +9,6 @@ import { servePods, shippedAgent } from '../shipped-agent.ts';
 import { markdownTable } from '../support/figures.ts';
 import { type Cost, compare } from './compare.ts';
 import { fillWithCache, linkedNode, setAvailableShare, usageMover } from './moving-node.ts';
-import { onRealKernel } from './real-kernel.ts';
 
 interface FakeNode {
   readonly pods: number;
@@ -25,7 +24,6 @@ const NODES = {
   full: (entries, seconds) => onFakeNode({ pods: 110, moves: true, availableShare: 0.06 }, entries, seconds),
   cached: (entries, seconds) => onFakeNode({ pods: 20, moves: false, isFullOfCache: true }, entries, seconds),
   large: (entries, seconds) => onFakeNode({ pods: 1100, moves: true }, entries, seconds),
-  kernel: onRealKernel,
 } satisfies Record<string, (entries: readonly string[], seconds: number) => Promise<readonly Cost[]>>;
 type NodeName = keyof typeof NODES;
 
@@ -81,13 +79,13 @@ async function onFakeNode(
   seconds: number,
 ): Promise<readonly Cost[]> {
   // The pods, of two containers each, fill about half of it.
-  const node = benchNode(pods, 2, {}, `${isFullOfCache ? 4 : Math.ceil(2 + pods * 0.16)}Gi`);
+  const node = benchNode(pods, 2, `${isFullOfCache ? 4 : Math.ceil(2 + pods * 0.16)}Gi`);
   if (isFullOfCache) fillWithCache(node);
   if (availableShare !== undefined) setAvailableShare(node, availableShare);
   const move = moves ? usageMover(node) : undefined;
   const builds = entries.map((entry) => ({ entry, own: linkedNode(node) }));
   const server = await servePods(node);
-  const agents = builds.map(({ entry, own }) => shippedAgent(own, server, { entry }));
+  const agents = builds.map(({ entry, own }) => shippedAgent(own, server, entry));
   try {
     await Promise.all(agents.map((agent) => agent.reconciled(pods, 1000)));
     return await compare(agents, seconds, move);
