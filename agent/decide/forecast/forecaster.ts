@@ -14,7 +14,10 @@ import { BUCKETS_PER_WINDOW, type Decline, SEGMENTS, Trend } from './trend.ts';
 export interface ForecastRules {
   /** How long a signal has to fall steadily before a forecast is made. */
   readonly windowMs: number;
-  /** How long before a threshold is reached a warning may be given. Pods are measured from twice as long before. */
+  /**
+   * A warning is given only if the threshold will be reached within this time. Measuring the pods starts earlier, when twice this
+   * time is left, so that the warning can name the pod that is growing.
+   */
   readonly horizonMs: number;
   readonly accounting?: MemoryAccounting;
 }

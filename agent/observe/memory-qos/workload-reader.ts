@@ -118,6 +118,7 @@ export class WorkloadReader {
     const children = this.#updatedBranches(childCounters, last?.children);
     const samples = [...children.values()].flatMap((child) => child.samples);
     const leftoverBytes = leftoverBytesIn(counters, childCounters);
+    // A cgroup with processes and no children, such as init.scope, is using its page cache itself, so none of it is left over.
     const hasLeftover =
       leftoverBytes >= NOISE_BYTES &&
       (cgroup === kubepods || !leadsToKubepods(cgroup)) &&
@@ -127,7 +128,7 @@ export class WorkloadReader {
     return { counters, children, samples };
   }
 
-  /** Whether the cgroup has processes. If it has no children either, like init.scope, its cache is its own and not left over. */
+  /** Whether the cgroup or any of its descendants has a process. */
   #isPopulated(cgroup: string): boolean {
     return flatKeyedValue(textOf(this.#tree, `${cgroup}/cgroup.events`), 'populated') === 1n;
   }

@@ -30,7 +30,10 @@ interface UsageOptions {
   /** The node's use of swap. While it is `empty`, the pods' swap files are not read. */
   readonly swap?: SwapUse;
   readonly detail?: UsageDetail;
-  /** Unlike nodeqos, the kubelet measures a pod without processes like any other. */
+  /**
+   * How a pod without processes is measured. With `nodeqos`, only the memory that its eviction would free counts. With `kubelet`,
+   * it is measured like any other pod.
+   */
   readonly compat?: Compatibility;
   /** The root that contains the node's /proc. Without it, all of a pod's reclaimable slab is taken to be unused. */
   readonly files?: FileTree;

@@ -170,7 +170,10 @@ function nameOf({ pod, container }: WatchedContainer): string {
   return `${podName(pod)}/${container.name}`;
 }
 
-/** A failing container has a series even if it is not among those that suffer most. There are none while the verdict is unknown. */
+/**
+ * A series for each protected container: 1 if its protection is failing, otherwise 0. It covers the first MAX_CONTAINERS of `ranked`,
+ * and up to as many failing containers wherever they rank. Returns no series while it is unknown whether protection is failing.
+ */
 function failureSeries({ ranked = [], enforced, failing }: ContainerView): readonly Series[] {
   if (failing === undefined) return [];
   const names = new Set(failing.slice(0, MAX_CONTAINERS));

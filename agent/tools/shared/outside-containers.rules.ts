@@ -43,13 +43,13 @@ export interface OutsidePods {
 }
 
 /**
- * The least memory outside a pod's containers that is reported, in bytes and as a divisor of the pod's memory. Normal overhead
- * stays below it: the pause container, CRI-O's monitors, and changes between two readings.
+ * Memory outside a pod's containers is reported only if it is at least `leastBytes`, and at least 1/`divisor` of the pod's memory.
+ * Normal overhead is less than that: the pause container, CRI-O's monitors, and changes between two readings.
  */
 const NOTABLE_IN_POD = { leastBytes: 32n * MIB, divisor: 20n } as const;
 /**
- * The least unaccounted memory that is reported, in bytes and as a divisor of the capacity. Every machine has some, in the buffers
- * of its network cards and other devices.
+ * Unaccounted memory is reported only if it is at least `leastBytes`, and at least 1/`divisor` of the capacity. Every machine has
+ * some, in the buffers of its network cards and other devices.
  */
 const NOTABLE_UNACCOUNTED = { leastBytes: 256n * MIB, divisor: 16n } as const;
 

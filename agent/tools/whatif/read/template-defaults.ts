@@ -43,7 +43,10 @@ const PROBE: Defaults = () => ({
 });
 const FILES: Defaults = () => ({ defaultMode: 0o644 });
 
-/** The defaults for an object, keyed by the name of the field that contains it, or a list of such objects. */
+/**
+ * The API server's defaults, by field name. If the field is an object, such as `httpGet`, they apply to that object. If it is a list,
+ * such as `ports`, they apply to each item.
+ */
 const DEFAULTS: ReadonlyMap<string, Defaults> = new Map<string, Defaults>([
   ['spec', (spec) => (Object.hasOwn(spec, 'containers') ? POD_SPEC : { volumeMode: 'Filesystem' })],
   ['containers', CONTAINER],
