@@ -62,7 +62,7 @@ export function needOf(
  * A substitute for the recent rereads of a container that no agent has watched. Returns its lifetime rereads if it is at its limit
  * now, it or its pod has hit that limit before, and it has reread its page cache many times over. Otherwise returns 0.
  */
-export function rereadsAtLimit({ container, latest }: WatchedContainer, ofPod: LimitEvents): bigint {
+export function rereadBytesAtLimit({ container, latest }: WatchedContainer, ofPod: LimitEvents): bigint {
   const { currentBytes, cacheBytes, refaultedBytes, maxEvents = 0n } = latest;
   const limitBytes = memoryLimitBytes(container);
   const isAtLimit = limitBytes !== null && currentBytes * 10n >= limitBytes * 9n;

@@ -3,7 +3,7 @@ import { isFinished } from '#agent/decide/pods/pod.ts';
 import { allocatableBytesOf } from '#agent/decide/sizing/allocatable.ts';
 import { byContainer, dayOf, historyOfOneReading, KEPT_DAYS } from '#agent/decide/sizing/history.ts';
 import { oldestFirst, statusKills, withListedPods } from '#agent/decide/sizing/listed-pods.ts';
-import { type ContainerNeed, needOf, rereadsAtLimit } from '#agent/decide/sizing/need.ts';
+import { type ContainerNeed, needOf, rereadBytesAtLimit } from '#agent/decide/sizing/need.ts';
 import { workloadContainer, workloadKey } from '#agent/decide/sizing/workload.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory, PodOomCounters } from '#agent/model/sizing.ts';
@@ -129,7 +129,7 @@ function presentNeeds(
       const inheritedBytes = (one.inheritedBytes ?? 0n) + (besideBytes.get(one.pod) ?? 0n);
       const isWatched = watched.has(workloadKey(workloadContainer(one.pod, one.container.name)));
       const refaultedBytes =
-        isWatched || sampled === undefined ? 0n : rereadsAtLimit(one, readPodEvents(sampled, one.cgroup));
+        isWatched || sampled === undefined ? 0n : rereadBytesAtLimit(one, readPodEvents(sampled, one.cgroup));
       return [one.container, needOf({ ...one, inheritedBytes }, lru, refaultedBytes)];
     }),
   );

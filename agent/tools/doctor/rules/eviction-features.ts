@@ -48,7 +48,7 @@ export function inactiveEvictionsRow(facts: DoctorFacts): DoctorFeature | undefi
   const { own, kubelet } = facts;
   const { eviction, mode } = own.settings;
   if (own.agent?.evictions === 'on') return undefined;
-  const because = enforcedMode(facts, chosenEvictor(facts)).because ?? '';
+  const because = evictionModeIfEnforcing(facts, chosenEvictor(facts)).because ?? '';
   if (!eviction.enabled)
     return no(EVICTIONS, kubelet.evidence === undefined ? because : `${because}; the kubelet still evicts`);
   if (isEvictionUnwanted({ eviction, kubelet: kubelet.evidence }))
@@ -94,7 +94,7 @@ export function chosenEvictor(facts: DoctorFacts): ChosenEvictor {
 }
 
 /** The eviction mode that enforce would give, regardless of the current mode. */
-export function enforcedMode(
+export function evictionModeIfEnforcing(
   { kubelet, own }: DoctorFacts,
   evictor: ChosenEvictor,
 ): ReturnType<typeof evictionMode> {
@@ -222,7 +222,7 @@ function besideFeature(facts: DoctorFacts, evictor: ChosenEvictor): DoctorFeatur
       `whether a kubelet is running is not known; beside one, ${eviction.alongsideKubelet === 'act' ? 'nodeqos evicts through the API server' : 'evictions are dry-run only by default'}`,
     );
   }
-  const mode = enforcedMode(facts, evictor);
+  const mode = evictionModeIfEnforcing(facts, evictor);
   switch (mode.evictions) {
     case 'on':
       return yes(

@@ -13,7 +13,7 @@ import {
   type Subject,
   skipped,
 } from './check.ts';
-import { chosenEvictor, enforcedMode } from './eviction-features.ts';
+import { chosenEvictor, evictionModeIfEnforcing } from './eviction-features.ts';
 import type { DoctorFacts, NodeqosFacts, SourceFacts } from './facts.ts';
 
 const group = 'nodeqos' as const;
@@ -78,7 +78,7 @@ function modeCheck(facts: DoctorFacts): DoctorCheck {
   const mode = agent?.mode ?? settings.mode;
   if (mode === 'dry-run') return ok(MODE, 'dry-run: nodeqos run logs what it would do, and does nothing');
   if (mode !== 'enforce') return problem(MODE, 'not-known', unrecognisedText(mode), NEWER_AGENT);
-  const { evictions = 'off' } = agent ?? enforcedMode(facts, chosenEvictor(facts));
+  const { evictions = 'off' } = agent ?? evictionModeIfEnforcing(facts, chosenEvictor(facts));
   if (evictions === 'on') return ok(MODE, 'enforce: nodeqos run writes and evicts');
   if (evictions === 'dry' || evictions === 'off')
     return ok(MODE, 'enforce: nodeqos run writes, but evicts no pod');
@@ -102,12 +102,13 @@ function sourceCheck(subject: Subject, facts: SourceFacts, consequence: string):
 /** Checks the evictor that enforce would use, regardless of the current mode. None is needed if the kubelet evicts. */
 function evictorCheck(facts: DoctorFacts): DoctorCheck {
   const evictor = chosenEvictor(facts);
-  const { because } = enforcedMode(facts, evictor);
+  const { because } = evictionModeIfEnforcing(facts, evictor);
   if (because === undefined) return ok(EVICTOR, evictor.name);
   const { evidence, alive, kubeconfig } = facts.kubelet;
   const hasKubelet = evidence !== undefined;
   const lacksApiPods = evictor.name === 'cgroup' && facts.own.settings.eviction.evictor === 'auto';
-  const isWanted = enforcedMode(facts, { name: lacksApiPods ? 'api' : evictor.name }).evictions === 'on';
+  const isWanted =
+    evictionModeIfEnforcing(facts, { name: lacksApiPods ? 'api' : evictor.name }).evictions === 'on';
   if (!isWanted) return ok(EVICTOR, `none: ${because}`);
   const ofApi = lacksApiPods ? 'set pods.source: api' : missingApiRemedy(hasKubelet, kubeconfig);
   const remedy = evictor.name === 'cri' ? 'name the socket of the runtime in runtime.endpoint' : ofApi;
