@@ -44,29 +44,29 @@ describe('cgroupLayout', () => {
 
   it.each([
     [
-      '7.5 systemd, Guaranteed',
+      'systemd, Guaranteed',
       'systemd',
       'Guaranteed',
       UID,
       `kubepods.slice/kubepods-pod${UID.replaceAll('-', '_')}.slice`,
     ],
     [
-      '7.5 systemd, Burstable',
+      'systemd, Burstable',
       'systemd',
       'Burstable',
       UID,
       `kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod${UID.replaceAll('-', '_')}.slice`,
     ],
-    ['7.5 cgroupfs, BestEffort', 'cgroupfs', 'BestEffort', UID, `kubepods/besteffort/pod${UID}`],
+    ['cgroupfs, BestEffort', 'cgroupfs', 'BestEffort', UID, `kubepods/besteffort/pod${UID}`],
     [
-      '7.5 a UID that is no UUID',
+      'a UID that is no UUID',
       'systemd',
       'Burstable',
       '1234-abcd-5678-efgh',
       'kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1234_abcd_5678_efgh.slice',
     ],
     [
-      '7.5 a static pod',
+      'a static pod',
       'systemd',
       'Burstable',
       STATIC_UID,
