@@ -17,7 +17,7 @@ import { floodCache, hog, readFileAgain, readFileIn, runCode, Workload } from '.
 
 const DATABASE_MIB = 128;
 /** The kernel turns to protected cgroups only once a neighbour rereads what it has lost. */
-const FLOOD = { fileMib: 768, rounds: 4, mibPerSecond: 200 };
+const FLOOD = { rounds: 4, mibPerSecond: 200 };
 /**
  * On an emulated CPU, one tick can hold the agent up for over a second, which is longer than the default of 64Mi lasts in a flood.
  * So this node keeps more free. bench:workloads measures the default at real speed.
