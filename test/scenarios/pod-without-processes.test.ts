@@ -35,7 +35,7 @@ describe('a pod without processes', () => {
     expect(usageIn(await node.ask('rank'))).toBe(10 * GI);
     expect(usageIn(await node.askCapture('rank'))).toBe(10 * GI);
     expect(await node.eviction()).toMatchObject({ name: 'loader' });
-    expect(JSON.stringify(await node.replayed())).toContain('loader');
+    expect(await node.replayed()).toMatchObject({ evict: { name: 'loader' } });
   });
 
   it.each([
@@ -47,7 +47,10 @@ describe('a pod without processes', () => {
     const ranking = await node.ask('rank');
     expect(usageIn(ranking)).toBeNull();
     expect(codesOf(ranking)).toEqual(['empty-cgroup']);
-    expect((await node.eviction()) ?? {}).not.toMatchObject({ name: 'loader' });
+    expect(await node.eviction()).toMatchObject({
+      name: 'api',
+      rank: [{ name: 'loader', evictable: false, reason: 'unmeasured' }, { name: 'api' }],
+    });
   });
 
   it('is not evicted for a shortage of process IDs', async () => {
