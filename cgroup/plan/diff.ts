@@ -1,9 +1,7 @@
-import type { EffectiveProtection } from '../memory-qos/effective.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
 import { type FileTree, invalidLimit, unreadableFile } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { formatLimit, kernelDefault, type Limit, type MemoryFile, parseLimit } from '../tree/memory-files.ts';
-import type { CgroupReading, CgroupSnapshot } from '../tree/snapshot.ts';
+import { formatLimit, kernelDefault, type Limit, parseLimit } from '../tree/memory-files.ts';
 import type { Warning } from '../warning.ts';
 import { inWriteOrder, type LimitChange } from './write-order.ts';
 
@@ -26,41 +24,35 @@ export interface PlanSummary {
   readonly missing: number;
 }
 
-/** Entries in write order; `effective` is absent offline. */
-export interface Plan {
+/** The result of comparing desired values with their files. */
+export interface Comparison {
+  /** In write order. Kept and missing entries are sorted as if they were writes. */
   readonly entries: readonly PlanEntry[];
-  readonly summary: PlanSummary;
+  /** One warning for each file that could not be read. */
   readonly warnings: readonly Warning[];
-  readonly effective?: readonly EffectiveProtection[];
 }
 
+type Files = Pick<FileTree, 'readFile' | 'nameOf'>;
+
 /**
- * The action for each desired value. Offline (no snapshot) everything is a write. On a node an absent cgroup is
- * `missing`, and an unreadable file is written, since it may be wrong. Kept and missing entries are sorted as if they
- * were writes.
+ * Compares each desired value with its file, and reads nothing else. An absent file is `missing`, and an unreadable one is written,
+ * since it may be wrong. Offline, where there is no tree, every value is a write.
  */
-export function planEntries(
-  desired: readonly DesiredValue[],
-  snapshot: CgroupSnapshot | undefined,
-): readonly PlanEntry[] {
-  return entriesInOrder(desired.map((value) => planned(value, snapshot)));
+export function compareWithFiles(values: readonly DesiredValue[], tree: Files | undefined): Comparison {
+  const warnings: Warning[] = [];
+  const items = values.map((value) => {
+    const found = tree && read(tree, value, warnings);
+    return found === 'missing'
+      ? plannedItem(value, undefined, 'missing')
+      : plannedItem(value, found, found === value.desired ? 'keep' : 'write');
+  });
+  return { entries: inWriteOrder(items, ({ change }) => change).map(({ entry }) => entry), warnings };
 }
 
 /** A plan entry, and the change that it makes. */
 interface PlannedItem {
   readonly entry: PlanEntry;
   readonly change: LimitChange;
-}
-
-/** The entries in write order. */
-function entriesInOrder(items: readonly PlannedItem[]): readonly PlanEntry[] {
-  return inWriteOrder(items, ({ change }) => change).map(({ entry }) => entry);
-}
-
-function planned(value: DesiredValue, snapshot: CgroupSnapshot | undefined): PlannedItem {
-  const reading = value.cgroup === null ? undefined : snapshot?.byCgroup.get(value.cgroup);
-  const current = reading === undefined ? undefined : limitOf(reading, value.file);
-  return plannedItem(value, current, snapshot === undefined ? 'write' : actionFor(value, reading, current));
 }
 
 /** The entry for a desired value; `current` is undefined if unknown. */
@@ -93,29 +85,6 @@ function plannedItem(value: DesiredValue, current: Limit | undefined, action: Pl
   };
 }
 
-function actionFor(
-  value: DesiredValue,
-  reading: CgroupReading | undefined,
-  current: Limit | undefined,
-): PlanAction {
-  if (reading === undefined || reading.missing.includes(value.file)) return 'missing';
-  return current === value.desired ? 'keep' : 'write';
-}
-
-function limitOf(reading: CgroupReading, file: MemoryFile): Limit | undefined {
-  switch (file) {
-    case 'memory.min':
-      return reading.min;
-    case 'memory.low':
-      return reading.low;
-    case 'memory.high':
-      return reading.high;
-    case 'memory.swap.max':
-    case 'memory.oom.group':
-      return undefined;
-  }
-}
-
 /** The container's name, with "(outer)" for the parent of crun's sub-cgroup; null if the entry is not for a container. */
 export function containerLabel({ container, isOuter }: PlanEntry): string | null {
   return container !== null && isOuter === true ? `${container} (outer)` : container;
@@ -130,65 +99,24 @@ export function summarize(entries: readonly PlanEntry[]): PlanSummary {
   return summary;
 }
 
-/** The difference between a tree and the desired state. */
-export interface Differences {
+/** What the agent keeps of a comparison: the writes, and only the number of the other entries. */
+export interface Differences extends Pick<Comparison, 'warnings'> {
   /** The entries to write, in write order. */
   readonly differing: readonly PlanEntry[];
   readonly summary: PlanSummary;
-  /** One warning for each file that could not be read. */
-  readonly warnings: readonly Warning[];
 }
 
-/**
- * Reads only the files of the desired values, which is cheap enough for every tick: no directory is listed, and matching
- * values are only counted. Equivalent to a snapshot followed by planEntries.
- */
-export function readDifferences(
-  tree: Pick<FileTree, 'readFile' | 'nameOf'>,
-  desired: readonly DesiredValue[],
-): Differences {
-  const items: PlannedItem[] = [];
-  const warnings: Warning[] = [];
-  let keep = 0;
-  let missing = 0;
-  for (const value of desired) {
-    const found = read(tree, value, warnings);
-    if (found === 'missing') {
-      missing += 1;
-    } else if (found === value.desired) {
-      keep += 1;
-    } else {
-      items.push(plannedItem(value, found, 'write'));
-    }
-  }
-  return {
-    differing: entriesInOrder(items),
-    summary: { write: items.length, keep, missing },
-    warnings,
-  };
+export function differencesOf({ entries, warnings }: Comparison): Differences {
+  return { differing: entries.filter(isWrite), summary: summarize(entries), warnings };
 }
 
-/**
- * Like planEntries, but for optional files and services, which are not in a snapshot. These entries come after all others. `tree`
- * is undefined offline.
- */
-export function planOptionalEntries(
-  desired: readonly DesiredValue[],
-  tree: FileTree | undefined,
-): Pick<Plan, 'entries' | 'warnings'> {
-  const warnings: Warning[] = [];
-  const items = desired.map((value) => {
-    const found = tree && read(tree, value, warnings);
-    return found === 'missing'
-      ? plannedItem(value, undefined, 'missing')
-      : plannedItem(value, found, found === value.desired ? 'keep' : 'write');
-  });
-  return { entries: entriesInOrder(items), warnings };
+export function isWrite({ action }: PlanEntry): boolean {
+  return action === 'write';
 }
 
 /** The file's value; undefined, with a warning, if it is unreadable. */
 function read(
-  tree: Pick<FileTree, 'readFile' | 'nameOf'>,
+  tree: Files,
   { cgroup, file }: DesiredValue,
   warnings: Warning[],
 ): Limit | 'missing' | undefined {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LimitWrites } from '#agent/act/memory-qos/limit-writes.ts';
 import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
 import type { Pod } from '#agent/model/pod.ts';
-import { readDifferences } from '#cgroup/plan/diff.ts';
+import { compareWithFiles, differencesOf } from '#cgroup/plan/diff.ts';
 import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
 import { emptyJournal } from '#cgroup/write/journal.ts';
 import { writesOfTick } from '#cgroup/write/reconcile.ts';
@@ -53,7 +53,7 @@ async function reconcile(
   for (let tick = 0; ; tick += 1) {
     writes.take();
     const inFlight = writes.inFlight();
-    const { differing } = readDifferences(tree, desired);
+    const { differing } = differencesOf(compareWithFiles(desired, tree));
     if (differing.length === 0 && inFlight.size === 0) {
       return;
     }

@@ -8,9 +8,9 @@ import {
 import { ancestorShortfalls, requiredProtections } from '#cgroup/memory-qos/ancestors.ts';
 import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
-import { type Plan, planEntries, planOptionalEntries, summarize } from '#cgroup/plan/diff.ts';
+import { compareWithFiles, type PlanEntry, type PlanSummary, summarize } from '#cgroup/plan/diff.ts';
 import { isPostponed, raisesOnly } from '#cgroup/plan/postponed-lowerings.ts';
-import { isOptionalFile, isProtectionFile, type Limit } from '#cgroup/tree/memory-files.ts';
+import { isProtectionFile, type Limit } from '#cgroup/tree/memory-files.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
@@ -59,11 +59,17 @@ interface PlannedPolicy
 }
 
 /** The document of `nodeqos plan` (kind MemoryQosPlan). */
-export interface MemoryQosPlan extends Plan {
+export interface MemoryQosPlan {
   readonly apiVersion: typeof API_VERSION;
   readonly kind: 'MemoryQosPlan';
   readonly node: PlannedNode;
   readonly policy: PlannedPolicy;
+  /** In write order. */
+  readonly entries: readonly PlanEntry[];
+  readonly summary: PlanSummary;
+  readonly warnings: readonly Warning[];
+  /** Absent offline. */
+  readonly effective?: readonly EffectiveProtection[];
   readonly throttling: ThrottlingOutlook;
 }
 
@@ -73,21 +79,13 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const node = plannedNode(inputs);
   const { desired: all, warnings } = desiredValues(inputs);
   const desired = all.filter(({ isService }) => isService !== true);
-  const optional = planOptionalEntries(
-    withRestoredValues(all, journal, tree).filter(
-      ({ file, isService }) => isService === true || isOptionalFile(file),
-    ),
-    tree,
-  );
+  const found = compareWithFiles(withRestoredValues(all, journal, tree), tree);
   const isStopped = stoppedContainerTest(inputs.pods);
-  const wanted = planEntries(
-    desired.filter(({ file }) => !isOptionalFile(file)),
-    snapshot,
-  )
+  const wanted = found.entries
     .map((entry) =>
       tree && journal && inputs.keepsReliefs === true ? withRelief(entry, journal, tree) : entry,
     )
-    .concat(optional.entries.map((entry) => (tree ? withServiceFloor(entry, { journal, tree }) : entry)))
+    .map((entry) => (tree ? withServiceFloor(entry, { journal, tree }) : entry))
     .filter((entry) => entry.action !== 'missing' || !isStopped(entry));
   const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
   const entries = areSumsIncomplete(desired)
@@ -96,7 +94,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
   const postponed = new Set(entries.filter(isPostponed).map(fileKey));
   const written = postponed.size === 0 ? desired : desired.filter((value) => !postponed.has(fileKey(value)));
   const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
-  const read = [...inputs.warnings, ...(snapshot?.warnings ?? []), ...optional.warnings];
+  const read = [...inputs.warnings, ...distinct([...(snapshot?.warnings ?? []), ...found.warnings])];
   return {
     apiVersion: API_VERSION,
     kind: 'MemoryQosPlan',
@@ -140,6 +138,11 @@ function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
       kubeletSetsSums: policy.scheme.kubeletSetsSums,
     }),
   };
+}
+
+/** The snapshot and the comparison read some of the same files, and so can give the same warning. */
+function distinct(warnings: readonly Warning[]): readonly Warning[] {
+  return [...new Map(warnings.map((one) => [one.message, one])).values()];
 }
 
 function fileKey({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {

@@ -35,7 +35,7 @@ export interface PlanInputs {
   readonly layout: CgroupLayout;
   /** The cgroups' present values; undefined for an offline plan. */
   readonly snapshot: CgroupSnapshot | undefined;
-  /** The cgroup tree, for what the snapshot does not have, such as optional files and memory.stat. */
+  /** The cgroup tree that the snapshot was taken from. */
   readonly tree?: FileTree;
   readonly journal?: Journal;
   /** The kubelet's statistics, for usage that the tree does not give. */

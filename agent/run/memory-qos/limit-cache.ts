@@ -1,6 +1,6 @@
 import type { LimitWatch } from '#agent/ports.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { type Differences, readDifferences } from '#cgroup/plan/diff.ts';
+import { compareWithFiles, type Differences, differencesOf } from '#cgroup/plan/diff.ts';
 import type { FileRead, FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -44,7 +44,7 @@ export class LimitCache {
 
   /** How the files differ from `desired`. With a working watch, returns the same object for as long as nothing changes. */
   differences(desired: readonly DesiredValue[], atMs: number): Differences {
-    if (!this.#takeChanges()) return readDifferences(this.#tree, desired);
+    if (!this.#takeChanges()) return differencesOf(compareWithFiles(desired, this.#tree));
     const known = desired === this.#desired ? this.#files : this.#adopt(desired, atMs);
     const stale = this.#staleCgroups;
     const hasStale = stale.size > 0;
@@ -150,13 +150,12 @@ export class LimitCache {
   #compare(): Differences {
     const others = this.#files.filter(({ isAsDesired, read }) => !isAsDesired && read.kind !== 'missing');
     const reads = new Map(others.map(({ path, read }) => [path, read]));
-    const { summary, ...found } = readDifferences(
-      {
-        readFile: (path) => reads.get(path) ?? this.#tree.readFile(path),
-        nameOf: (path) => this.#tree.nameOf(path),
-      },
-      others.map(({ value }) => value),
-    );
+    const cached = {
+      readFile: (path: string): FileRead => reads.get(path) ?? this.#tree.readFile(path),
+      nameOf: (path: string): string => this.#tree.nameOf(path),
+    };
+    const values = others.map(({ value }) => value);
+    const { summary, ...found } = differencesOf(compareWithFiles(values, cached));
     const keep = summary.keep + this.#files.filter(({ isAsDesired }) => isAsDesired).length;
     return {
       ...found,

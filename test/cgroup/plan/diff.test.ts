@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { planEntries, summarize } from '#cgroup/plan/diff.ts';
-import { cgroupLayout } from '#cgroup/tree/layout.ts';
-import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
+import { compareWithFiles, summarize } from '#cgroup/plan/diff.ts';
 import { cgroupTree, type FakeTree } from '#test/fakes/files/tree.ts';
 
 function desired(
@@ -30,9 +28,7 @@ const WANTED = [
 ];
 
 function lines(tree: FakeTree | undefined): readonly string[] {
-  const request = { layout: cgroupLayout('cgroupfs', '/'), reserved: [], workingSets: false };
-  const snapshot = tree === undefined ? undefined : readCgroupSnapshot(tree, request);
-  return planEntries(WANTED, snapshot).map(
+  return compareWithFiles(WANTED, tree).entries.map(
     ({ cgroup, file, current, desired: wanted, action }) =>
       `${cgroup ?? '-'} ${file} ${current ?? 'null'} -> ${wanted} ${action}`,
   );
@@ -40,7 +36,7 @@ function lines(tree: FakeTree | undefined): readonly string[] {
 
 const TREE = { kubepods: {}, 'kubepods/podx': { min: 8192n, low: 0n, high: 12288n } } as const;
 
-describe('planEntries', () => {
+describe('compareWithFiles', () => {
   it('compares with the tree and puts the changes in write order', () => {
     expect(lines(cgroupTree(TREE))).toEqual([
       'kubepods/gone memory.min null -> 1 missing',
@@ -76,7 +72,7 @@ describe('planEntries', () => {
   });
 
   it('copies every field of the desired value into the entry', () => {
-    expect(planEntries([desired('x', 'memory.low', 5n)], undefined)).toEqual([
+    expect(compareWithFiles([desired('x', 'memory.low', 5n)], undefined).entries).toEqual([
       {
         level: 'pod',
         namespace: 'a',
@@ -97,7 +93,7 @@ describe('planEntries', () => {
 
 describe('summarize', () => {
   it('counts the actions', () => {
-    const entries = planEntries(WANTED, undefined);
+    const { entries } = compareWithFiles(WANTED, undefined);
     expect(summarize(entries)).toEqual({ write: 5, keep: 0, missing: 0 });
     const mixed = entries.map((entry, index) => ({
       ...entry,

@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { planEntries, readDifferences, summarize } from '#cgroup/plan/diff.ts';
-import { cgroupLayout } from '#cgroup/tree/layout.ts';
+import { compareWithFiles, differencesOf } from '#cgroup/plan/diff.ts';
 import type { Limit, MemoryFile } from '#cgroup/tree/memory-files.ts';
-import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { FakeTree } from '#test/fakes/files/tree.ts';
 
 function desired(cgroup: string | null, file: MemoryFile, limit: Limit): DesiredValue {
@@ -46,7 +44,7 @@ describe('reading differences', () => {
   ];
 
   it('returns the pending writes in write order, counts the rest, and names each unreadable file once', () => {
-    const found = readDifferences(tree, values);
+    const found = differencesOf(compareWithFiles(values, tree));
     expect(
       found.differing.map(({ cgroup, file, current, desired: to, action, reason }) =>
         [cgroup, file, current, to, action, reason].join(' '),
@@ -77,25 +75,16 @@ describe('reading differences', () => {
     ]);
   });
 
-  it('agrees with a plan from a snapshot of the whole tree', () => {
-    const layout = cgroupLayout('cgroupfs', '/');
-    const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
-    const entries = planEntries(values, snapshot);
-    const found = readDifferences(tree, values);
-    expect(found.differing).toEqual(entries.filter(({ action }) => action === 'write'));
-    expect(found.summary).toEqual(summarize(entries));
-  });
-
   it('reads the file of each desired value once, and lists no directory', () => {
     const before = tree.reads.length;
-    readDifferences(tree, values);
+    compareWithFiles(values, tree);
     expect(tree.reads.slice(before)).toEqual(
       values.flatMap(({ cgroup, file }) => (cgroup === null ? [] : [`${cgroup}/${file}`])),
     );
   });
 
   it('finds no differences in a tree that has all desired values', () => {
-    expect(readDifferences(tree, values.slice(3, 4))).toEqual({
+    expect(differencesOf(compareWithFiles(values.slice(3, 4), tree))).toEqual({
       differing: [],
       summary: { write: 0, keep: 1, missing: 0 },
       warnings: [],

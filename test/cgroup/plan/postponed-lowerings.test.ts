@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readDifferences } from '#cgroup/plan/diff.ts';
+import { compareWithFiles, differencesOf } from '#cgroup/plan/diff.ts';
 import { postponeLowerings, tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
@@ -15,14 +15,16 @@ const WANTED = [
 ];
 
 const differences = (min: string, low: string, tierLow: string) =>
-  readDifferences(
-    new LiteralTree({
-      'pods/memory.min': min,
-      'pods/memory.low': low,
-      'pods/burstable/memory.low': tierLow,
-      'pods/a/memory.min': '12288\n',
-    }),
-    WANTED,
+  differencesOf(
+    compareWithFiles(
+      WANTED,
+      new LiteralTree({
+        'pods/memory.min': min,
+        'pods/memory.low': low,
+        'pods/burstable/memory.low': tierLow,
+        'pods/a/memory.min': '12288\n',
+      }),
+    ),
   );
 
 it('postpones lowerings of the sums, and no other write', () => {

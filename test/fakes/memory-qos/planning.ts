@@ -128,5 +128,5 @@ export function planOn(
     reserved: reservedCgroups(inputs.kubelet, inputs.layout).map(({ cgroup }) => cgroup),
     workingSets: inputs.policy.scheme.isSafe,
   });
-  return memoryQosPlan({ ...inputs, snapshot });
+  return memoryQosPlan({ ...inputs, snapshot, tree });
 }

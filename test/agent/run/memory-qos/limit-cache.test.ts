@@ -7,7 +7,7 @@ import { InotifyLimitWatch } from '#agent/observe/node/limit-watch.ts';
 import { LimitCache } from '#agent/run/memory-qos/limit-cache.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { readDifferences } from '#cgroup/plan/diff.ts';
+import { compareWithFiles, differencesOf } from '#cgroup/plan/diff.ts';
 import { want } from '#test/fakes/memory-qos/reconciler-harness.ts';
 
 const CGROUPS = Array.from({ length: 16 }, (_, at) => `kubepods/pod${at}`);
@@ -65,7 +65,7 @@ describe('with a watch that drops its events', () => {
       want('kubepods/new', 'memory.min', 0n),
       want(null, 'memory.min', 0n),
     ];
-    expect(cache.differences(next, 0)).toEqual(readDifferences(diskTree(mount), next));
+    expect(cache.differences(next, 0)).toEqual(differencesOf(compareWithFiles(next, diskTree(mount))));
     expect(reads.mock.calls.map(([path]) => path.split('/')[1]).sort()).toEqual(['new', 'pod0', 'pod3']);
   });
 
