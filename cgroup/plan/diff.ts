@@ -135,7 +135,7 @@ function read(
   return undefined;
 }
 
-export function entryKey({ cgroup, file }: PlanEntry): string {
+export function entryKey({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {
   return targetKey({ cgroup: cgroup ?? '', file });
 }
 

@@ -1,89 +1,108 @@
-// The steps from an agent's plan to its pending writes, in their order:
+// The steps from desired values to writes, which `plan`, `apply` and the agent all take:
 //
-//   1. `valuesToCompare` completes the planned values. It comes first, because those values decide which files are read.
-//   2. The caller compares the values with the cgroup files.
-//   3. `pendingWrites` corrects the resulting writes, and then holds back those that have to wait.
+//   1. `valuesToCompare` completes the values. It comes first, because those values decide which files are read.
+//   2. `compareWithFiles`, in ../plan/diff.ts, gives an entry for each value.
+//   3. `correctEntries` corrects the writes among those entries, and holds back the ones that have to wait.
+//
+// Whatever differs between a command and the agent is a field of `PipelineInputs`.
 
 import type { DesiredValue } from '../memory-qos/model.ts';
-import type { Differences } from '../plan/diff.ts';
-import { type PostponedLowerings, postponeLowerings, withoutWrites } from '../plan/postponed-lowerings.ts';
+import { type Differences, entryKey, isWrite, type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
+import { keepIncompleteSums, type NotLowered, postponeLowering } from './incomplete-sums.ts';
 import type { Journal } from './journal.ts';
-import { keepIncompleteSums } from './postponed-sums.ts';
-import { outdatedThrottles, type PodSizes, refreshRecords } from './resizes.ts';
+import { type PodSizes, postponeOutdatedThrottle, refreshRecords } from './resizes.ts';
 import { withRestoredValues } from './restored-values.ts';
-import { withServiceFloors } from './service-floors.ts';
-import { adoptThrottles, endFormerThrottles, keepTemporaryValues } from './temporary.ts';
+import { withServiceFloor } from './service-floors.ts';
+import { adoptThrottles, endFormerThrottles, keepTemporaryValue } from './temporary.ts';
 
-/** The values that the agent has planned for a pod list. */
-export interface PlannedValues extends PodSizes {
+/** The values that a pod list calls for, and what restricts their writes. */
+export interface DesiredValues extends PodSizes {
   readonly values: readonly DesiredValue[];
-  /** The values that are left as they are, since they depend on an unknown request. They are not among `values`. */
+  /** The values that are left as they are, since they depend on an unknown request. */
   readonly left?: readonly DesiredValue[];
-  /** The files, by `targetKey`, whose values should not be lowered because they are sums that lack some pods' requests. */
-  readonly notLowered?: ReadonlySet<string>;
+  readonly notLowered?: NotLowered;
 }
 
 export interface PipelineInputs {
-  readonly plan: PlannedValues;
+  readonly desired: DesiredValues;
   readonly journal: Journal | undefined;
   readonly tree: FileTree;
-  readonly isEnforcing: boolean;
-  /** Whether a memory.high that equals the plan counts as the agent's own even if the journal does not have it. */
+  /** Whether an agent is running that will end the temporary values in the journal, such as a raised memory.high. */
+  readonly keepsTemporaryValues: boolean;
+  /** Whether to add writes that change no file, but bring a record in the journal up to date. */
+  readonly updatesJournal: boolean;
+  /** Whether a memory.high that equals the plan counts as nodeqos' own even if the journal does not have it. */
   readonly adoptsThrottles: boolean;
 }
 
-/** The planned values, plus the original value of each file that is no longer managed, as after an annotation was removed. */
-export function valuesToCompare({ plan, journal, tree }: PipelineInputs): readonly DesiredValue[] {
-  const values = keepIncompleteSums(plan.values, plan.notLowered, journal, tree);
-  return withRestoredValues(values, journal, tree, plan.left);
+/** The desired values, plus the original value of each file that is no longer managed, as after an annotation was removed. */
+export function valuesToCompare({ desired, journal, tree }: PipelineInputs): readonly DesiredValue[] {
+  const values = keepIncompleteSums(desired.values, desired.notLowered, journal, tree);
+  return withRestoredValues(values, journal, tree, desired.left);
 }
 
-interface StepInputs extends PipelineInputs {
-  /** The result of `valuesToCompare`. */
-  readonly values: readonly DesiredValue[];
+export interface CorrectedEntries {
+  readonly entries: readonly PlanEntry[];
+  /** The entries that are kept only because their writes have to wait. */
+  readonly postponed: readonly PlanEntry[];
 }
 
-type Step = (writes: Differences, inputs: StepInputs) => Differences;
-
-/** The corrections to the writes, in the order in which they apply. */
-const CORRECTIONS: readonly Step[] = [
+/** Corrects the entries that `values` were compared into. Entries that are not writes pass unchanged, and so may be left out. */
+export function correctEntries(
+  found: readonly PlanEntry[],
+  values: readonly DesiredValue[],
+  inputs: PipelineInputs,
+): CorrectedEntries {
+  const { desired, journal, tree } = inputs;
   // A service's floor changes its desired value, which all later steps compare with.
-  (writes, { journal, tree }) => withServiceFloors(writes, { journal, tree }),
-
-  // The next three steps add writes that only correct the journal. They come before the steps that remove writes, so that a
-  // temporary or postponed memory.high is not written just for the journal's sake.
-  (writes, { values, plan, journal, isEnforcing }) =>
-    isEnforcing ? refreshRecords(writes, values, plan, journal) : writes,
-  (writes, { values, journal, tree, adoptsThrottles }) =>
-    adoptsThrottles ? adoptThrottles(writes, values, journal, tree) : writes,
-  (writes, { values, journal }) => endFormerThrottles(writes, values, journal),
-
-  // A memory.high that relief has raised stays raised, so this step removes the write that would put it back.
-  (writes, { journal, tree }) => keepTemporaryValues(writes, journal, tree),
-];
-
-/** The writes that are due now (`differences`), and the targets whose writes have to wait (`postponed`). */
-export interface PendingWrites extends PostponedLowerings {
-  /** The due and the postponed writes together. The drift alarm needs both, or it would blame another writer for the latter. */
-  readonly withPostponed: Differences;
+  const floored = found.map((entry) => withServiceFloor(entry, { journal, tree }));
+  // This comes before the steps that remove writes, so that a temporary or postponed value is not written for the journal's sake.
+  const journalled = withJournalUpdates(floored, values, inputs);
+  const due = inputs.keepsTemporaryValues
+    ? journalled.map((entry) => keepTemporaryValue(entry, journal, tree))
+    : journalled;
+  const entries = due
+    .map((entry) => postponeOutdatedThrottle(entry, desired, journal, tree))
+    .map((entry) => postponeLowering(entry, desired.notLowered));
+  return { entries, postponed: entries.filter((entry, index) => entry !== due[index]) };
 }
 
-/** Turns the differences between `values` and the cgroup files into the writes of one reconciliation. */
+function withJournalUpdates(
+  entries: readonly PlanEntry[],
+  values: readonly DesiredValue[],
+  { desired, journal, tree, updatesJournal, adoptsThrottles }: PipelineInputs,
+): readonly PlanEntry[] {
+  if (journal === undefined || !updatesJournal) return entries;
+  const updates = [
+    ...(adoptsThrottles ? adoptThrottles(values, journal, tree) : []),
+    ...refreshRecords(values, desired, journal),
+    ...endFormerThrottles(values, journal),
+  ];
+  if (updates.length === 0) return entries;
+  // A file that is written anyway gets a new record from that write.
+  const written = new Set(entries.filter(isWrite).map(entryKey));
+  return [...entries, ...updates.filter((entry) => !written.has(entryKey(entry)))];
+}
+
+/** The writes of one reconciliation. */
+export interface PendingWrites extends Pick<CorrectedEntries, 'postponed'> {
+  /** The writes that are due now. Those that a correction has removed count as kept. */
+  readonly differences: Differences;
+}
+
+/** `correctEntries` for the agent, which only counts the entries that are not writes. */
 export function pendingWrites(
   found: Differences,
   values: readonly DesiredValue[],
   inputs: PipelineInputs,
 ): PendingWrites {
-  const { plan, journal, tree } = inputs;
-  const stepInputs = { ...inputs, values };
-  const withPostponed = CORRECTIONS.reduce((writes, step) => step(writes, stepInputs), found);
-  // Postponing comes last, so that `withPostponed` has every correction. A memory.high waits while a resize has outdated it, and
-  // a sum is not lowered while it lacks some pods' requests.
-  const outdated = outdatedThrottles(withPostponed.differing, plan, journal, tree);
-  const { differences, postponed } = postponeLowerings(
-    withoutWrites(withPostponed, outdated),
-    plan.notLowered,
-  );
-  return { withPostponed, differences, postponed: new Set([...postponed, ...outdated]) };
+  const { entries, postponed } = correctEntries(found.differing, values, inputs);
+  if (entries.every((entry, index) => entry === found.differing[index]))
+    return { differences: found, postponed };
+  const differing = entries.filter(isWrite);
+  const kept = entries.length - differing.length;
+  const { write, keep, missing } = found.summary;
+  const summary = { write: write - kept, keep: keep + kept, missing };
+  return { differences: { ...found, differing, summary }, postponed };
 }

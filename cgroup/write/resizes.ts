@@ -2,7 +2,7 @@
 // list shows the change.
 
 import type { DesiredValue } from '../memory-qos/model.ts';
-import { type Differences, entryKey, type PlanEntry } from '../plan/diff.ts';
+import { entryKey, isWrite, type PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { formatLimit, limitText } from '../tree/memory-files.ts';
@@ -29,31 +29,41 @@ export interface PodSizes {
 
 type Files = Pick<FileTree, 'readFile'>;
 
-/** The `targetKey`s of each memory.high that must not be written yet, because it was planned for an older, smaller size. */
-export function outdatedThrottles(
-  differing: readonly PlanEntry[],
+/** Whether a memory.high must not be written yet, because it was planned for an older, smaller size. */
+export function isOutdatedThrottle(
+  entry: PlanEntry,
   sizes: PodSizes,
   journal: Journal | undefined,
   tree: Files,
-): ReadonlySet<string> {
-  const isOutdated = (entry: LocatedEntry): boolean => {
-    const { cgroup, current, desired } = entry;
-    const key = entryKey(entry);
-    const record = journal?.records.get(key);
-    const isRaised = current !== 'max' && isAbove(current, desired) && current !== record?.written;
-    // Wait if the file was raised above the kubelet's value for the listed size. That is the only evidence of a larger request.
-    if (isRaised && sizes.ofKubelet?.get(key) === desired) return true;
-    const max = memoryMaxOf(cgroup, tree);
-    // Consider memory.max only if there is evidence of a resize, since otherwise a value slightly above the limit may be permanent.
-    return isGrowing(sizes.sizeOf?.(cgroup), isRaised || isOutgrown(record ?? {}, max) ? max : undefined);
-  };
-  return new Set(differing.filter((entry) => isThrottle(entry) && isOutdated(entry)).map(entryKey));
+): boolean {
+  if (!isThrottle(entry)) return false;
+  const { cgroup, current, desired } = entry;
+  const key = entryKey(entry);
+  const record = journal?.records.get(key);
+  const isRaised = current !== 'max' && isAbove(current, desired) && current !== record?.written;
+  // Wait if the file was raised above the kubelet's value for the listed size. That is the only evidence of a larger request.
+  if (isRaised && sizes.ofKubelet?.get(key) === desired) return true;
+  const size = sizes.sizeOf?.(cgroup);
+  if (size === undefined) return false;
+  const max = memoryMaxOf(cgroup, tree);
+  // Consider memory.max only if there is evidence of a resize, since otherwise a value slightly above the limit may be permanent.
+  return isGrowing(size, isRaised || isOutgrown(record ?? {}, max) ? max : undefined);
 }
 
-function isGrowing(size: PlannedSize | undefined, newMax: string | undefined): boolean {
-  return (
-    size !== undefined && (size.isRaisePending || (newMax !== 'max' && isAbove(newMax, `${size.limitBytes}`)))
-  );
+/** Keeps a memory.high whose planned value is outdated. */
+export function postponeOutdatedThrottle(
+  entry: PlanEntry,
+  sizes: PodSizes,
+  journal: Journal | undefined,
+  tree: Files,
+): PlanEntry {
+  return isWrite(entry) && isOutdatedThrottle(entry, sizes, journal, tree)
+    ? { ...entry, action: 'keep', reason: `${entry.reason}; not written while the pod is being resized` }
+    : entry;
+}
+
+function isGrowing({ isRaisePending, limitBytes }: PlannedSize, newMax: string | undefined): boolean {
+  return isRaisePending || (newMax !== 'max' && isAbove(newMax, `${limitBytes}`));
 }
 
 function isThrottle(entry: PlanEntry): entry is LocatedEntry {
@@ -81,27 +91,24 @@ export function isKubeletsWrite(
 }
 
 /**
- * Rewrites the current value of each file whose journal record has the kubelet's value for an older size, since only a write
+ * The writes that repeat the value of each file whose journal record has the kubelet's value for an older size, since only a write
  * updates a record.
  */
 export function refreshRecords(
-  differences: Differences,
   desired: readonly DesiredValue[],
   { ofKubelet }: PodSizes,
-  journal: Journal | undefined,
-): Differences {
+  journal: Journal,
+): readonly PlanEntry[] {
   const stale = new Set<string>();
   for (const [key, value] of ofKubelet ?? []) {
-    const record = journal?.records.get(key);
+    const record = journal.records.get(key);
     if (record !== undefined && record.restoreTo === undefined && record.ofKubelet !== value) stale.add(key);
   }
-  if (stale.size === 0) return differences;
-  for (const entry of differences.differing) stale.delete(entryKey(entry));
-  const refreshing = desired
+  if (stale.size === 0) return [];
+  return desired
     .filter(({ cgroup, file }) => cgroup !== null && stale.has(targetKey({ cgroup, file })))
     .map((value): PlanEntry => {
       const text = formatLimit(value.desired);
       return { ...value, current: text, desired: text, action: 'write' };
     });
-  return { ...differences, differing: [...differences.differing, ...refreshing] };
 }

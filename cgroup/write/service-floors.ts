@@ -4,7 +4,7 @@
 
 import { least } from '#config/numbers/bytes.ts';
 import type { FloorUsage } from '../memory-qos/services.ts';
-import { type Differences, type PlanEntry } from '../plan/diff.ts';
+import { type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, formatLimit, type Limit, parseLimit } from '../tree/memory-files.ts';
@@ -47,18 +47,4 @@ export function withServiceFloor(entry: PlanEntry, own: OwnValues): PlanEntry {
   const desired = formatLimit(floor);
   const reason = `${entry.reason}; another writer's higher value stays`;
   return { ...entry, desired, reason, action: desired === current ? 'keep' : 'write' };
-}
-
-/** The agent's pending writes, each raised to its cgroup's floor. A write that would then change nothing is dropped. */
-export function withServiceFloors(found: Differences, own: OwnValues): Differences {
-  const entries = found.differing.map((entry) => withServiceFloor(entry, own));
-  if (entries.every((entry, index) => entry === found.differing[index])) return found;
-  const differing = entries.filter(({ action }) => action === 'write');
-  const { summary } = found;
-  const kept = entries.length - differing.length;
-  return {
-    ...found,
-    differing,
-    summary: { ...summary, write: summary.write - kept, keep: summary.keep + kept },
-  };
 }

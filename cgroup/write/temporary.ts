@@ -1,6 +1,6 @@
 import { humanLimit } from '#config/numbers/bytes.ts';
 import type { DesiredValue } from '../memory-qos/model.ts';
-import { type Differences, entryKey, type PlanEntry } from '../plan/diff.ts';
+import { isWrite, type PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
 import { compareLimits, formatLimit, limitText, parseLimit } from '../tree/memory-files.ts';
@@ -38,64 +38,47 @@ function temporaryRecord(
   return record?.restoreTo === desired && tree.inodeOf(record.cgroup) === record.inode ? record : undefined;
 }
 
-/** Adjusts a command's plan entry to keep a memory.high that the running agent has raised for relief. */
-export function withRelief(entry: PlanEntry, journal: Journal, tree: Pick<FileTree, 'inodeOf'>): PlanEntry {
-  const record = entry.action === 'write' ? temporaryRecord(entry, journal, tree) : undefined;
-  const plannedBytes = record && raisedFromBytes(record);
-  if (plannedBytes === undefined || entry.current === null || entry.current !== record?.written) return entry;
-  const reason = `relieved: the agent has raised it from ${humanLimit(plannedBytes)} to prevent a stall`;
-  return { ...entry, desired: entry.current, action: 'keep', reason };
-}
-
 /**
- * Counts a temporary value as kept while it replaces the desired one, so that it is neither reported as drift nor repaired. Once
- * the plan wants another value, as after a resize, the file is written, and the record of that write replaces the temporary one.
+ * Keeps a temporary value while it replaces the desired one, so that it is neither reported as drift nor repaired. Once the plan
+ * wants another value, as after a resize, the file is written, and the record of that write replaces the temporary one.
  */
-export function keepTemporaryValues(
-  differences: Differences,
+export function keepTemporaryValue(
+  entry: PlanEntry,
   journal: Journal | undefined,
   tree: Pick<FileTree, 'inodeOf'>,
-): Differences {
-  if (journal === undefined || differences.differing.length === 0) return differences;
-  const differing = differences.differing.filter((entry) => !temporaryRecord(entry, journal, tree));
-  const kept = differences.differing.length - differing.length;
-  const { write, keep, missing } = differences.summary;
-  return { ...differences, differing, summary: { write: write - kept, keep: keep + kept, missing } };
+): PlanEntry {
+  const record = journal !== undefined && isWrite(entry) ? temporaryRecord(entry, journal, tree) : undefined;
+  if (record === undefined) return entry;
+  const plannedBytes = entry.current === record.written ? raisedFromBytes(record) : undefined;
+  if (plannedBytes === undefined)
+    return { ...entry, action: 'keep', reason: `${entry.reason}; the agent is about to restore it` };
+  const reason = `relieved: the agent has raised it from ${humanLimit(plannedBytes)} to prevent a stall`;
+  return { ...entry, desired: record.written, action: 'keep', reason };
 }
 
 /**
- * Adds a write of `max` where a temporary `max` replaces a memory.high that is no longer planned. The file is already correct, but
+ * The writes of `max` where a temporary `max` replaces a memory.high that is no longer planned. The file is already correct, but
  * only a write clears the temporary record, which would otherwise bring the throttle back.
  */
-export function endFormerThrottles(
-  differences: Differences,
-  desired: readonly DesiredValue[],
-  journal: Journal | undefined,
-): Differences {
-  const lifted = (journal === undefined ? [] : temporaryRecords(journal)).filter(
-    ({ written }) => written === 'max',
-  );
-  if (lifted.length === 0) return differences;
+export function endFormerThrottles(desired: readonly DesiredValue[], journal: Journal): readonly PlanEntry[] {
+  const lifted = temporaryRecords(journal).filter(({ written }) => written === 'max');
+  if (lifted.length === 0) return [];
   const cgroups = new Set<string | null>(lifted.map(({ cgroup }) => cgroup));
-  for (const { cgroup, file } of differences.differing) if (file === 'memory.high') cgroups.delete(cgroup);
-  const ending = desired
+  return desired
     .filter((value) => value.file === 'memory.high' && value.desired === 'max' && cgroups.has(value.cgroup))
     .map((value): PlanEntry => ({ ...value, current: 'max', desired: 'max', action: 'write' }));
-  return { ...differences, differing: [...differences.differing, ...ending] };
 }
 
 /**
- * Rewrites each memory.high that is as planned but not in the journal, as after the journal was lost. That records the value, and
- * only a recorded value is relieved and lifted.
+ * The writes that repeat each memory.high that is as planned but not in the journal, as after the journal was lost. They record the
+ * value, and only a recorded value is relieved and lifted.
  */
 export function adoptThrottles(
-  differences: Differences,
   desired: readonly DesiredValue[],
-  journal: Journal | undefined,
+  journal: Journal,
   tree: Pick<FileTree, 'readFile'>,
-): Differences {
-  if (journal === undefined) return differences;
-  const adopted = desired.flatMap((value): PlanEntry[] => {
+): readonly PlanEntry[] {
+  return desired.flatMap((value): PlanEntry[] => {
     const { cgroup, file } = value;
     if (cgroup === null || file !== 'memory.high' || value.desired === 'max') return [];
     const [key, text] = [targetKey({ cgroup, file }), formatLimit(value.desired)];
@@ -103,10 +86,6 @@ export function adoptThrottles(
     const reason = `adopted: it was already as planned, but not in the journal; ${value.reason}`;
     return [{ ...value, current: text, desired: text, action: 'write', reason, isAdoption: true }];
   });
-  if (adopted.length === 0) return differences;
-  const keys = new Set(adopted.map(entryKey));
-  const others = differences.differing.filter((entry) => !keys.has(entryKey(entry)));
-  return { ...differences, differing: [...others, ...adopted] };
 }
 
 /**

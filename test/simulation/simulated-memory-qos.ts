@@ -112,12 +112,12 @@ export class SimulatedMemoryQos {
       likelyWriter: () => 'somebody',
       desired: (...now) => {
         const desired = planner(...now);
-        limitGuarantees.wants(desired.values, desired.notLowered);
+        limitGuarantees.wants(desired.values, desired.notLowered?.files);
         return {
           ...desired,
           updateForUsage: (...later) => {
             const values = desired.updateForUsage?.(...later);
-            if (values !== undefined) limitGuarantees.wants(values, desired.notLowered);
+            if (values !== undefined) limitGuarantees.wants(values, desired.notLowered?.files);
             return values;
           },
         };

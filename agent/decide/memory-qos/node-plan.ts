@@ -8,15 +8,11 @@ import {
 import { ancestorShortfalls, requiredProtections } from '#cgroup/memory-qos/ancestors.ts';
 import { type EffectiveProtection, effectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue, QosInputs } from '#cgroup/memory-qos/model.ts';
-import { compareWithFiles, type PlanEntry, type PlanSummary, summarize } from '#cgroup/plan/diff.ts';
-import { isPostponed, raisesOnly } from '#cgroup/plan/postponed-lowerings.ts';
+import { entryKey, type PlanEntry, type PlanSummary, summarize } from '#cgroup/plan/diff.ts';
 import { isProtectionFile, type Limit } from '#cgroup/tree/memory-files.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import type { CgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import { withRestoredValues } from '#cgroup/write/restored-values.ts';
-import { withServiceFloor } from '#cgroup/write/service-floors.ts';
-import { withRelief } from '#cgroup/write/temporary.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
@@ -25,11 +21,10 @@ import { ancestorWarnings } from './ancestor-warnings.ts';
 import { firstReading } from './first-reading.ts';
 import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
 import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
-import { planWarnings, sumKeys } from './plan-warnings.ts';
+import { planWarnings } from './plan-warnings.ts';
 import { NO_PLAN, nextPlan, planPod } from './planner.ts';
 import { qosPods } from './qos-pods.ts';
-import { stoppedContainerTest } from './skipped-containers.ts';
-import { areSumsIncomplete } from './unknown-requests.ts';
+import { plannedEntries } from './single-reading/entries.ts';
 import { usageWarnings } from './usage-plan.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
@@ -75,30 +70,17 @@ export interface MemoryQosPlan {
 
 /** Computes the plan. Deterministic, and independent of the order of the pods. */
 export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
-  const { machine, policy, snapshot, layout, tree, journal } = inputs;
-  const node = plannedNode(inputs);
+  const { machine, policy, snapshot, layout, tree } = inputs;
   const { desired: all, warnings } = desiredValues(inputs);
   const desired = all.filter(({ isService }) => isService !== true);
-  const found = compareWithFiles(withRestoredValues(all, journal, tree), tree);
-  const isStopped = stoppedContainerTest(inputs.pods);
-  const wanted = found.entries
-    .map((entry) =>
-      tree && journal && inputs.keepsReliefs === true ? withRelief(entry, journal, tree) : entry,
-    )
-    .map((entry) => (tree ? withServiceFloor(entry, { journal, tree }) : entry))
-    .filter((entry) => entry.action !== 'missing' || !isStopped(entry));
-  const ofListed = inputs.isListIncomplete === true ? raisesOnly(wanted) : wanted;
-  const entries = areSumsIncomplete(desired)
-    ? raisesOnly(ofListed, 'a request is not known', sumKeys(policy.scheme, layout))
-    : ofListed;
-  const postponed = new Set(entries.filter(isPostponed).map(fileKey));
-  const written = postponed.size === 0 ? desired : desired.filter((value) => !postponed.has(fileKey(value)));
+  const { entries, notLowered, unreadable } = plannedEntries(all, inputs);
+  const written = desired.filter((value) => !notLowered.has(entryKey(value)));
   const effective = snapshot === undefined ? undefined : effectiveAfter(written, snapshot, machine);
-  const read = [...inputs.warnings, ...distinct([...(snapshot?.warnings ?? []), ...found.warnings])];
+  const read = [...inputs.warnings, ...distinct([...(snapshot?.warnings ?? []), ...unreadable])];
   return {
     apiVersion: API_VERSION,
     kind: 'MemoryQosPlan',
-    node,
+    node: plannedNode(inputs),
     policy: plannedPolicy(policy),
     entries,
     summary: summarize(entries),
@@ -109,7 +91,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...ancestorWarnings(
         tree ? ancestorShortfalls(requiredProtections(desired, layout.kubepods), tree) : [],
       ),
-      ...postponedWarnings(ofListed.filter(isPostponed).length),
+      ...postponedWarnings(inputs.isListIncomplete === true ? notLowered.size : 0),
     ],
     ...defined({ effective }),
     throttling: throttlingOutlook(entries, inputs),
@@ -143,10 +125,6 @@ function plannedPolicy(policy: MemoryQosPolicy): PlannedPolicy {
 /** The snapshot and the comparison read some of the same files, and so can give the same warning. */
 function distinct(warnings: readonly Warning[]): readonly Warning[] {
   return [...new Map(warnings.map((one) => [one.message, one])).values()];
-}
-
-function fileKey({ cgroup, file }: Pick<DesiredValue, 'cgroup' | 'file'>): string {
-  return `${cgroup ?? ''}/${file}`;
 }
 
 function postponedWarnings(count: number): readonly Warning[] {

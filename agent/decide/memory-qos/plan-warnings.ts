@@ -1,12 +1,11 @@
 import { humanBytes } from '#agent/text/human.ts';
-import { baseName } from '#agent/text/paths.ts';
 import { hasKernelFault } from '#cgroup/kernel-fixes.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { isPopulated } from '#cgroup/tree/placement.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { type NotLowered, sumKeys, summedFiles } from '#cgroup/write/incomplete-sums.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
@@ -198,8 +197,7 @@ function leakWarning(
 export interface UnlistedSums {
   /** The message to report; undefined if every pod is listed. */
   readonly unlisted: string | undefined;
-  /** The files, by `targetKey`, that must not be lowered meanwhile. */
-  readonly notLowered?: ReadonlySet<string>;
+  readonly notLowered?: NotLowered;
 }
 
 /**
@@ -215,19 +213,6 @@ export function unlistedSums(
   const files = summedFiles(scheme);
   return {
     unlisted: `${unlisted}; meanwhile no ${files.join(' or ')} of ${layout.kubepods} and its tiers is lowered`,
-    notLowered: sumKeys(scheme, layout),
+    notLowered: { files: sumKeys(scheme, layout), why: 'the pod list is incomplete' },
   };
-}
-
-/** The files, by `targetKey`, that hold a sum of the pods' requests. */
-export function sumKeys(
-  scheme: Scheme,
-  layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
-): ReadonlySet<string> {
-  return new Set([...tierSumKeys(layout)].filter((key) => summedFiles(scheme).includes(baseName(key))));
-}
-
-/** The files of kubepods and the Burstable tier that hold a sum of requests. Under Soft, memory.min does not. */
-function summedFiles({ min, low }: Scheme): readonly string[] {
-  return min === 'none' && low !== 'none' ? ['memory.low'] : ['memory.min', 'memory.low'];
 }

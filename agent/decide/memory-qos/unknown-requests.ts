@@ -3,6 +3,8 @@
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
+import { type NotLowered, sumKeys } from '#cgroup/write/incomplete-sums.ts';
+import type { PlanInputs } from './plan-inputs.ts';
 
 /** The message names no pod, so that the agent does not log it again whenever a pod comes or goes. `plan` lists the values. */
 const MESSAGE =
@@ -14,7 +16,12 @@ export function unknownRequestWarnings(values: readonly DesiredValue[]): readonl
   return isAffected ? [warning('values-left', MESSAGE)] : [];
 }
 
-/** Whether the sums of kubepods and the Burstable tier lack a request. They are then raised to the known ones, but not lowered. */
-export function areSumsIncomplete(values: readonly DesiredValue[]): boolean {
-  return values.some(({ needsRequest, file }) => needsRequest === true && isProtectionFile(file));
+/** If the sums of kubepods and the Burstable tier lack a request, they are raised to the known ones, but not lowered. */
+export function sumsWithUnknownRequests(
+  values: readonly DesiredValue[],
+  { policy, layout }: Pick<PlanInputs, 'policy' | 'layout'>,
+): NotLowered | undefined {
+  return values.some(({ needsRequest, file }) => needsRequest === true && isProtectionFile(file))
+    ? { files: sumKeys(policy.scheme, layout), why: 'a request is not known' }
+    : undefined;
 }

@@ -3,10 +3,10 @@
 import { listed } from '#agent/text/sentences.ts';
 import { podValues } from '#cgroup/memory-qos/desired.ts';
 import type { DesiredValue, QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
-import { tierSumKeys } from '#cgroup/plan/postponed-lowerings.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit } from '#cgroup/tree/memory-files.ts';
+import { tierSumKeys } from '#cgroup/write/incomplete-sums.ts';
 import type { PodSizes } from '#cgroup/write/resizes.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';

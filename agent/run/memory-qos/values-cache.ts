@@ -20,6 +20,8 @@ export class ValuesCache {
 
 function haveSameValues(a: PipelineInputs, b: PipelineInputs): boolean {
   return (
-    a.journal === b.journal && a.plan.values === b.plan.values && a.plan.notLowered === b.plan.notLowered
+    a.journal === b.journal &&
+    a.desired.values === b.desired.values &&
+    a.desired.notLowered === b.desired.notLowered
   );
 }

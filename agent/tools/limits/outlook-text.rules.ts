@@ -23,8 +23,8 @@ interface Located extends ThrottledCgroup {
 const REMEDY = 'raise its limit, remove the throttling factor, or use nodeqos run';
 
 /**
- * Describes the effect of a plan's memory.high values; empty if it has none. Unaffected containers are only counted, and at most
- * `maxLines` are described for each other outcome.
+ * Describes the effect of a plan's memory.high values; empty if it has none. `maxLines` limits the lines about containers that would
+ * be throttled at once, and those about containers near memory.high. Unaffected containers are only counted.
  */
 export function throttlingVerdictLines(
   { cgroups, relief }: { readonly cgroups: readonly Located[]; readonly relief: boolean },

@@ -66,7 +66,11 @@ export class MemoryQosHarness {
     maxWritesPerTick: 64,
     desired: () => {
       this.asked += 1;
-      return { values: this.wanted, unlisted: this.unlisted, notLowered: this.notLowered };
+      return {
+        values: this.wanted,
+        unlisted: this.unlisted,
+        notLowered: { files: this.notLowered, why: 'pods are missing' },
+      };
     },
     likelyWriter: () => 'somebody',
   };

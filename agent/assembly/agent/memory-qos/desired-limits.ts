@@ -6,10 +6,13 @@ import { ineffectiveValueSummaries } from '#agent/decide/memory-qos/ineffective-
 import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
-import { sumKeys, unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
+import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { NO_PLAN, nextPlan, type PodPlan } from '#agent/decide/memory-qos/planner.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
-import { areSumsIncomplete, unknownRequestWarnings } from '#agent/decide/memory-qos/unknown-requests.ts';
+import {
+  sumsWithUnknownRequests,
+  unknownRequestWarnings,
+} from '#agent/decide/memory-qos/unknown-requests.ts';
 import { pinsTooMuch } from '#agent/decide/memory-qos/usage-based-min/reading-schedule.ts';
 import { type UsageReading, usageWarnings } from '#agent/decide/memory-qos/usage-plan.ts';
 import {
@@ -92,7 +95,7 @@ class DesiredLimits {
       values: toWrite(),
       sizeOf: planned.sizeOf,
       left: unknown,
-      ...(areSumsIncomplete(unknown) && { notLowered: sumKeys(policy.scheme, layout) }),
+      notLowered: sumsWithUnknownRequests(unknown, this.#configured),
       ...unlistedSums(unlisted?.message, policy.scheme, layout),
       ...(kubelet && kubeletSizes(qosPods, kubelet, this.#inputs)),
       warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(planned)],

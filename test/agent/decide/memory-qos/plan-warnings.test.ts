@@ -10,12 +10,15 @@ it('does not lower the protection of kubepods and its tiers while pods are missi
   expect(unlistedSums('2 pods are not listed', TIERED, LAYOUT)).toEqual({
     unlisted:
       '2 pods are not listed; meanwhile no memory.min or memory.low of kubepods and its tiers is lowered',
-    notLowered: new Set([
-      'kubepods/memory.min',
-      'kubepods/memory.low',
-      'kubepods/burstable/memory.min',
-      'kubepods/burstable/memory.low',
-    ]),
+    notLowered: {
+      why: 'the pod list is incomplete',
+      files: new Set([
+        'kubepods/memory.min',
+        'kubepods/memory.low',
+        'kubepods/burstable/memory.min',
+        'kubepods/burstable/memory.low',
+      ]),
+    },
   });
 });
 

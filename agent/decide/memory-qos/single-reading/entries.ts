@@ -1,0 +1,49 @@
+// Takes the values of `plan` and `apply` through cgroup/write/pipeline.ts, with the arguments of a command.
+
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { compareWithFiles, entryKey, type PlanEntry } from '#cgroup/plan/diff.ts';
+import { isProtectionFile } from '#cgroup/tree/memory-files.ts';
+import type { Warning } from '#cgroup/warning.ts';
+import type { NotLowered } from '#cgroup/write/incomplete-sums.ts';
+import { correctEntries, type PipelineInputs, valuesToCompare } from '#cgroup/write/pipeline.ts';
+import type { PlanInputs } from '../plan-inputs.ts';
+import { stoppedContainerTest } from '../skipped-containers.ts';
+import { sumsWithUnknownRequests } from '../unknown-requests.ts';
+
+interface PlannedEntries {
+  readonly entries: readonly PlanEntry[];
+  /** The files, by `targetKey`, that stay above their planned values because a pod or a request is unknown. */
+  readonly notLowered: ReadonlySet<string>;
+  readonly unreadable: readonly Warning[];
+}
+
+export function plannedEntries(planned: readonly DesiredValue[], inputs: PlanInputs): PlannedEntries {
+  const { tree, journal } = inputs;
+  if (tree === undefined)
+    return { entries: compareWithFiles(planned, undefined).entries, notLowered: new Set(), unreadable: [] };
+  const pipeline: PipelineInputs = {
+    desired: { values: planned, notLowered: notLoweredIn(planned, inputs) },
+    journal,
+    tree,
+    keepsTemporaryValues: inputs.keepsReliefs === true,
+    updatesJournal: false,
+    adoptsThrottles: false,
+  };
+  const values = valuesToCompare(pipeline);
+  const found = compareWithFiles(values, tree);
+  const { entries, postponed } = correctEntries(found.entries, values, pipeline);
+  const raised = planned.filter((value, index) => value !== values[index]);
+  const isStopped = stoppedContainerTest(inputs.pods);
+  return {
+    entries: entries.filter((entry) => entry.action !== 'missing' || !isStopped(entry)),
+    notLowered: new Set([...raised, ...postponed].map(entryKey)),
+    unreadable: found.warnings,
+  };
+}
+
+/** A command cannot correct a mistake later, so it lowers no protection of any pod if it has an incomplete list. */
+function notLoweredIn(values: readonly DesiredValue[], inputs: PlanInputs): NotLowered | undefined {
+  if (inputs.isListIncomplete !== true) return sumsWithUnknownRequests(values, inputs);
+  const protection = values.filter(({ file, isService }) => isProtectionFile(file) && isService !== true);
+  return { files: new Set(protection.map(entryKey)), why: 'the pod list is incomplete' };
+}
