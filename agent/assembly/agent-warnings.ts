@@ -23,7 +23,7 @@ import type { AgentEnvironment, AgentEvictionMode, AgentInputs } from './agent/n
 /** Omitted when the reconciler warns that the kubelet rewrites the parents' sums: that says the same, and lists all the steps. */
 const KUBELET_SUMS_CODES: readonly string[] = ['memory-qos-gate', 'older-kubelet-rules'];
 /** Omitted because the reconciler reports these as failures, and also reports when they end. */
-const REPORTED_AS_FAILURES: readonly string[] = ['kubepods-not-found', 'pods-not-listed', 'values-left'];
+const REPORTED_AS_FAILURES: readonly string[] = ['kubepods-not-found', 'values-left'];
 
 /** The warnings about the settings in force. */
 export function warningsInForce({ inputs, env, capacities }: Daemon): readonly Warning[] {

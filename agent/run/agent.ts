@@ -35,6 +35,8 @@ export interface ActiveConfiguration {
   readonly remoteInputs: PerInput;
   /** Undefined if Memory QoS is turned off. */
   readonly memoryQos: MemoryQosReconciler | undefined;
+  /** The failure to report while this many running pods are missing from the pod list. */
+  unlistedText(count: number): string;
   /** Requests and usage of each QoS tier, read on every tick. */
   tiers(pods: readonly Pod[]): readonly TierStats[];
 }
@@ -90,7 +92,6 @@ export class Agent {
   readonly #forecasts: ForecastStep;
   readonly #unlisted = new UnlistedCheck();
   #config: ActiveConfiguration;
-  #checkedPods: readonly Pod[] | undefined;
   #last: TickRecord | undefined;
 
   constructor(deps: AgentDependencies, config: ActiveConfiguration) {
@@ -136,7 +137,7 @@ export class Agent {
 
   /** For `--once`: reconciles until no further write can be started. */
   writeAll(): Promise<void> {
-    return this.#memoryQos.writeAll(this.#config.reader);
+    return this.#memoryQos.writeAll();
   }
 
   async #observe(): Promise<Observed> {
@@ -169,17 +170,15 @@ export class Agent {
   }
 
   async #reconcile({ atMs, pods: { pods }, left, haveContainersChanged }: Observed): Promise<void> {
-    await this.#memoryQos.run({ atMs, pods, left }, this.#config.intervals);
+    const config = this.#config;
+    const unlisted = pods && this.#unlisted.update(pods, atMs, config.reader);
+    const isListIncomplete = (unlisted?.count ?? 0) > 0;
+    await this.#memoryQos.run({ atMs, pods, left, isListIncomplete }, config.intervals);
     await this.#deps.keeper?.tick();
     await this.#deps.protection?.run(haveContainersChanged);
-    if (this.#config.memoryQos === undefined) await this.#reportUnlisted(pods, atMs);
-  }
-
-  async #reportUnlisted(pods: readonly Pod[] | undefined, atMs: number): Promise<void> {
-    if (pods !== this.#checkedPods) this.#unlisted.noteChange(atMs);
-    this.#checkedPods = pods;
-    const count = (): number => (pods === undefined ? 0 : (this.#config.reader.unlistedPods?.(pods) ?? 0));
-    await this.#deps.reporter.reportFailure('unlisted', this.#unlisted.message(atMs, count));
+    if (unlisted === undefined) return;
+    const failure = unlisted.isOverdue ? config.unlistedText(unlisted.count) : undefined;
+    await this.#deps.reporter.reportFailure('unlisted', failure);
   }
 
   #remember(observed: Observed, decision: EvictionDecision): Promise<readonly Forecast[]> {

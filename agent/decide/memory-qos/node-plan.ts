@@ -91,7 +91,7 @@ export function memoryQosPlan(inputs: PlanInputs): MemoryQosPlan {
       ...ancestorWarnings(
         tree ? ancestorShortfalls(requiredProtections(desired, layout.kubepods), tree) : [],
       ),
-      ...postponedWarnings(inputs.isListIncomplete === true ? notLowered.size : 0),
+      ...postponedWarnings((inputs.unlistedPods ?? 0) > 0 ? notLowered.size : 0),
     ],
     ...defined({ effective }),
     throttling: throttlingOutlook(entries, inputs),

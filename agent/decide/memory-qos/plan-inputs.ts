@@ -46,8 +46,8 @@ export interface PlanInputs {
   readonly withoutAgent?: boolean;
   /** Whether `run` would relieve a container that stalls at memory.high. */
   readonly hasRelief?: boolean;
-  /** `pods` is missing some running pods, so the plan lowers no protection. */
-  readonly isListIncomplete?: boolean;
+  /** How many running pods are missing from `pods`. If any are, the plan lowers no protection. */
+  readonly unlistedPods?: number;
   /** A fake node has no kubelet that could write the same files. */
   readonly isFake?: boolean;
   /** An agent runs here in enforce mode. */

@@ -2,14 +2,12 @@ import { humanBytes } from '#agent/text/human.ts';
 import { hasKernelFault } from '#cgroup/kernel-fixes.ts';
 import type { EffectiveProtection } from '#cgroup/memory-qos/effective.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { type CgroupLayout, parsePodCgroup } from '#cgroup/tree/layout.ts';
-import { isPopulated } from '#cgroup/tree/placement.ts';
+import { parsePodCgroup } from '#cgroup/tree/layout.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
-import { type NotLowered, sumKeys, summedFiles } from '#cgroup/write/incomplete-sums.ts';
 import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { DEFAULT_MINOR } from '#config/kubelet/version.ts';
-import { protectsRequests, type Scheme } from '#config/scheme.ts';
+import { protectsRequests } from '#config/scheme.ts';
 import { hostReclaimWarnings } from '../node/exposed-node.ts';
 import { handOverRemedy } from './likely-writer.ts';
 import { lruWarnings } from './lru-leak.ts';
@@ -18,6 +16,7 @@ import { tierLimitWarnings } from './parent-limits.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import { missingServicesWarnings } from './protected-services.ts';
 import { unknownRequestWarnings } from './unknown-requests.ts';
+import { unlistedPodWarnings } from './unlisted-pods.ts';
 
 /** Warnings about the plan as a whole, in a fixed order. `plan`, `apply` and the agent take them from here. */
 export function planWarnings(
@@ -38,7 +37,7 @@ export function planWarnings(
     ...treeWarnings(inputs),
     ...tierLimitWarnings(inputs.layout, inputs.tree),
     ...(protectsRequests(inputs.policy.scheme) ? hostReclaimWarnings(inputs.machine.nesting) : []),
-    ...[unlistedPods(inputs)].filter((found) => found !== undefined),
+    ...unlistedPodWarnings(inputs),
     ...unknownRequestWarnings(desired),
     ...leakWarning(inputs, effective),
     ...oomRiskWarnings(desired, inputs),
@@ -138,34 +137,6 @@ function treeWarnings({ snapshot, layout, machine }: PlanInputs): readonly Warni
 }
 
 /**
- * Warns of running pods missing from the list. The tier and root sums omit their requests, so an empty list or another
- * node's would remove their protection. Undefined if every pod in the snapshot is listed.
- */
-export function unlistedPods({
-  pods,
-  snapshot,
-  layout,
-  tree,
-}: Pick<PlanInputs, 'pods' | 'snapshot' | 'layout' | 'tree'>): Warning | undefined {
-  const listed = new Set(pods.map(({ cgroupUid }) => cgroupUid));
-  // A child of kubepods is a pod or a QoS tier; deeper cgroups are ignored.
-  const children = snapshot?.kubepods?.children ?? [];
-  const podsAndTiers = children.flatMap((child) => [child, ...child.children]);
-  const unlisted = podsAndTiers.filter(({ cgroup }) => {
-    const pod = parsePodCgroup(cgroup);
-    // The cgroup of a deleted pod can stay, empty, until the next boot.
-    return (
-      pod !== undefined && !listed.has(pod.cgroupUid) && (tree === undefined || isPopulated(tree, cgroup))
-    );
-  });
-  if (unlisted.length === 0) {
-    return undefined;
-  }
-  const message = `pod cgroups below ${layout.kubepods} that match no pod in the list: ${unlisted.length}; their requests are missing in the sums, so check that the list is complete and for this node`;
-  return { code: 'pods-not-listed', message, cgroup: layout.kubepods, pod: null };
-}
-
-/**
  * Warns of unused memory.min. With memory_recursiveprot, the part of kubepods' memory.min that Guaranteed pods do not use passes to
  * its other children, including BestEffort pods, and node-wide reclaim then takes from system daemons first. `protection: safe`
  * leaves only a margin unused.
@@ -191,28 +162,4 @@ function leakWarning(
   const leakedBytes = leaks.reduce((sum, { min }) => sum + min, 0n);
   const message = `${humanBytes(leakedBytes)} of the memory.min of kubepods is unused and passes to Burstable and BestEffort pods, so system services would lose their page cache first; ${SAFE_REMEDY}`;
   return [{ code: 'protection-leak', message, cgroup: layout.kubepods, pod: null }];
-}
-
-/** How the agent handles an incomplete pod list. */
-export interface UnlistedSums {
-  /** The message to report; undefined if every pod is listed. */
-  readonly unlisted: string | undefined;
-  readonly notLowered?: NotLowered;
-}
-
-/**
- * Lists the sums that must not be lowered while the pod list is incomplete. They then omit some requests, and lowering one would
- * remove those pods' protection. If no requests are protected, no value is a sum, so earlier reservations can still be cleared.
- */
-export function unlistedSums(
-  unlisted: string | undefined,
-  scheme: Scheme,
-  layout: Pick<CgroupLayout, 'kubepods' | 'burstable'>,
-): UnlistedSums {
-  if (unlisted === undefined || !protectsRequests(scheme)) return { unlisted };
-  const files = summedFiles(scheme);
-  return {
-    unlisted: `${unlisted}; meanwhile no ${files.join(' or ')} of ${layout.kubepods} and its tiers is lowered`,
-    notLowered: { files: sumKeys(scheme, layout), why: 'the pod list is incomplete' },
-  };
 }

@@ -2,7 +2,7 @@ import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { TickIntervals } from '#agent/decide/pacing/tick-interval.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { MemoryQosStats } from '#agent/model/tick.ts';
-import type { Clock, NodeReader } from '#agent/ports.ts';
+import type { Clock } from '#agent/ports.ts';
 import type { MemoryQosReconciler } from './reconciler.ts';
 
 /** The longest pause after a slow reconciliation. */
@@ -16,6 +16,8 @@ interface MemoryQosInput {
    */
   readonly pods: readonly Pod[] | undefined;
   readonly left?: MemoryLeft;
+  /** Whether some running pods are missing from `pods`. */
+  readonly isListIncomplete: boolean;
 }
 
 /**
@@ -52,7 +54,7 @@ export class MemoryQosStep {
   }
 
   async run(input: MemoryQosInput, intervals: TickIntervals): Promise<void> {
-    const { atMs, pods, left } = input;
+    const { atMs, pods, left, isListIncomplete } = input;
     const reconciler = this.#reconciler;
     if (reconciler === undefined || pods === undefined) {
       reconciler?.halt();
@@ -63,7 +65,7 @@ export class MemoryQosStep {
     if (!this.#isDue(reconciler, input, intervals)) return;
     this.#lastPass = input;
     const startedMs = this.#clock.nowMs();
-    this.#stats = await reconciler.reconcile(pods, atMs, left);
+    this.#stats = await reconciler.reconcile(pods, atMs, left, isListIncomplete);
     const endedMs = this.#clock.nowMs();
     // Pause the reconciler for as long as it just took, up to MAX_PAUSE_MS, so that it cannot slow down every tick. Do not pause
     // if writes are waiting.
@@ -82,15 +84,14 @@ export class MemoryQosStep {
     await (this.#reconciler ?? this.#turnedOff)?.idle(this.#clock.nowMs());
   }
 
-  /** Reconciles until no further write can be started. */
-  async writeAll(reader: NodeReader): Promise<void> {
+  /** Repeats the last reconciliation until no further write can be started. */
+  async writeAll(): Promise<void> {
     const reconciler = this.#reconciler;
-    while (reconciler?.hasStartedWrites === true) {
+    const { pods, left, isListIncomplete } = this.#lastPass ?? {};
+    while (pods !== undefined && reconciler?.hasStartedWrites === true) {
       const atMs = this.#clock.nowMs();
       await reconciler.idle(atMs);
-      const { pods } = reader.pods(atMs);
-      if (pods === undefined) return;
-      this.#stats = await reconciler.reconcile(pods, atMs, this.#lastPass?.left);
+      this.#stats = await reconciler.reconcile(pods, atMs, left, isListIncomplete);
     }
   }
 

@@ -163,7 +163,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
     reportedMemory: loadReportedMemory(node),
     left: memoryLeftOf(node),
     hasRelief: nodeqos.stuckContainers.mode === 'enforce',
-    isListIncomplete: coverage.unlisted.length > 0,
+    unlistedPods: coverage.unlisted.length,
     warnings: [
       ...node.warnings,
       ...foreignListWarnings(coverage),

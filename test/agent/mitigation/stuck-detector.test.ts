@@ -26,7 +26,7 @@ function throttledNode(stuckContainers: object = {}) {
       {
         mode: 'enforce',
         maxWritesPerTick: 64,
-        desired: () => ({ values, unlisted: undefined }),
+        desired: () => ({ values }),
         likelyWriter: () => '',
       },
     );

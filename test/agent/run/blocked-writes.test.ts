@@ -98,7 +98,7 @@ async function slowAgent(limits: SlowLimits, events: AgentEvent[]): Promise<Agen
     {
       mode: 'enforce',
       maxWritesPerTick: 64,
-      desired: () => ({ values: node.pods.map(throttled), unlisted: undefined }),
+      desired: () => ({ values: node.pods.map(throttled) }),
       likelyWriter: () => 'somebody',
     },
   );

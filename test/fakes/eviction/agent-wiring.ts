@@ -1,3 +1,4 @@
+import { incompleteList } from '#agent/decide/pods/list-coverage.ts';
 import type { ActiveConfiguration } from '#agent/run/agent.ts';
 import { Agent, type AgentDependencies } from '#agent/run/agent.ts';
 import { type EvictionDependencies, EvictionStep } from '#agent/run/eviction/step.ts';
@@ -31,6 +32,7 @@ export function activeConfiguration(
     mode: 'enforce',
     memoryQos: undefined,
     evictionsBecause: undefined,
+    unlistedText: incompleteList,
     remoteInputs: { pods: false, statistics: false },
     tiers: () => [],
     ...parts,

@@ -57,7 +57,6 @@ export class MemoryQosHarness {
   readonly inodes = new Map<string, bigint>();
   limits: WritableLimits | undefined = { files: this.files, journal: this.journal };
   wanted: readonly DesiredValue[] = [];
-  unlisted: string | undefined;
   notLowered: ReadonlySet<string> = new Set();
   asked = 0;
   startsRelieved: (entry: PlanEntry) => boolean = () => false;
@@ -68,7 +67,7 @@ export class MemoryQosHarness {
       this.asked += 1;
       return {
         values: this.wanted,
-        unlisted: this.unlisted,
+
         notLowered: { files: this.notLowered, why: 'pods are missing' },
       };
     },

@@ -85,7 +85,7 @@ export class ResetNode {
       ...want(cgroup, 'memory.low', bytes(mib)),
       isService: cgroup.startsWith('kubepods') ? undefined : true,
     }));
-    const desired = () => ({ values, unlisted: undefined });
+    const desired = () => ({ values });
     return { mode: 'enforce', maxWritesPerTick: 64, desired, likelyWriter: () => 'somebody' };
   }
 

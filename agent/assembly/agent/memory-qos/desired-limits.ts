@@ -6,13 +6,13 @@ import { ineffectiveValueSummaries } from '#agent/decide/memory-qos/ineffective-
 import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
-import { unlistedPods, unlistedSums } from '#agent/decide/memory-qos/plan-warnings.ts';
 import { NO_PLAN, nextPlan, type PodPlan } from '#agent/decide/memory-qos/planner.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import {
   sumsWithUnknownRequests,
   unknownRequestWarnings,
 } from '#agent/decide/memory-qos/unknown-requests.ts';
+import { sumsWithUnlistedPods } from '#agent/decide/memory-qos/unlisted-pods.ts';
 import { pinsTooMuch } from '#agent/decide/memory-qos/usage-based-min/reading-schedule.ts';
 import { type UsageReading, usageWarnings } from '#agent/decide/memory-qos/usage-plan.ts';
 import {
@@ -50,14 +50,15 @@ export function desiredLimits(
 ): MemoryQosRules['desired'] {
   const limits = new DesiredLimits(configured, tree);
   let hasWarned = false;
-  return (pods, atMs, left = {}) => {
-    const desired = limits.of(pods, runningKubelet(), left, atMs);
+  return (pods, atMs, left = {}, isListIncomplete = false) => {
+    const planned = limits.of(pods, runningKubelet(), left, atMs);
+    const unlistedSums = isListIncomplete ? sumsWithUnlistedPods(configured) : undefined;
     const inputs = { ...configured, pods, snapshot: undefined, warnings: [] };
-    for (const { message } of hasWarned ? [] : oomRiskWarnings(desired.values, inputs)) {
+    for (const { message } of hasWarned ? [] : oomRiskWarnings(planned.values, inputs)) {
       warn(message);
       hasWarned = true;
     }
-    return desired;
+    return { ...planned, notLowered: unlistedSums ?? planned.notLowered };
   };
 }
 
@@ -80,7 +81,6 @@ class DesiredLimits {
   }
 
   of(pods: readonly Pod[], kubelet: WritingKubelet | undefined, left: MemoryLeft, atMs: number): Desired {
-    const { layout, policy } = this.#configured;
     const planned = this.#pods.of(pods, atMs);
     const { snapshot, plans } = planned;
     const inputs = inputsOf(this.#configured, snapshot);
@@ -90,13 +90,11 @@ class DesiredLimits {
     const toWrite = (): readonly DesiredValue[] =>
       withoutKubeletSums(this.#plan.values.filter(isWritable), kubelet);
     const unknown = this.#plan.values.filter(({ needsRequest }) => needsRequest === true);
-    const unlisted = unlistedPods({ pods, snapshot, layout, tree: this.#tree });
     return {
       values: toWrite(),
       sizeOf: planned.sizeOf,
       left: unknown,
       notLowered: sumsWithUnknownRequests(unknown, this.#configured),
-      ...unlistedSums(unlisted?.message, policy.scheme, layout),
       ...(kubelet && kubeletSizes(qosPods, kubelet, this.#inputs)),
       warnings: [...(kubelet?.warnings ?? []), ...this.#warnings(planned)],
       ancestors: this.#reportedShortfalls,

@@ -9,6 +9,7 @@ import { correctEntries, type PipelineInputs, valuesToCompare } from '#cgroup/wr
 import type { PlanInputs } from '../plan-inputs.ts';
 import { stoppedContainerTest } from '../skipped-containers.ts';
 import { sumsWithUnknownRequests } from '../unknown-requests.ts';
+import { LIST_IS_INCOMPLETE } from '../unlisted-pods.ts';
 
 interface PlannedEntries {
   readonly entries: readonly PlanEntry[];
@@ -43,7 +44,7 @@ export function plannedEntries(planned: readonly DesiredValue[], inputs: PlanInp
 
 /** A command cannot correct a mistake later, so it lowers no protection of any pod if it has an incomplete list. */
 function notLoweredIn(values: readonly DesiredValue[], inputs: PlanInputs): NotLowered | undefined {
-  if (inputs.isListIncomplete !== true) return sumsWithUnknownRequests(values, inputs);
+  if ((inputs.unlistedPods ?? 0) === 0) return sumsWithUnknownRequests(values, inputs);
   const protection = values.filter(({ file, isService }) => isProtectionFile(file) && isService !== true);
-  return { files: new Set(protection.map(entryKey)), why: 'the pod list is incomplete' };
+  return { files: new Set(protection.map(entryKey)), why: LIST_IS_INCOMPLETE };
 }

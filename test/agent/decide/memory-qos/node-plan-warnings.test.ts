@@ -22,27 +22,8 @@ function snapshotOf(tree: FakeTree) {
 }
 
 describe('planWarnings', () => {
-  it('counts running pods that are missing from the list, ignoring listed pods and foreign slices', () => {
-    const listed = podOf({
-      apiVersion: 'v1',
-      kind: 'Pod',
-      metadata: { name: 'web', uid: 'u1' },
-      spec: { containers: [] },
-    });
-    const tree = (...cgroups: readonly string[]) =>
-      snapshotOf(
-        cgroupTree(Object.fromEntries(['kubepods.slice', ...cgroups].map((cgroup) => [cgroup, {}]))),
-      );
-    const own = 'kubepods.slice/kubepods-podu1.slice';
-    const foreign = 'kubepods.slice/kubepods-burstable.slice';
-    const strangers = ['u2', 'u3'].map((uid) => `${foreign}/kubepods-burstable-pod${uid}.slice`);
-    const machine = { ...MACHINE, memoryRecursiveProt: true };
-    expect(planWarnings(planInputs([listed], { machine, snapshot: tree(own, foreign) }), undefined)).toEqual(
-      [],
-    );
-    expect(
-      planWarnings(planInputs([listed], { machine, snapshot: tree(own, foreign, ...strangers) }), undefined),
-    ).toEqual([
+  it('counts the running pods that are missing from the list', () => {
+    expect(warned({ unlistedPods: 2 })).toEqual([
       {
         code: 'pods-not-listed',
         message:

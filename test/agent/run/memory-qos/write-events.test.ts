@@ -52,36 +52,14 @@ describe('the pod and container that own a value', () => {
 });
 
 describe('pods that run on the node but are missing from the pod list', () => {
-  const trouble = (sentence: string, over: boolean) => ({
-    kind: 'trouble',
-    part: 'unlisted',
-    sentence,
-    over,
-  });
-
-  it.each(['dry-run', 'enforce'] as const)(
-    'are reported once, and again when they are listed, in %s',
-    async (mode) => {
-      scene.wanted = [];
-      scene.use({ mode });
-      scene.unlisted = '2 pods are not in the list';
-      expect(await scene.turn(0)).toEqual([trouble('2 pods are not in the list', false)]);
-      expect(await scene.turn(30_000)).toEqual([]);
-      scene.unlisted = undefined;
-      expect(await scene.turn(59_999)).toEqual([]);
-      expect(await scene.turn(60_000)).toEqual([trouble('2 pods are not in the list', true)]);
-    },
-  );
-
   it("keep the parents' sums from being lowered, without drift reports or repeated writes", async () => {
     const sums = (bytes: bigint) => [want('pods', 'memory.min', bytes), want('pods', 'memory.low', bytes)];
     scene.wanted = sums(8192n);
     await scene.turn(0);
-    scene.unlisted = 'one pod is not in the list';
     scene.notLowered = new Set(['pods/memory.min', 'pods/memory.low']);
     scene.wanted = sums(0n);
     expect(await scene.turn(30_000)).toEqual([]);
-    expect(await scene.turn(33_000)).toEqual([trouble('one pod is not in the list', false)]);
+    expect(await scene.turn(33_000)).toEqual([]);
     expect(scene.loop.hasStartedWrites).toBe(false);
     expect(scene.files.contents()).toMatchObject({
       'pods/memory.min': '8192\n',
@@ -91,7 +69,6 @@ describe('pods that run on the node but are missing from the pod list', () => {
     await scene.turn(63_000);
     expect(scene.files.contents()).toMatchObject({ 'pods/memory.min': '12288\n' });
     scene.wanted = sums(4096n);
-    scene.unlisted = undefined;
     scene.notLowered = new Set();
     const told = await scene.turn(93_000);
     expect(told.filter(({ kind }) => kind === 'drift')).toEqual([]);

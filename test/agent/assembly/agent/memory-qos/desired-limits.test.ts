@@ -30,9 +30,8 @@ it('computes the same values incrementally as a full plan, whichever pod lists c
       const snapshot = readCgroupSnapshot(tree, { layout, reserved: [], workingSets: false });
       const desired = desiredLimits(planInputs([], { policy }), tree);
       for (const pods of updates) {
-        const { values, unlisted } = desired(pods, 0);
+        const { values } = desired(pods, 0);
         expect(values).toEqual(desiredValues(planInputs(pods, { policy, snapshot })).desired);
-        expect(unlisted === undefined).toBe(pods.length === all.length);
       }
     }),
     { numRuns: 40 },
