@@ -6,7 +6,8 @@ import { type MitigationRules, Mitigations } from '#agent/mitigation/mitigations
 import { MitigationReader } from '#agent/mitigation/reader.ts';
 import { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
-import { MemoryQosReconciler, type MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
+import type { MemoryQosRules } from '#agent/run/memory-qos/rules.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { isMemoryFile } from '#cgroup/tree/limit-port.ts';
 import { MIB } from '#config/numbers/bytes.ts';

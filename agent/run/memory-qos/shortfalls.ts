@@ -52,7 +52,7 @@ export class Shortfalls {
 }
 
 /** The possible reasons why a value is not in force. Files are identified by `targetKey`. */
-interface Obstacles {
+export interface WriteObstacles {
   /** The lock, the mount or the journal is unavailable. */
   readonly lacksAccess: boolean;
   readonly backoff: WriteBackoff;
@@ -61,7 +61,7 @@ interface Obstacles {
 }
 
 /** The failure message for protection that has stayed too low. It has no amounts, because every change of the text is logged. */
-export function shortfallText({ entry, key }: ProtectionShortfall, obstacles: Obstacles): string {
+export function shortfallText({ entry, key }: ProtectionShortfall, obstacles: WriteObstacles): string {
   return `not in force for over a minute, beginning with ${fileName(entry)}: ${causeOf(key, obstacles, true)}; nodeqos plan shows all that is missing`;
 }
 
@@ -72,7 +72,7 @@ export function shortfallText({ entry, key }: ProtectionShortfall, obstacles: Ob
 export function unwrittenText(
   differing: readonly PlanEntry[],
   overdue: readonly ProtectionShortfall[],
-  obstacles: Obstacles,
+  obstacles: WriteObstacles,
 ): string | undefined {
   const isMissing = (entry: PlanEntry): boolean => {
     const { file, isService, action, current, desired, level } = entry;
@@ -93,13 +93,13 @@ function fileName({ file, cgroup, namespace, pod }: PlanEntry): string {
   return `${file} of ${pod === null ? (cgroup ?? '') : `${namespace ?? ''}/${pod}`}`;
 }
 
-function blockerOf(key: string, { lacksAccess, backoff, paused }: Obstacles): string | undefined {
+function blockerOf(key: string, { lacksAccess, backoff, paused }: WriteObstacles): string | undefined {
   if (lacksAccess) return 'the lock, the journal or a writable cgroup mount is not available';
   if (paused.has(key)) return 'another writer keeps lowering it, so its repairs are paused';
   return backoff.blocker !== undefined || backoff.targets.has(key) ? 'it cannot be written' : undefined;
 }
 
-function causeOf(key: string, obstacles: Obstacles, isOverdue: boolean): string {
+function causeOf(key: string, obstacles: WriteObstacles, isOverdue: boolean): string {
   const blocker = blockerOf(key, obstacles);
   if (blocker !== undefined) return blocker;
   if (!obstacles.drift.histories.has(key)) return 'its write is still waiting';

@@ -26,7 +26,7 @@ import { type PlannedPods, PodPlans } from '#agent/observe/memory-qos/pod-plans.
 import { ServiceReader } from '#agent/observe/memory-qos/service-reader.ts';
 import { MinReader } from '#agent/observe/memory-qos/usage-based-min/min-reader.ts';
 import type { UsageReader } from '#agent/observe/memory-qos/usage-reader.ts';
-import type { Desired, MemoryQosRules } from '#agent/run/memory-qos/reconciler.ts';
+import type { AgentPlan, MemoryQosRules } from '#agent/run/memory-qos/rules.ts';
 import {
   type AncestorShortfall,
   ancestorShortfalls,
@@ -80,7 +80,7 @@ class DesiredLimits {
     this.#readers = usageReaders(configured, this.#inputs, tree);
   }
 
-  of(pods: readonly Pod[], kubelet: WritingKubelet | undefined, left: MemoryLeft, atMs: number): Desired {
+  of(pods: readonly Pod[], kubelet: WritingKubelet | undefined, left: MemoryLeft, atMs: number): AgentPlan {
     const planned = this.#pods.of(pods, atMs);
     const { snapshot, plans } = planned;
     const inputs = inputsOf(this.#configured, snapshot);
