@@ -1,7 +1,7 @@
 // The warnings that the agent logs at startup and after a reload, in addition to those from parsing the configuration files.
 
 import { statSync } from 'node:fs';
-import { warningsOfPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { warningsOfPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { podGroupWarnings } from '#agent/decide/pods/group-priority.ts';
 import { tolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LimitWrites } from '#agent/act/memory-qos/limit-writes.ts';
-import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { desiredValues } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { compareWithFiles, differencesOf } from '#cgroup/plan/diff.ts';
 import type { LimitFiles } from '#cgroup/tree/limit-port.ts';

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { chmodSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { runProgram } from '#agent/program.ts';
 import type { ReadNode } from '#agent/tools/inspect/fleet/fleet.rules.ts';
 import { container } from '../fakes/cluster/pods.ts';

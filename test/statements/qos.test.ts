@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { memoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { computeQosClass } from '#agent/decide/pods/qos-class.ts';
 import { podMemoryRequestBytes } from '#agent/decide/pods/resources.ts';
 import { podEntry } from '#agent/tools/limits/pod-entry.rules.ts';

@@ -1,6 +1,6 @@
 // Computes all Memory QoS values of a node from a scheme (config/scheme.ts), the pods and a reading of their usage.
 //
-// `plan` and `apply` run the planner once (node-plan.ts). The agent runs it for each new reading, and reuses the plans of unchanged
+// `plan` and `apply` run the planner once (single-reading/). The agent runs it for each new reading, and reuses the plans of unchanged
 // pods.
 
 import { nodeValues, podValues } from '#cgroup/memory-qos/desired.ts';
@@ -53,7 +53,8 @@ export function planPod(
   };
 }
 
-export interface NodePlan {
+/** The result of one step of the planner, which its next step starts from. */
+export interface PlannerState {
   /** Every value of the node: those of kubepods and the tiers, of the pods, and of the system's services. */
   readonly values: readonly DesiredValue[];
   readonly usage: UsagePlan;
@@ -64,7 +65,7 @@ export interface NodePlan {
   readonly replacements: ReadonlyMap<DesiredValue, DesiredValue>;
 }
 
-export const NO_PLAN: NodePlan = {
+export const NO_PLAN: PlannerState = {
   values: [],
   usage: NO_USAGE_PLAN,
   pods: [],
@@ -77,11 +78,11 @@ export const NO_PLAN: NodePlan = {
  * agent rereads the cgroup file for every new object.
  */
 export function nextPlan(
-  before: NodePlan,
+  before: PlannerState,
   pods: readonly PodPlan[],
   reading: UsageReading,
   inputs: QosInputs,
-): NodePlan {
+): PlannerState {
   const usage = nextUsagePlan(before.usage, reading, inputs);
   if (pods === before.pods && !hasChanged(before.usage, usage)) return { ...before, usage };
   const requested = pods === before.pods ? before.requested : requestedValues(pods, inputs);

@@ -1,5 +1,8 @@
-import { type MemoryQosPlan, memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import {
+  type MemoryQosPlan,
+  memoryQosPlan,
+} from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { type MemoryLeft, memoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import { foreignListWarnings } from '#agent/decide/pods/list-coverage.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
@@ -25,7 +28,7 @@ import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../share
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
 
 /** A plan, and the cgroup snapshot that it was made from. The snapshot is undefined offline. */
-export interface PlanOfNode {
+export interface PlanWithSnapshot {
   readonly plan: MemoryQosPlan;
   readonly snapshot: CgroupSnapshot | undefined;
 }
@@ -133,7 +136,7 @@ async function withFetchedSummary(
  * Reads the cgroup tree, unless offline, and plans. Writes nothing. Throws Failure 64 or 69 if a value depends on an
  * unknown memory capacity.
  */
-export function planOfNode(node: LoadedNode & Upkeep): PlanOfNode {
+export function planOfNode(node: LoadedNode & Upkeep): PlanWithSnapshot {
   const { root, kubelet, nodeqos, policy, layout, machine } = node;
   const snapshot =
     root === undefined

@@ -1,4 +1,3 @@
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import {
   isStalling,
   isThrottledAtOnce,
@@ -7,6 +6,7 @@ import {
   type ThrottledCgroup,
   type ThrottlingOutlook,
 } from '#agent/decide/memory-qos/outlook.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import { counted, preciseBytes } from '#agent/text/human.ts';
 import { truncatedList } from '#agent/text/sentences.ts';

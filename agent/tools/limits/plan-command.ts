@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS, WHAT_IF_OPTIONS } from '#agent/cli/options.ts';
 import type { NodeArguments } from '#agent/cli/parse-params.ts';
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { EXIT, type ExitStatus } from '#agent/exit.ts';
 import { type Io, reportWarnings } from '#agent/io.ts';
 import type { LoadedNode } from '../shared/load-node.ts';

@@ -1,4 +1,4 @@
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { softPairingText } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { visible } from '#agent/text/visible.ts';

@@ -1,6 +1,6 @@
 import { lruConsequence } from '#agent/decide/memory-qos/lru-leak.ts';
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { isThrottledAtOnce, outlookLookup } from '#agent/decide/memory-qos/outlook.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';

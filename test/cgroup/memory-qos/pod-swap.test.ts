@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { desiredValues } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
 import { podDocument } from '#agent/report/trace/pod-document.ts';
 import { deriveSettings } from '#config/kubelet/derive.ts';

@@ -1,5 +1,8 @@
-import { type MemoryQosPlan, memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
+import {
+  type MemoryQosPlan,
+  memoryQosPlan,
+} from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import { readPod } from '#agent/observe/pods/podspec.ts';
 import { reservedCgroups } from '#cgroup/memory-qos/allocatable.ts';

@@ -3,10 +3,10 @@
 import { limitSummaries, shortfallsToReport } from '#agent/decide/memory-qos/agent-warnings.ts';
 import { ancestorWarnings } from '#agent/decide/memory-qos/ancestor-warnings.ts';
 import { ineffectiveValueSummaries } from '#agent/decide/memory-qos/ineffective-values.ts';
-import { qosInputs } from '#agent/decide/memory-qos/node-plan.ts';
 import { oomRiskWarnings } from '#agent/decide/memory-qos/oom-risk.ts';
 import type { PlanInputs } from '#agent/decide/memory-qos/plan-inputs.ts';
 import { NO_PLAN, nextPlan, type PodPlan } from '#agent/decide/memory-qos/planner.ts';
+import { qosInputs } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import {
   sumsWithUnknownRequests,

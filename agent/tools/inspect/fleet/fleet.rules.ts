@@ -1,5 +1,5 @@
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { availableForThresholds } from '#agent/decide/signals/own-pages.ts';
 import type { Lru, Readings } from '#agent/model/node.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';

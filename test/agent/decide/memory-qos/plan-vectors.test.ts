@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
 import { qosPods } from '#agent/decide/memory-qos/qos-pods.ts';
+import { memoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { MemoryFile } from '#cgroup/tree/memory-files.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
-import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { desiredValues } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';
 import { treeOf } from '#test/fakes/memory-qos/planned-nodes.ts';
 import { planInputs, policyWith } from '#test/fakes/memory-qos/planning.ts';

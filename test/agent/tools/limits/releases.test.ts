@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { MemoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { CommandInputs } from '#test/fakes/program/command-inputs.ts';
 import { run } from '#test/fakes/program/run-command.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
-import { desiredValues } from '#agent/decide/memory-qos/node-plan.ts';
+import { desiredValues } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { container, podOf } from '#test/fakes/cluster/pods.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memoryQosPlan } from '#agent/decide/memory-qos/node-plan.ts';
+import { memoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { cgroupTree } from '#test/fakes/files/tree.ts';
 import {

@@ -17,15 +17,15 @@ import { API_VERSION } from '#config/api-version.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { MemoryQosPolicy } from '#config/policy.ts';
 import { defined } from '#config/text/defined.ts';
-import { ancestorWarnings } from './ancestor-warnings.ts';
+import { ancestorWarnings } from '../ancestor-warnings.ts';
+import { type ThrottlingOutlook, throttlingOutlook } from '../outlook.ts';
+import type { PlanInputs, PlannedMachine } from '../plan-inputs.ts';
+import { planWarnings } from '../plan-warnings.ts';
+import { NO_PLAN, nextPlan, planPod } from '../planner.ts';
+import { qosPods } from '../qos-pods.ts';
+import { usageWarnings } from '../usage-plan.ts';
+import { plannedEntries } from './entries.ts';
 import { firstReading } from './first-reading.ts';
-import { type ThrottlingOutlook, throttlingOutlook } from './outlook.ts';
-import type { PlanInputs, PlannedMachine } from './plan-inputs.ts';
-import { planWarnings } from './plan-warnings.ts';
-import { NO_PLAN, nextPlan, planPod } from './planner.ts';
-import { qosPods } from './qos-pods.ts';
-import { plannedEntries } from './single-reading/entries.ts';
-import { usageWarnings } from './usage-plan.ts';
 
 /** The node the plan was computed for; unknown fields are absent. */
 interface PlannedNode {

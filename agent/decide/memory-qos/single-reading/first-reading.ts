@@ -6,9 +6,9 @@
 import { readProtectedUsage } from '#cgroup/memory-qos/cap.ts';
 import type { QosInputs, QosPod } from '#cgroup/memory-qos/model.ts';
 import { readServices } from '#cgroup/memory-qos/services.ts';
-import type { PlanInputs } from './plan-inputs.ts';
-import { protectedServices } from './protected-services.ts';
-import type { ParentsReading, UsageReading } from './usage-plan.ts';
+import type { PlanInputs } from '../plan-inputs.ts';
+import { protectedServices } from '../protected-services.ts';
+import type { ParentsReading, UsageReading } from '../usage-plan.ts';
 
 export function firstReading(pods: readonly QosPod[], inputs: PlanInputs, formulas: QosInputs): UsageReading {
   const { left = {}, tree, machine, policy, journal } = inputs;
