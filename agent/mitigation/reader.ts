@@ -1,12 +1,10 @@
-import { posix } from 'node:path';
-import { neededBytes } from '#cgroup/memory-qos/stall.ts';
+import { readThrottleFacts } from '#cgroup/memory-qos/stall.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
-import { compareLimits, type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
+import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { flatKeyedValue, parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import { processCgroup } from '#cgroup/tree/placement.ts';
-import { CRUN_SUBGROUP } from '#cgroup/tree/runtimes.ts';
 import { isFinished } from '../decide/pods/pod.ts';
 import { qosClassInForce } from '../decide/pods/qos-class.ts';
 import type { Pod } from '../model/pod.ts';
@@ -83,35 +81,19 @@ export class MitigationReader {
 
   sample({ owner, cgroup }: Throttleable, isThrottled = false): ThrottleSample | undefined {
     const stat = readMemoryStat(this.#cgroups, cgroup);
-    const currentBytes = this.currentBytes(cgroup);
-    const values = {
-      inode: this.#cgroups.inodeOf(cgroup),
-      high: this.limit(cgroup, 'memory.high'),
-      max: this.limit(cgroup, 'memory.max'),
-      currentBytes,
-      workingSetBytes: stat.workingSetBytes(currentBytes),
-      neededBytes: neededBytes(currentBytes, stat),
-      reclaimedPages: stat.reclaimedPages,
-    };
-    if (!isComplete(values)) return undefined;
+    const facts = readThrottleFacts(this.#cgroups, cgroup, stat);
+    const [inode, { reclaimedPages }] = [this.#cgroups.inodeOf(cgroup), stat];
+    if (facts === undefined || inode === undefined || reclaimedPages === undefined) return undefined;
     return {
+      ...facts,
       owner,
       cgroup,
+      inode,
       isThrottled,
-      ...values,
-      max: this.#lowestMax(cgroup, values.max),
+      reclaimedPages,
       refaultedPages: (stat.fileRefaultPages ?? 0n) + (stat.anonRefaultPages ?? 0n),
       stalledUs: parsePressure(this.#text(cgroup, 'memory.pressure'))?.full?.totalUs,
     };
-  }
-
-  /** The lowest of a cgroup's own limit and its parent's. For crun's sub-cgroup the pod's is one level further up. */
-  #lowestMax(cgroup: string, own: Limit): Limit {
-    const parent = posix.dirname(cgroup);
-    const above = posix.basename(cgroup) === CRUN_SUBGROUP ? [parent, posix.dirname(parent)] : [parent];
-    return above
-      .map((one) => this.limit(one, 'memory.max') ?? 'max')
-      .reduce((lowest, max) => (compareLimits(max, lowest) < 0 ? max : lowest), own);
   }
 
   #highEvents(cgroup: string, file: string): bigint | undefined {
@@ -122,8 +104,4 @@ export class MitigationReader {
   #text(cgroup: string, file: string): string {
     return textOf(this.#cgroups, `${cgroup}/${file}`);
   }
-}
-
-function isComplete<T extends object>(values: T): values is T & { [K in keyof T]: Exclude<T[K], undefined> } {
-  return !Object.values(values).includes(undefined);
 }

@@ -1,6 +1,6 @@
 // Decides when to raise a memory.high that stalls its container. memory.high may cost a container its idle page cache, and may
 // stop its growth for a while if the node has no headroom. It must never stall a container on a node that has headroom.
-import { wouldStall } from '#cgroup/memory-qos/stall.ts';
+import { fitsUnder, type ThrottleFacts, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
 import type { CgroupOwner } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
@@ -29,16 +29,10 @@ const MIN_STEP_BYTES = 8n * MIB;
 const RETRY_MS = 5000;
 
 /** A cgroup with a memory.high: a container, or a pod with pod-level resources. */
-export interface ThrottleSample {
+export interface ThrottleSample extends ThrottleFacts {
   readonly owner: CgroupOwner;
   readonly cgroup: string;
   readonly inode: bigint;
-  readonly high: Limit;
-  /** The lower of its own memory.max and its parent's. */
-  readonly max: Limit;
-  readonly currentBytes: bigint;
-  readonly workingSetBytes: bigint;
-  readonly neededBytes: bigint;
   /** Whether the cgroup has breached its own memory.high since the last poll. */
   readonly isThrottled: boolean;
   /** Cumulative counters: pages reclaimed, pages refaulted, and PSI `full` time if the kernel provides it. */
@@ -138,20 +132,6 @@ export function decideStuck(
   return { histories, verdicts, restore, headroomBytes };
 }
 
-/**
- * The value to write in place of a planned memory.high that would stall the cgroup at once or undo its relief; undefined if the
- * planned value is harmless.
- */
-export function relievedStart(
-  { high, max, neededBytes }: ThrottleSample,
-  plannedBytes: bigint,
-  isRelieved: boolean,
-): Limit | undefined {
-  const isHarmful =
-    wouldStall(neededBytes, plannedBytes) || (isRelieved && compareLimits(plannedBytes, high) < 0);
-  return isHarmful && compareLimits(plannedBytes, max) < 0 ? max : undefined;
-}
-
 /** Whether the node has enough headroom for the smallest raise. */
 export function canRaise(headroomBytes: bigint): boolean {
   return headroomBytes / 2n >= MIN_STEP_BYTES;
@@ -173,7 +153,7 @@ function nextHistory(
   const fits =
     original !== undefined &&
     stall === undefined &&
-    !wouldStall(greatest(sample.workingSetBytes, sample.neededBytes), original) &&
+    fitsUnder(sample, original) &&
     !isThrashing(known.baseline, sample);
   const { baseline, baselineAtMs } = atMs - known.baselineAtMs >= WINDOW_MS ? fresh : known;
   return {

@@ -1,4 +1,4 @@
-import { wouldStall } from '#cgroup/memory-qos/stall.ts';
+import { highInPlaceOfPlanned, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
@@ -7,13 +7,7 @@ import { ownerName, podName } from '../decide/pods/pod.ts';
 import type { Pod, UsageByUid } from '../model/pod.ts';
 import { humanLimit } from '../text/human.ts';
 import type { MitigationReader, Throttleable } from './reader.ts';
-import {
-  canRaise,
-  decideStuck,
-  relievedStart,
-  type StuckVerdict,
-  type ThrottleHistory,
-} from './relief.rules.ts';
+import { canRaise, decideStuck, type StuckVerdict, type ThrottleHistory } from './relief.rules.ts';
 import type { TemporaryLimit, TemporaryLimits, WritePorts } from './temporary-limits.ts';
 
 /** The time between samples while a container is throttled. Most stalls show in the first sample, and thrashing in the second. */
@@ -105,7 +99,7 @@ export class Relief {
     const planned = file === 'memory.high' ? parseLimit(entry.desired) : undefined;
     if (cgroup === null || owner === undefined || typeof planned !== 'bigint') return undefined;
     const sample = reader.sample({ owner, cgroup });
-    const to = sample && relievedStart(sample, planned, temporary.raisedFromBytes(cgroup) !== undefined);
+    const to = sample && highInPlaceOfPlanned(sample, planned, temporary.raisedFromBytes(cgroup));
     if (sample === undefined || to === undefined) return undefined;
     const reason = wouldStall(sample.neededBytes, planned)
       ? `relieved: it could stall under the planned value of ${humanLimit(planned)}`

@@ -106,6 +106,30 @@ While the agent runs, none of them stalls, because it gives such a container a h
 `);
   });
 
+  it('plan and explain give the higher memory.high that the agent would write', async () => {
+    const node = await busyNode();
+    const note = 'the agent would write 1500Mi to prevent a stall';
+    const relieved = async () =>
+      (await node.ask('plan', ...FACTOR)).throttling.cgroups.filter(
+        ({ agentHigh }) => agentHigh !== undefined,
+      );
+    expect((await relieved()).map(({ pod }) => pod)).toEqual(['mapped', 'over', 'tight']);
+    const { stdout } = await node.run('plan', ...FACTOR);
+    expect(stdout.split('\n').filter((line) => line.endsWith(note))).toHaveLength(3);
+    expect((await node.run('explain', 'over', ...FACTOR)).stdout.replaceAll(/\s+/g, ' ')).toContain(note);
+  });
+
+  it('the agent returns to the planned memory.high in its first tick with a factor that is safe', async () => {
+    const node = await busyNode();
+    const highAfter = async (factor) => {
+      await node.run('run', '--once', '--enforce', '--listen', 'none', '--throttling-factor', factor);
+      return node.cgroupValue('burstable/podover/c/memory.high') / MI;
+    };
+    expect([await highAfter('0.5'), await highAfter('0.625'), await highAfter('0.75')]).toEqual([
+      1500, 1500, 1250,
+    ]);
+  });
+
   it('plan, plan on a capture, fleet and explain predict the same throttling', async () => {
     const node = await busyNode();
     expect(outcomes(await node.ask('plan', ...FACTOR))).toEqual(OF_BUSY_NODE);

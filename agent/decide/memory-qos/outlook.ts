@@ -1,10 +1,19 @@
 import type { MemoryUse } from '#agent/model/memory-use.ts';
 import { byNumber, byText, orderedBy } from '#agent/text/ordered-by.ts';
-import { leastNeededBytes, neededBytes, wouldStall } from '#cgroup/memory-qos/stall.ts';
-import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import {
+  highInPlaceOfPlanned,
+  leastNeededBytes,
+  neededBytes,
+  readThrottleFacts,
+  wouldStall,
+} from '#cgroup/memory-qos/stall.ts';
+import { entryKey, isWrite, type PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
+import { formatLimit } from '#cgroup/tree/memory-files.ts';
 import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
+import { raisedFromBytes } from '#cgroup/write/temporary.ts';
+import { defined } from '#config/text/defined.ts';
 import { ownerName } from '../pods/pod.ts';
 import type { PlanInputs } from './plan-inputs.ts';
 import { stoppedContainerTest } from './skipped-containers.ts';
@@ -24,6 +33,8 @@ export interface ThrottledCgroup
     Partial<MemoryUse> {
   readonly highBytes: bigint;
   readonly outcome: ThrottlingOutcome;
+  /** The higher value that the agent would write instead, in the kernel's format. It is known only from a cgroup tree. */
+  readonly agentHigh?: string;
 }
 
 /** The immediate effect that the planned values of memory.high would have. */
@@ -38,10 +49,8 @@ export interface ThrottlingOutlook {
  * Predicts the effect of every finite memory.high in a plan, except on containers that are not running. Usage comes from the cgroup
  * tree, or else from the kubelet's statistics.
  */
-export function throttlingOutlook(
-  entries: readonly PlanEntry[],
-  { pods, snapshot, tree, reportedMemory, hasRelief = false }: PlanInputs,
-): ThrottlingOutlook {
+export function throttlingOutlook(entries: readonly PlanEntry[], inputs: PlanInputs): ThrottlingOutlook {
+  const { pods, snapshot, tree, reportedMemory, hasRelief = false } = inputs;
   const cgroupUids = new Map(pods.map(({ uid, cgroupUid }) => [uid, cgroupUid]));
   const useOf = ({ cgroup, uid, container }: PlanEntry): MemoryUse | undefined => {
     const cgroupUid = uid === null ? undefined : cgroupUids.get(uid);
@@ -64,9 +73,23 @@ export function throttlingOutlook(
         highBytes,
         ...use,
         outcome: outcomeOf(use, highBytes),
+        ...defined({ agentHigh: hasRelief ? agentHighOf(entry, inputs) : undefined }),
       };
     });
   return { relief: hasRelief, cgroups: cgroups.sort(worstOutcomeFirst) };
+}
+
+function agentHighOf(entry: PlanEntry, { tree, journal }: PlanInputs): string | undefined {
+  const { cgroup } = entry;
+  if (tree === undefined || cgroup === null || !isWrite(entry)) return undefined;
+  const facts = readThrottleFacts(tree, cgroup, readMemoryStat(tree, cgroup));
+  const record = journal?.records.get(entryKey(entry));
+  const raisedFrom = record?.written === entry.current ? raisedFromBytes(record) : undefined;
+  const plannedBytes = BigInt(entry.desired);
+  // A stopped agent has left this value raised, and the next one will keep it.
+  if (raisedFrom === plannedBytes) return record?.written;
+  const high = facts && highInPlaceOfPlanned(facts, plannedBytes, raisedFrom);
+  return high === undefined ? undefined : formatLimit(high);
 }
 
 function useInTree(cgroup: string, tree: FileTree | undefined): MemoryUse | undefined {

@@ -9,6 +9,7 @@ import {
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import { counted, preciseBytes } from '#agent/text/human.ts';
+import { limitValueText } from '#agent/text/limit-change.ts';
 import { truncatedList } from '#agent/text/sentences.ts';
 import type { Warning } from '#cgroup/warning.ts';
 
@@ -63,7 +64,8 @@ export function throttlingVerdictLines(
 export function throttlingVerdictSentences({ cgroups, relief }: ThrottlingOutlook): readonly string[] {
   return [
     ...cgroups.map(
-      (one) => `${one.container === null ? 'The pod' : `Container ${one.container}`} ${outlookText(one)}.`,
+      (one) =>
+        `${one.container === null ? 'The pod' : `Container ${one.container}`} ${outlookText(one)}${agentHighNote(one)}.`,
     ),
     ...(cgroups.some(isStalling) ? [reliefText(relief)] : []),
   ];
@@ -94,6 +96,13 @@ export function usageCell({ usedBytes, highBytes }: ThrottledCgroup): string {
   return highBytes === 0n
     ? preciseBytes(usedBytes)
     : `${preciseBytes(usedBytes)} (${(usedBytes * 100n) / highBytes}%)`;
+}
+
+/** Says which higher value the agent would write, as a clause to append; empty if it would write the planned one. */
+export function agentHighNote({ agentHigh }: ThrottledCgroup): string {
+  return agentHigh === undefined
+    ? ''
+    : `; the agent would write ${limitValueText('memory.high', agentHigh)} to prevent a stall`;
 }
 
 function reliefText(relief: boolean): string {

@@ -1,5 +1,5 @@
 import { lruConsequence } from '#agent/decide/memory-qos/lru-leak.ts';
-import { isThrottledAtOnce, outlookLookup } from '#agent/decide/memory-qos/outlook.ts';
+import { isThrottledAtOnce, outlookLookup, type ThrottledCgroup } from '#agent/decide/memory-qos/outlook.ts';
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { groupedBy } from '#agent/text/grouped-by.ts';
 import { counted, humanBytes } from '#agent/text/human.ts';
@@ -11,7 +11,7 @@ import { compareBytewise } from '#cgroup/byte-order.ts';
 import { containerLabel, type PlanEntry } from '#cgroup/plan/diff.ts';
 import { isOptionalFile, WRITABLE_FILES } from '#cgroup/tree/memory-files.ts';
 import { protectsRequests, resolveScheme } from '#config/scheme.ts';
-import { usageCell } from './outlook-text.rules.ts';
+import { agentHighNote, usageCell } from './outlook-text.rules.ts';
 
 /** The number of pods that the table shows without --all, which is about a screenful. */
 export const MAX_PODS = 15;
@@ -41,10 +41,7 @@ interface Group {
 export function planTable(plan: MemoryQosPlan, showsAll = false): string {
   const shown = plan.entries.filter((entry) => isOptionalFile(entry.file) || !isQuietDefault(entry, plan));
   const judgementOf = outlookLookup(plan.throttling);
-  const every = groupEntries(shown, (entry) => {
-    const judged = judgementOf(entry);
-    return rowOf(entry, judged === undefined ? '' : usageCell(judged));
-  });
+  const every = groupEntries(shown, (entry) => rowOf(entry, judgementOf(entry)));
   const groups = showsAll ? every : mostRelevantGroups(every, judgementOf);
   const hasUsage = plan.throttling.cgroups.some(({ usedBytes }) => usedBytes !== undefined);
   const rows = [HEAD, ...groups.flatMap(({ rows: own }) => own)];
@@ -176,15 +173,15 @@ function compareWithin(a: PlanEntry, b: PlanEntry): number {
   );
 }
 
-function rowOf(entry: PlanEntry, used: string): Row {
+function rowOf(entry: PlanEntry, outlook: ThrottledCgroup | undefined): Row {
   const { pod, file, reason } = entry;
   const own = pod === null ? '' : '(pod)';
   return {
     name: visible(containerLabel(entry) ?? own),
     file: file.slice('memory.'.length),
     change: changeText(entry),
-    used,
-    formula: reason,
+    used: outlook === undefined ? '' : usageCell(outlook),
+    formula: outlook === undefined ? reason : `${reason}${agentHighNote(outlook)}`,
   };
 }
 

@@ -269,13 +269,37 @@ describe('a memory.high raised by relief', () => {
     ]);
   });
 
-  it('survives a new, lower planned value, which is applied when the relief ends', async () => {
-    const { high, plans, wants } = await relievedNode();
-    await wants(60, 1);
+  it.each([
+    ['is lower than before, even if the container fits under it now', 60, 90],
+    ['is higher than before, but too low for the container', 150, 150],
+  ])(
+    'survives a new planned value that %s, which is applied when the relief ends',
+    async (_, usedMib, plannedMib) => {
+      const { high, plans, wants } = await relievedNode();
+      await wants(usedMib, 1);
+      await plans(plannedMib);
+      expect(high()).toBe(200);
+      await wants(60, 340);
+      expect(high()).toBe(plannedMib);
+    },
+  );
+
+  it('ends at once if the planned value rises to one that the container fits under', async () => {
+    const { node, high, plans, wants } = await relievedNode();
+    await plans(150);
+    expect([high(), node.events('drift')]).toEqual([150, []]);
+    expect([...node.limits.journal.journal.records.values()].map(({ restoreTo }) => restoreTo)).toEqual([
+      undefined,
+    ]);
+    await wants(120, 340);
+    expect(high()).toBe(150);
+  });
+
+  it('survives a higher planned value that has no room for the page cache that the container uses', async () => {
+    const { web, high, plans } = await relievedNode();
+    web.active = 60;
     await plans(150);
     expect(high()).toBe(200);
-    await wants(60, 340);
-    expect(high()).toBe(150);
   });
 
   it('is replaced by the planned value for a larger limit', async () => {
@@ -365,10 +389,10 @@ describe('lifting memory.high when the agent stops', () => {
   it('reports no write when only the planned value of a relieved container changes, and later restores the new value', async () => {
     const { node, high, plans, wants } = await relievedNode();
     const writes = node.events('write').length;
-    await plans(170);
+    await plans(105);
     expect([high(), node.events('write').length]).toEqual([200, writes]);
     await wants(60, 340);
-    expect(high()).toBe(170);
+    expect(high()).toBe(105);
   });
 
   it('keeps a relieved container relieved in the next run', async () => {
