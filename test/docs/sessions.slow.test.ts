@@ -7,8 +7,11 @@ import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { captures } from './markdown.ts';
 import { expectReadmeSession, expectSession, sessionsIn } from './sessions.ts';
 
-it("the README's commands print the output that it shows, and no warning", () => {
-  expect(expectReadmeSession('.')).toEqual([]);
+it("the README's commands print the output that it shows, and the two warnings that it mentions", () => {
+  expect(expectReadmeSession('.')).toEqual([
+    expect.stringContaining('of the memory.min of kubepods is unused'),
+    expect.stringContaining('memory.min equals the memory limit of default/db'),
+  ]);
 });
 
 it("the README's predictions begin with the lines that it shows, and print no warning", () => {
