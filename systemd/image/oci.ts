@@ -8,7 +8,7 @@ export type LayerCompression = (typeof LAYER_COMPRESSIONS)[number];
 
 /** The subset of the OCI Image Format Specification v1.1 used here. */
 export interface Image {
-  /** The reference after import, such as `localhost/nodeqos:0.16.0`. */
+  /** The reference after import, such as `localhost/nodeqos:0.17.0`. */
   readonly name: string;
   readonly architecture: string;
   readonly epochSeconds: number;

@@ -70,6 +70,7 @@ const RELEASES = [
   '0.14.0',
   '0.15.0',
   '0.16.0',
+  '0.17.0',
 ];
 
 describe.each(RELEASES)('after an upgrade from %s', (release) => {
@@ -185,6 +186,7 @@ describe.each([
   ['0.14.0', 9912],
   ['0.15.0', 9883],
   ['0.16.0', 9915],
+  ['0.17.0', 9898],
 ])('the frozen pods and the history of %s', (release, watchedMs) => {
   it('a frozen pod is thawed', async () => {
     const { root, mount } = await nodeLeftBy(release);

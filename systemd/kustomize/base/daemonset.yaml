@@ -49,7 +49,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: nodeqos
-          image: localhost/nodeqos:0.16.0
+          image: localhost/nodeqos:0.17.0
           imagePullPolicy: IfNotPresent
           args:
             - run

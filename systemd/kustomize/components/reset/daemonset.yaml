@@ -10,7 +10,7 @@ spec:
     spec:
       initContainers:
         - name: reset
-          image: localhost/nodeqos:0.16.0
+          image: localhost/nodeqos:0.17.0
           imagePullPolicy: IfNotPresent
           args:
             - reset

@@ -32,8 +32,8 @@ it('reads the stored sample of version 1, and writes all of it back', async () =
   expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual(JSON.parse(SAMPLE));
 });
 
-it('reads the file of 0.16.0 whole', async () => {
-  const text = readFileSync('test/fixtures/releases/0.16.0/state/verdict.json', 'utf8');
+it.each(['0.16.0', '0.17.0'])('reads the file of %s whole', async (release) => {
+  const text = readFileSync(`test/fixtures/releases/${release}/state/verdict.json`, 'utf8');
   const released = { ...(JSON.parse(text) as object), bootId: '7c1d', savedAtMs: NOW_MS };
   const { store, path, warnings } = storeWith(JSON.stringify(released));
   await store.write(store.read(NOW_MS) ?? { containers: [], failures: [] }, NOW_MS);
