@@ -45,6 +45,7 @@ const nodes = fc.record({
   changes: fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 64 * MI, 4096 * MI)), { maxLength: 4 }),
   areSumsReset: rarely(false, true),
   isLastPodUnlisted: rarely(false, true),
+  hasFirstContainerExited: rarely(false, true),
 });
 
 function podOf(ofContainers, index) {
@@ -108,6 +109,8 @@ async function build(node, place) {
   configure(node.earlier?.settings ?? node.settings, items);
   if (node.earlier?.by === 'apply') await output('apply', '--root', root);
   if (node.earlier?.by === 'run') await output('run', '--once', '--enforce', '--root', root);
+  if (node.hasFirstContainerExited)
+    items[0].status.containerStatuses[0].state = { terminated: { exitCode: 0 } };
   configure(node.settings, node.isLastPodUnlisted ? items.slice(0, -1) : items);
   return root;
 }

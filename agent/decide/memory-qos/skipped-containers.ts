@@ -27,7 +27,9 @@ export function skippedContainerWarnings(
 }
 
 /** Returns a test of whether a plan entry is for a container that is not running. */
-export function stoppedContainerTest(pods: readonly Pod[]): (entry: PlanEntry) => boolean {
+export function stoppedContainerTest(
+  pods: readonly Pod[],
+): (entry: Pick<PlanEntry, 'namespace' | 'pod' | 'container'>) => boolean {
   const stopped = new Set(
     pods.flatMap((pod) => pod.containers.filter(isStopped).map(({ name }) => `${podName(pod)}/${name}`)),
   );

@@ -18,10 +18,13 @@ interface PlannedEntries {
   readonly unreadable: readonly Warning[];
 }
 
-export function plannedEntries(planned: readonly DesiredValue[], inputs: PlanInputs): PlannedEntries {
+export function plannedEntries(all: readonly DesiredValue[], inputs: PlanInputs): PlannedEntries {
   const { tree, journal } = inputs;
   if (tree === undefined)
-    return { entries: compareWithFiles(planned, undefined).entries, notLowered: new Set(), unreadable: [] };
+    return { entries: compareWithFiles(all, undefined).entries, notLowered: new Set(), unreadable: [] };
+  // Like the agent, skip a container that is not running, even if its cgroup has not been removed yet.
+  const isStopped = stoppedContainerTest(inputs.pods);
+  const planned = all.filter((value) => !isStopped(value));
   const pipeline: PipelineInputs = {
     desired: { values: planned, notLowered: notLoweredIn(planned, inputs) },
     journal,
@@ -34,9 +37,8 @@ export function plannedEntries(planned: readonly DesiredValue[], inputs: PlanInp
   const found = compareWithFiles(values, tree);
   const { entries, postponed } = correctEntries(found.entries, values, pipeline);
   const raised = planned.filter((value, index) => value !== values[index]);
-  const isStopped = stoppedContainerTest(inputs.pods);
   return {
-    entries: entries.filter((entry) => entry.action !== 'missing' || !isStopped(entry)),
+    entries,
     notLowered: new Set([...raised, ...postponed].map(entryKey)),
     unreadable: found.warnings,
   };
