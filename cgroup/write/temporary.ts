@@ -51,7 +51,7 @@ export function keepTemporaryValue(
   if (record === undefined) return entry;
   const plannedBytes = entry.current === record.written ? raisedFromBytes(record) : undefined;
   if (plannedBytes === undefined)
-    return { ...entry, action: 'keep', reason: `${entry.reason}; the agent is about to restore it` };
+    return { ...entry, action: 'keep', reason: `${entry.reason}; the agent is about to rewrite it` };
   const reason = `relieved: the agent has raised it from ${humanLimit(plannedBytes)} to prevent a stall`;
   return { ...entry, desired: record.written, action: 'keep', reason };
 }

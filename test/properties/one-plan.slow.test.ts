@@ -44,8 +44,27 @@ const nodes = fc.record({
   /** What other writers have changed since, as an index into the planned files and a value. */
   changes: fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 64 * MI, 4096 * MI)), { maxLength: 4 }),
   areSumsReset: rarely(false, true),
-  isLastPodUnlisted: rarely(false, true),
+  /** In both unusual cases, the pod still has processes. */
+  lastPod: fc.constantFrom('running', 'running', 'running', 'unlisted', 'finished'),
   hasFirstContainerExited: rarely(false, true),
+});
+
+/** Nodes on which `apply` has disagreed with the agent: the sums of an earlier policy were reset while a pod is unlisted. */
+const KNOWN = ['None', 'Soft', 'TieredReservation'].map((reservationPolicy) => {
+  const under = (policy) => ({
+    profile: 'kubelet',
+    memoryQos: { reservationPolicy: policy, protection: 'kubelet' },
+  });
+  const pod = (limit) => [{ requestMi: 256, limit, anonMi: 90, fileMi: 0 }];
+  return {
+    driver: 'cgroupfs',
+    pods: [pod('the request'), pod('larger')],
+    settings: under(reservationPolicy),
+    earlier: { by: 'apply', settings: under('TieredReservation') },
+    changes: [],
+    areSumsReset: true,
+    lastPod: 'unlisted',
+  };
 });
 
 function podOf(ofContainers, index) {
@@ -111,7 +130,8 @@ async function build(node, place) {
   if (node.earlier?.by === 'run') await output('run', '--once', '--enforce', '--root', root);
   if (node.hasFirstContainerExited)
     items[0].status.containerStatuses[0].state = { terminated: { exitCode: 0 } };
-  configure(node.settings, node.isLastPodUnlisted ? items.slice(0, -1) : items);
+  if (node.lastPod === 'finished') items.at(-1).status.phase = 'Failed';
+  configure(node.settings, node.lastPod === 'unlisted' ? items.slice(0, -1) : items);
   return root;
 }
 
@@ -138,16 +158,17 @@ async function agentWrites(root, log) {
 }
 
 /** The listed difference that applies to a file of the plan, if any does. */
-function differenceAt({ file, level, reason, isService }, { memoryQos }) {
-  const { reservationPolicy, protection } = memoryQos;
+function differenceAt({ file, level, reason, isService, action }, { settings, lastPod }) {
+  const { reservationPolicy, protection } = settings.memoryQos;
   if (file === 'memory.min' && reservationPolicy === 'TieredReservation' && protection === 'safe')
     return 'usage-based memory.min';
   const isSum = level !== 'pod' && level !== 'container' && !isService;
   const summed = { Soft: ['memory.low'], TieredReservation: ['memory.min', 'memory.low'], None: [] }[
     reservationPolicy
   ];
-  if (reason.includes('not lowered while the pod list is incomplete') && !(isSum && summed.includes(file)))
-    return 'incomplete list';
+  if (lastPod === 'finished' && isSum && summed.includes(file)) return 'a finished pod with processes';
+  const isPostponed = action === 'keep' && reason.includes('; not lowered while the pod list is incomplete');
+  if (isPostponed && !(isSum && summed.includes(file))) return 'incomplete list';
   return undefined;
 }
 
@@ -160,7 +181,7 @@ async function compare(node, place, seen) {
   const ofApply = new Map();
   for (const entry of entries) {
     const key = `${entry.cgroup}/${entry.file}`;
-    const difference = differenceAt(entry, node.settings);
+    const difference = differenceAt(entry, node);
     if (difference !== undefined) ofAgent.delete(key);
     const outlook = throttling.cgroups.find(({ cgroup }) => `${cgroup}/memory.high` === key);
     const value = outlook?.agentHigh ?? entry.desired;
@@ -187,7 +208,7 @@ it("apply --dry-run and the agent's first tick plan the same writes", { timeout:
         place.remove();
       }
     }),
-    { numRuns: NODES },
+    { numRuns: NODES, examples: KNOWN.map((node) => [node]) },
   );
   expect([...seen].sort()).toEqual([...CORRECTIONS, 'relief'].sort());
 });

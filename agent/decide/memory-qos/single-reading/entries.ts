@@ -9,7 +9,7 @@ import { correctEntries, type PipelineInputs, valuesToCompare } from '#cgroup/wr
 import type { PlanInputs } from '../plan-inputs.ts';
 import { stoppedContainerTest } from '../skipped-containers.ts';
 import { sumsWithUnknownRequests } from '../unknown-requests.ts';
-import { LIST_IS_INCOMPLETE } from '../unlisted-pods.ts';
+import { LIST_IS_INCOMPLETE, sumsWithUnlistedPods } from '../unlisted-pods.ts';
 
 interface PlannedEntries {
   readonly entries: readonly PlanEntry[];
@@ -25,8 +25,11 @@ export function plannedEntries(all: readonly DesiredValue[], inputs: PlanInputs)
   // Like the agent, skip a container that is not running, even if its cgroup has not been removed yet.
   const isStopped = stoppedContainerTest(inputs.pods);
   const planned = all.filter((value) => !isStopped(value));
+  const isListIncomplete = (inputs.unlistedPods ?? 0) > 0;
+  const sums =
+    (isListIncomplete ? sumsWithUnlistedPods(inputs) : undefined) ?? sumsWithUnknownRequests(planned, inputs);
   const pipeline: PipelineInputs = {
-    desired: { values: planned, notLowered: notLoweredIn(planned, inputs) },
+    desired: { values: planned, notLowered: sums },
     journal,
     tree,
     keepsTemporaryValues: inputs.keepsReliefs === true,
@@ -35,7 +38,8 @@ export function plannedEntries(all: readonly DesiredValue[], inputs: PlanInputs)
   };
   const values = valuesToCompare(pipeline);
   const found = compareWithFiles(values, tree);
-  const { entries, postponed } = correctEntries(found.entries, values, pipeline);
+  const desired = { values: planned, notLowered: isListIncomplete ? allProtection(planned) : sums };
+  const { entries, postponed } = correctEntries(found.entries, values, { ...pipeline, desired });
   const raised = planned.filter((value, index) => value !== values[index]);
   return {
     entries,
@@ -45,8 +49,7 @@ export function plannedEntries(all: readonly DesiredValue[], inputs: PlanInputs)
 }
 
 /** A command cannot correct a mistake later, so it lowers no protection of any pod if it has an incomplete list. */
-function notLoweredIn(values: readonly DesiredValue[], inputs: PlanInputs): NotLowered | undefined {
-  if ((inputs.unlistedPods ?? 0) === 0) return sumsWithUnknownRequests(values, inputs);
+function allProtection(values: readonly DesiredValue[]): NotLowered {
   const protection = values.filter(({ file, isService }) => isProtectionFile(file) && isService !== true);
   return { files: new Set(protection.map(entryKey)), why: LIST_IS_INCOMPLETE };
 }
