@@ -15,12 +15,14 @@ export class LiftCheck implements LimitObserver {
   readonly #parts: Parts;
   /** The cgroups whose memory.high could not be read or written. */
   readonly #excused = new Set<string>();
+  #hasJournalFailed = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
   journalled(): void {
+    this.#hasJournalFailed = false;
     this.#parts.count('lifts on record');
   }
 
@@ -30,7 +32,7 @@ export class LiftCheck implements LimitObserver {
   }
 
   written(place: PinnedLimitTarget): void {
-    this.#parts.limits.lifted(place);
+    this.#parts.limits.lifted(place, !this.#hasJournalFailed);
   }
 
   over(): void {
@@ -38,7 +40,8 @@ export class LiftCheck implements LimitObserver {
   }
 
   failed(place: LimitTarget | undefined): void {
-    if (place !== undefined) this.#excused.add(place.cgroup);
+    if (place === undefined) this.#hasJournalFailed = true;
+    else this.#excused.add(place.cgroup);
   }
 
   /** The lifting is over. */

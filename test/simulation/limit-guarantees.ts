@@ -139,11 +139,12 @@ export class LimitGuarantees implements LimitObserver {
     else this.#throttles.add(own);
   }
 
-  /** A throttle was lifted, outside the reconciler. */
-  lifted(place: PinnedLimitTarget): void {
+  /** A throttle was lifted, outside the reconciler. If the journal failed, the next agent cannot tell that from drift. */
+  lifted(place: PinnedLimitTarget, isJournalled: boolean): void {
     this.#throttles.delete(ownKey(place));
     this.#settled.delete(ownKey(place));
-    this.#dirt.delete(ownKey(place));
+    if (isJournalled) this.#dirt.delete(ownKey(place));
+    else this.#dirt.set(ownKey(place), { text: 'max\n', settled: undefined, isTold: false });
   }
 
   isThrottled(place: Omit<PinnedLimitTarget, 'file'>): boolean {
