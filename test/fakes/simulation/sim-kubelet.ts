@@ -112,6 +112,8 @@ export class SimKubelet {
     };
     const endsMs = temper === 'undying' ? UNDYING_MS : Math.min(graceMs, ENDS_AFTER_MS[temper] ?? graceMs);
     time.in(endsMs + random.whole(0, 5) * 100, end);
+    // A kubelet does not wait out the grace period of a pod whose containers have already exited.
+    if (temper !== 'undying' && node.of(pod)?.containerRuns === false) this.noticeKill(pod);
   }
 
   /** The containers of a pod are being killed: if it is being deleted, the rest of its grace period is not waited for. */
