@@ -2,7 +2,7 @@ import { unthrottleRemedy } from '#agent/decide/memory-qos/likely-writer.ts';
 import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { about, type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
-import { writesMemoryQos } from '#config/kubelet/memory-qos.ts';
+import { isMemoryQosOn, usesItsFactor } from '#config/kubelet/memory-qos.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { MemoryQosSetup } from '../model/agent-state.ts';
 import type { NodeObject } from '../model/node.ts';
@@ -113,24 +113,30 @@ export function profileWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf:
 export function factorWarnings({ kubelet, nodeqos, policy }: NodeSetup, whatIf: WhatIf): readonly Warning[] {
   const { memoryThrottlingFactor: factor } = policy;
   if ((whatIf.throttlingFactor ?? nodeqos.memoryQos.throttlingFactor) !== undefined) return [];
-  if (kubelet.memoryThrottlingFactorMayBeDefault === true && !writesMemoryQos(kubelet)) {
-    const message =
-      factor === null
-        ? "no memory.high is planned, since /configz shows a memoryThrottlingFactor of 0.9 even if none is set; if the kubelet's file does set it, the agent on the node throttles with it"
-        : "memory.high is planned with the memoryThrottlingFactor of 0.9 that /configz shows even if none is set; this kubelet throttles nothing, and the agent on the node does so only if the kubelet's file sets the factor";
-    return [warning('throttling-not-known', message)];
+  if (usesItsFactor(kubelet)) {
+    const message = `profile protect throttles containers with a factor of ${factor}, as the kubelet does; to stop that, ${unthrottleRemedy(kubelet)}`;
+    return nodeqos.profile === 'protect' && factor !== null
+      ? [warning('throttling-from-kubelet', message)]
+      : [];
   }
-  // `settingWarnings` already covers a MemoryQoS gate that is explicitly false, under either profile.
-  if (nodeqos.profile !== 'protect' || factor === null || kubelet.isMemoryQosExplicitlyOff) return [];
-  const why = writesMemoryQos(kubelet)
-    ? `as the kubelet does; to stop that, ${unthrottleRemedy(kubelet)}`
-    : 'because the KubeletConfiguration sets memoryThrottlingFactor, which the kubelet itself ignores with its MemoryQoS gate off; delete it unless you want that';
-  return [
-    warning(
-      'throttling-from-kubelet',
-      `profile protect throttles containers with a factor of ${factor}, ${why}`,
-    ),
-  ];
+  // `settingWarnings` covers a factor that is known to be set. Under `safe` with the gate off, it does not matter whether one is.
+  const isIrrelevant = policy.protection === 'safe' && !isMemoryQosOn(kubelet);
+  if (kubelet.memoryThrottlingFactorMayBeDefault !== true || isIrrelevant) return [];
+  const message = unknownFactorText(factor, isMemoryQosOn(kubelet));
+  return [warning('throttling-not-known', message)];
+}
+
+/** `mayBeOn`: the gate is not set and the release is unknown, so the kubelet may be one that has no default factor. */
+function unknownFactorText(factor: number | null, mayBeOn: boolean): string {
+  const plan =
+    factor === null
+      ? 'no memory.high is planned, since /configz shows a memoryThrottlingFactor of 0.9 even if none is set'
+      : 'memory.high is planned with the memoryThrottlingFactor of 0.9 that /configz shows even if none is set';
+  if (mayBeOn)
+    return `${plan}; only kubelets before 1.37 do that, so give the release with --kubelet-version`;
+  return factor === null
+    ? `${plan}; if the kubelet's file does set it, the agent on the node throttles with it`
+    : `${plan}; this kubelet throttles nothing, and the agent on the node does so only if the kubelet's file sets the factor`;
 }
 
 const HUGEPAGE_AWARE_SINCE_MINOR = 37;

@@ -66,11 +66,13 @@ export class MitigationReader {
   throttled(all: () => readonly Throttleable[], watched: readonly Throttleable[]): readonly ThrottleSample[] {
     const total = this.#highEvents(this.#layout().kubepods, 'memory.events');
     const isAnyThrottled = total !== this.#total || this.#hasLocalEvents;
-    this.#total = total;
+    const candidates = isAnyThrottled ? all() : [];
+    // Before the first plan there may be no cgroup to check. The events then stay new, so that they count once there is one.
+    if (candidates.length > 0) this.#total = total;
     const before = this.#counts;
     if (isAnyThrottled) this.#counts = new Map();
     const isWatched = new Set(watched.map(({ cgroup }) => cgroup));
-    const others = isAnyThrottled ? all().filter(({ cgroup }) => !isWatched.has(cgroup)) : [];
+    const others = candidates.filter(({ cgroup }) => !isWatched.has(cgroup));
     return [...watched, ...others].flatMap((one) => {
       const count = this.#highEvents(one.cgroup, 'memory.events.local');
       const isThrottled = count !== undefined && count > 0n && count !== before.get(one.cgroup);

@@ -1,8 +1,9 @@
 // Decides when to raise a memory.high that stalls its container. memory.high may cost a container its idle page cache, and may
 // stop its growth for a while if the node has no headroom. It must never stall a container on a node that has headroom.
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { fitsUnder, type ThrottleFacts, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
-import type { CgroupOwner } from '#cgroup/write/journal-record.ts';
+import { type CgroupOwner, ownerField } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { StallKind, StuckAction } from '../model/mitigation-events.ts';
@@ -130,6 +131,25 @@ export function decideStuck(
     });
   }
   return { histories, verdicts, restore, headroomBytes };
+}
+
+/** The cgroups that these planned values throttle. */
+export function plannedThrottles(
+  values: readonly DesiredValue[],
+): readonly Pick<ThrottleSample, 'owner' | 'cgroup'>[] {
+  return values.filter(isThrottle).flatMap(({ cgroup, ...value }) => {
+    const { owner } = ownerField(value);
+    return cgroup === null || owner === undefined ? [] : [{ owner, cgroup }];
+  });
+}
+
+/** Whether the cgroup is throttled at its planned memory.high. */
+export function isAsPlanned({ cgroup, high }: ThrottleSample, values: readonly DesiredValue[]): boolean {
+  return values.some((value) => value.cgroup === cgroup && isThrottle(value) && value.desired === high);
+}
+
+function isThrottle({ file, desired }: DesiredValue): boolean {
+  return file === 'memory.high' && desired !== 'max';
 }
 
 /** Whether the node has enough headroom for the smallest raise. */

@@ -1,3 +1,4 @@
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { highInPlaceOfPlanned, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -7,7 +8,15 @@ import { ownerName, podName } from '../decide/pods/pod.ts';
 import type { Pod, UsageByUid } from '../model/pod.ts';
 import { humanLimit } from '../text/human.ts';
 import type { MitigationReader, Throttleable } from './reader.ts';
-import { canRaise, decideStuck, type StuckVerdict, type ThrottleHistory } from './relief.rules.ts';
+import {
+  canRaise,
+  decideStuck,
+  isAsPlanned,
+  plannedThrottles,
+  type StuckVerdict,
+  type ThrottleHistory,
+  type ThrottleSample,
+} from './relief.rules.ts';
 import type { TemporaryLimit, TemporaryLimits, WritePorts } from './temporary-limits.ts';
 
 /** The time between samples while a container is throttled. Most stalls show in the first sample, and thrashing in the second. */
@@ -20,6 +29,8 @@ export interface ReliefPorts extends WritePorts {
   readonly reader: MitigationReader;
   readonly pageSizeBytes: number;
   readonly temporary: TemporaryLimits;
+  /** The values of the latest Memory QoS plan; empty if there is none. */
+  plannedValues(): readonly DesiredValue[];
 }
 
 /** Samples throttled containers, between ticks too, and raises and restores their memory.high in the background. */
@@ -133,7 +144,7 @@ export class Relief {
     const samples = reader
       .throttled(() => this.#candidates(node.pods), distinct([...watched, ...raised]))
       .filter(({ cgroup }) => !temporary.lowered.has(cgroup))
-      .filter((sample) => settings.scope === 'all' || temporary.isOwn(sample));
+      .filter((sample) => this.#mayRaise(sample));
     const relieved = new Map(raised.map(({ cgroup, originalBytes }) => [cgroup, originalBytes]));
     const observation = { atMs, samples, relieved, headroomBytes: node.headroomBytes, pageSizeBytes };
     const { histories, verdicts, restore, headroomBytes } = decideStuck(
@@ -155,8 +166,15 @@ export class Relief {
   /** The cgroups to check. Those that nodeqos throttled come from the journal, so they are relieved even without a pod list. */
   #candidates(pods: readonly Pod[]): readonly Throttleable[] {
     const { reader, temporary } = this.#ports;
-    const own = temporary.ownThrottles();
-    return this.#settings.scope === 'own' ? own : distinct([...own, ...reader.cgroupsOf(pods)]);
+    const others =
+      this.#settings.scope === 'all' ? reader.cgroupsOf(pods) : plannedThrottles(this.#ports.plannedValues());
+    return distinct([...temporary.ownThrottles(), ...others]);
+  }
+
+  /** A value that equals the plan may be raised whoever wrote it. It is not recorded before that, so a stop leaves it alone. */
+  #mayRaise(sample: ThrottleSample): boolean {
+    if (this.#settings.scope === 'all' || this.#ports.temporary.isOwn(sample)) return true;
+    return isAsPlanned(sample, this.#ports.plannedValues());
   }
 
   #act({ sample, action, cause, stalledMs, raiseTo }: StuckVerdict): void {

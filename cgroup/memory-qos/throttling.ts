@@ -17,6 +17,11 @@ interface ThrottlingRule {
 }
 
 const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'memoryThrottlingFactor is not set' };
+const IGNORED_FACTOR: ExplainedLimit = {
+  limit: 'max',
+  reason:
+    "under protection: safe, the kubelet's memoryThrottlingFactor does not count while its MemoryQoS gate is off",
+};
 const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'a Guaranteed pod is not throttled' };
 const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'the pod has no pod-level resources' };
 const NO_POD_LIMIT: ExplainedLimit = { limit: 'max', reason: 'the pod declares no memory limit' };
@@ -37,7 +42,7 @@ const NO_CAPACITY: ExplainedLimit = {
 export function containerThrottling(pod: QosPod, container: QosContainer, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
   if (factor === null) {
-    return NO_FACTOR;
+    return withoutFactor(inputs);
   }
   const ofKubelet = kubeletThrottling(pod, container, factor, inputs);
   if (pod.qosClass !== 'Guaranteed') {
@@ -85,7 +90,7 @@ function kubeletThrottling(
 export function podThrottling(pod: QosPod, inputs: QosInputs): ExplainedLimit {
   const { memoryThrottlingFactor: factor } = inputs.policy;
   if (factor === null) {
-    return NO_FACTOR;
+    return withoutFactor(inputs);
   }
   if (pod.qosClass === 'Guaranteed') {
     return GUARANTEED;
@@ -149,4 +154,8 @@ function throttlingLimit(
     return { limit: 'max', reason: `${formula} ${why}${basis}` };
   }
   return { limit: toKernelLimit(high, pageSizeBytes), reason: `${formula}${basis}` };
+}
+
+function withoutFactor({ policy }: QosInputs): ExplainedLimit {
+  return policy.ignoresKubeletFactor === true ? IGNORED_FACTOR : NO_FACTOR;
 }

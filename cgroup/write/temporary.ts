@@ -71,7 +71,7 @@ export function endFormerThrottles(desired: readonly DesiredValue[], journal: Jo
 
 /**
  * The writes that repeat each memory.high that is as planned but not in the journal, as after the journal was lost. They record the
- * value, and only a recorded value is relieved and lifted.
+ * value, and only a recorded value is lifted.
  */
 export function adoptThrottles(
   desired: readonly DesiredValue[],

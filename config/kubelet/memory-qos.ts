@@ -9,9 +9,24 @@ type GateSettings = Pick<KubeletSettings, 'version' | 'isMemoryQosExplicitlyOn' 
 /**
  * Whether the kubelet's MemoryQoS gate is on: as configured, or else by its release's default. An unknown release counts as 1.37.
  */
-function isMemoryQosOn(kubelet: GateSettings): boolean {
+export function isMemoryQosOn(kubelet: GateSettings): boolean {
   if (kubelet.isMemoryQosExplicitlyOff) return false;
   return kubelet.isMemoryQosExplicitlyOn ?? isGateOn({}, 'MemoryQoS', rulesMinor(kubelet.version));
+}
+
+/**
+ * Whether the kubelet itself throttles with its factor, if it has one. The 0.9 in a /configz of unknown release is taken for an
+ * older kubelet's default, and such a kubelet needs the gate turned on.
+ */
+export function usesItsFactor(kubelet: KubeletSettings): boolean {
+  return kubelet.memoryThrottlingFactorMayBeDefault === true
+    ? kubelet.isMemoryQosExplicitlyOn === true
+    : isMemoryQosOn(kubelet);
+}
+
+/** The factor that the configuration is known to set; null if it sets none, or if the value may be a default. */
+export function statedFactor(kubelet: KubeletSettings): number | null {
+  return kubelet.memoryThrottlingFactorMayBeDefault === true ? null : kubelet.memoryThrottlingFactor;
 }
 
 /**

@@ -23,7 +23,7 @@ import { type CheckedFile, checkFile } from './sources.ts';
 import { checkTypes } from './type-check.ts';
 import { startupProblems } from './validate.ts';
 import { fieldAt } from './values.ts';
-import { type KubeletVersion, rulesMinor } from './version.ts';
+import { DEFAULT_MINOR, type KubeletVersion, rulesMinor } from './version.ts';
 import { asProblemsOfPatch } from './wrappers.ts';
 
 /** Tells the user where some of the kubelet's settings come from. */
@@ -145,7 +145,9 @@ function withOrigin(
   version: KubeletVersion | undefined,
   isConfigz: boolean,
 ): KubeletSettings {
-  const mayBeDefault = isConfigz && settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
+  const mayHaveDefault = version === undefined || version.minor < DEFAULT_MINOR;
+  const mayBeDefault =
+    isConfigz && mayHaveDefault && settings.memoryThrottlingFactor === FORMER_THROTTLING_FACTOR;
   return {
     ...settings,
     ...defined({ version }),

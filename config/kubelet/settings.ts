@@ -24,7 +24,7 @@ export interface KubeletSettings {
   /** Negative means the pod's own grace period. */
   readonly evictionMaxPodGracePeriodSeconds: number;
   readonly memoryThrottlingFactor: number | null;
-  /** The factor is 0.9 and comes from /configz, which cannot tell the default of kubelets before 1.37 from an explicit value. */
+  /** The factor is 0.9 in the /configz of a kubelet that may be older than 1.37, which shows that value even if none is set. */
   readonly memoryThrottlingFactorMayBeDefault?: true;
   readonly memoryReservationPolicy: MemoryReservationPolicy;
   /** The files whose rule nodeqos does not model; absent if none. If `protection` is listed, memoryReservationPolicy is None. */

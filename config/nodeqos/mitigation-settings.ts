@@ -19,7 +19,7 @@ export interface ReclaimSettings extends Readonly<Record<PreEvictionReclaimStep,
 
 export interface StuckSettings {
   readonly mode: MitigationMode;
-  /** Which memory.high values may be raised: only those that nodeqos wrote, or all if the mode is set explicitly. */
+  /** Which memory.high values may be raised: those that nodeqos wrote or plans, or all if the mode is set explicitly. */
   readonly scope: 'own' | 'all';
   readonly afterMs: number;
   /** The size of a raise, as a share of the container's usage: 0.25 is 25%. If absent, a raise takes half of the node's headroom. */
@@ -54,7 +54,7 @@ const stuckContainers = z.strictObject({
     .enum(MODES)
     .optional()
     .describe(
-      'Whether to raise a memory.high that stalls a container, whoever wrote it. If unset, nodeqos raises only the values that it wrote',
+      'Whether to raise a memory.high that stalls a container, whatever its value. If unset, nodeqos raises the values that it wrote, and those that equal its plan',
     ),
   after: duration('above-zero')
     .optional()

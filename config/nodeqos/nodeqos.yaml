@@ -74,7 +74,8 @@ kind: NodeQosConfiguration
 #memoryQos:
 #  enabled: true
 #  # Optional: throttles containers with memory.high. Programs such as Node.js size their heap from that value, and can then run out
-#  # of memory below their limit. It overrides the KubeletConfiguration. No profile sets a factor.
+#  # of memory below their limit. It overrides the KubeletConfiguration, whose factor counts under protection: safe only if the
+#  # kubelet's MemoryQoS gate is on. No profile sets a factor.
 #  # throttlingFactor: 0.8
 #  # Soft protects all requests with memory.low. It is recommended together with protection: safe, and is the default under
 #  # profile protect. TieredReservation uses memory.min for Guaranteed pods, as the kubelet does. This key overrides the
@@ -192,8 +193,8 @@ kind: NodeQosConfiguration
 
 # Containers that make no progress under their memory.high.
 #stuckContainers:
-#  # If unset, nodeqos raises only a memory.high that it wrote itself, up to memory.max, while the node has memory to spare.
-#  # If you set disabled, dry-run or enforce, that mode also applies to values that other programs wrote.
+#  # If unset, nodeqos raises a memory.high that it wrote or that equals its plan, up to memory.max, while the node has memory to
+#  # spare. If you set disabled, dry-run or enforce, that mode applies to every memory.high.
 #  # mode: enforce
 #  # If set, a container has to be stalled for this long, and each step adds only this share of its usage.
 #  # after: 10s

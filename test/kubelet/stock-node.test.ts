@@ -131,7 +131,10 @@ async function expectNoEvictionWithoutKubelet(node: KubeletNode): Promise<void> 
   expect(await machine.succeed(processes)).toBe(before);
 }
 
-/** The service starts first, without a factor of its own. The kubelet comes later, with a drop-in directory that sets one. */
+/**
+ * The service starts first, without a factor of its own. The kubelet comes later, with a drop-in directory that sets one. Under
+ * `protection: kubelet` that factor counts whether or not the kubelet's gate is on.
+ */
 async function expectToFollowLateKubelet(node: KubeletNode, capacityBytes: number): Promise<void> {
   const dropIn = {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
@@ -139,6 +142,8 @@ async function expectToFollowLateKubelet(node: KubeletNode, capacityBytes: numbe
     memoryThrottlingFactor: 0.6,
   };
   await node.machine.succeed(`
+    mkdir -p /etc/nodeqos/nodeqos.yaml.d
+    echo 'memoryQos: {protection: kubelet}' >/etc/nodeqos/nodeqos.yaml.d/50-protection.yaml
     systemctl restart nodeqos
     mkdir /etc/kubernetes/conf.d
     echo '${JSON.stringify(dropIn)}' >/etc/kubernetes/conf.d/10-factor.conf

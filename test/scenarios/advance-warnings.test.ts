@@ -102,7 +102,7 @@ describe('warnings about throttling on a node', () => {
   default/near (app) is close to being throttled: its memory.current is 900Mi (it needs 900Mi of that) under a memory.high of 1000Mi
 1 container would stay below memory.high.
 The usage of 1 container is not known, so throttling cannot be ruled out: default/unread (app).
-While the agent runs, none of them stalls, because it gives such a container a higher memory.high from the start.
+While the agent enforces, it gives a container that stalls a higher memory.high, even if the kubelet wrote the value.
 `);
   });
 

@@ -74,6 +74,7 @@ export class SimulatedMemoryQos {
         pageSizeBytes: MACHINE.pageSizeBytes,
         queue: this.#lifts,
         limits: () => forLifting,
+        plannedValues: () => this.reconciler.plannedValues,
         reclaim: () => Promise.reject(new Error('the simulation has no reclaim before an eviction')),
       },
       mitigationRules(first),

@@ -11,9 +11,11 @@ import {
   unreachableSoftThresholds,
 } from '#config/eviction/capacity.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
+import { isMemoryQosOn, statedFactor } from '#config/kubelet/memory-qos.ts';
+import { rulesMinor } from '#config/kubelet/version.ts';
 import { preciseBytes } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
-import { evictionThresholds, ignoresUsableSwap, type WhatIf } from '#config/policy.ts';
+import { evictionThresholds, ignoresUsableSwap, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { Signal } from '#config/signal.ts';
 import { alwaysMetWarnings } from '../eviction/thresholds/thresholds.ts';
 import { MAX_FREE_DIVISOR } from '../memory-qos/keep-free/unprotected-memory.ts';
@@ -117,24 +119,24 @@ function excessiveKeepFree({ nodeqos }: BothSettings, { bySignal }: Capacities):
 }
 
 /**
- * Warns if nodeqos writes Memory QoS values from the KubeletConfiguration although its MemoryQoS gate is false. Values that
+ * Warns if nodeqos writes Memory QoS values from the KubeletConfiguration although its MemoryQoS gate is off. Values that
  * nodeqos.yaml or an option asks for get no warning, since turning the gate off is how Memory QoS is handed over to nodeqos.
  */
-function writtenDespiteGate(
-  { kubelet, nodeqos: { memoryQos } }: BothSettings,
-  whatIf: WhatIf,
-): readonly SettingWarning[] {
+function writtenDespiteGate({ kubelet, nodeqos }: BothSettings, whatIf: WhatIf): readonly SettingWarning[] {
+  const { memoryQos } = nodeqos;
   const writes = memoryQos.enabled || whatIf.withoutAgent === true;
-  if (!kubelet.isMemoryQosExplicitlyOff || !writes) return [];
+  if (isMemoryQosOn(kubelet) || !writes) return [];
   const throttles =
-    kubelet.memoryThrottlingFactor !== null &&
-    kubelet.memoryThrottlingFactorMayBeDefault !== true &&
+    statedFactor(kubelet) !== null &&
+    memoryQosPolicy(kubelet, nodeqos, whatIf).memoryThrottlingFactor !== null &&
     (whatIf.throttlingFactor ?? memoryQos.throttlingFactor) === undefined;
   const protects =
     kubelet.memoryReservationPolicy !== 'None' &&
     (whatIf.reservationPolicy ?? memoryQos.reservationPolicy) === undefined;
-  const despite =
-    'although the MemoryQoS gate is false, which stops only the kubelet; to turn that off, delete this field';
+  const gate = kubelet.isMemoryQosExplicitlyOff
+    ? 'false'
+    : `off by default in 1.${rulesMinor(kubelet.version)}`;
+  const despite = `although the MemoryQoS gate is ${gate}, which stops only the kubelet; to turn that off, delete this field`;
   return [
     ...coded(
       'throttling-from-kubelet',

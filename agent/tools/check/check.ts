@@ -29,7 +29,7 @@ import { API_VERSION } from '#config/api-version.ts';
 import type { Diagnostic } from '#config/diagnostic.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import { hasEvictionHardFlag } from '#config/kubelet/flags.ts';
-import { isGateOn } from '#config/kubelet/gates.ts';
+import { isMemoryQosOn } from '#config/kubelet/memory-qos.ts';
 import type { KubeletReading } from '#config/kubelet/read.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { type KubeletVersion, rulesMinor } from '#config/kubelet/version.ts';
@@ -41,6 +41,7 @@ import {
   maxPodGracePeriodSeconds,
   memoryQosPolicy,
   pressureTransitionPeriodMs,
+  reliefScope,
 } from '#config/policy.ts';
 import type { Threshold } from '#config/signal.ts';
 import type { ConfigurationSummary } from '#config/summary.ts';
@@ -336,9 +337,7 @@ function withDiagnostics(
 
 function versionReport(version: KubeletVersion, settings: KubeletSettings | undefined): VersionReport {
   const minor = rulesMinor(version);
-  const gate =
-    settings &&
-    (settings.isMemoryQosExplicitlyOn ?? (settings.memoryQosGate && isGateOn({}, 'MemoryQoS', minor)));
+  const gate = settings && isMemoryQosOn(settings);
   return { rules: `1.${minor}`, source: version.source, memoryQosGate: gate };
 }
 
@@ -449,6 +448,7 @@ function effective(kubelet: KubeletSettings, nodeqos: NodeQosSettings, threshold
     evictionPressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),
     evictionMaxPodGracePeriodSeconds: maxPodGracePeriodSeconds(kubelet, nodeqos),
     memoryThrottlingFactor: policy.memoryThrottlingFactor,
+    relief: reliefScope(nodeqos),
     memoryReservationPolicy: policy.memoryReservationPolicy,
     memoryQosGate: kubelet.memoryQosGate,
     cgroupDriver: kubelet.cgroupDriver,

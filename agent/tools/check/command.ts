@@ -193,10 +193,9 @@ function profileLines({ profile }: SettingsReport): string {
 
 function origin({ key, source, value, profileValue, file, line, needs }: ProfileSetting): string {
   if (source === 'profile' && key === 'loop.pollMemory') return 'either profile';
-  // With the profile's default mode, the agent relieves only a memory.high that nodeqos wrote. An explicit mode also covers values
-  // from other writers.
+  // With the profile's default mode, the agent relieves only a planned memory.high. An explicit mode also covers any other value.
   if (source === 'profile')
-    return key === 'stuckContainers.mode' ? "the profile, for nodeqos' own values" : 'the profile';
+    return key === 'stuckContainers.mode' ? 'the profile, for the planned values' : 'the profile';
   if (source === 'withheld') return `${String(profileValue)} needs ${needs ?? ''}`;
   const place = source === 'kubelet' ? 'the kubelet' : [file, line].join(':');
   return value === profileValue ? place : `${place}, overrides ${String(profileValue)}`;
@@ -227,6 +226,12 @@ function effectiveText(configuration: EffectiveConfiguration): string {
   return `${thresholds}${reasons.join('')}\n${drawTable(['SETTING', 'VALUE'], settingRows(configuration))}`;
 }
 
+const RELIEF_TEXT: Readonly<Record<EffectiveConfiguration['relief'], string>> = {
+  none: 'none',
+  planned: 'at a planned memory.high, whoever wrote it',
+  all: 'at any memory.high',
+};
+
 function settingRows(configuration: EffectiveConfiguration): readonly (readonly string[])[] {
   const { memoryThrottlingFactor, staticPodPath } = configuration;
   return [
@@ -236,6 +241,7 @@ function settingRows(configuration: EffectiveConfiguration): readonly (readonly 
       'memory throttling factor',
       memoryThrottlingFactor === null ? 'none, so no memory.high' : String(memoryThrottlingFactor),
     ],
+    ['relief of stalled containers', RELIEF_TEXT[configuration.relief]],
     ['memory reservation policy', configuration.memoryReservationPolicy],
     ['MemoryQoS gate', configuration.memoryQosGate ? 'on' : 'off'],
     ['configured cgroup driver', configuration.cgroupDriver],

@@ -5,7 +5,7 @@ import { type ConfigProblem, problemIf } from '#config/diagnostic.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { isMemoryQosOff, memoryQosPolicy } from '#config/policy.ts';
+import { isMemoryQosOff, memoryQosPolicy, reliefScope } from '#config/policy.ts';
 import type { ConfigurationSummary } from '#config/summary.ts';
 
 /** `check` does not connect to any evictor. It assumes that they all work, so that it never understates what the agent will do. */
@@ -27,12 +27,12 @@ export function nothingToEnforce(
   nodeqos: NodeQosSettings,
   hasKubelet: boolean,
 ): readonly ConfigProblem[] {
-  const { mode, memoryQos, api, stuckContainers } = nodeqos;
+  const { mode, memoryQos, api } = nodeqos;
   const writesValues = memoryQos.enabled && !isMemoryQosOff(memoryQosPolicy(kubelet, nodeqos));
   const evicts = expectedSummary(kubelet, nodeqos, hasKubelet).evictions.action === 'evict';
   const marksNode = api.conditions || api.taints === true;
   // An explicit mode also relieves containers that another program throttles.
-  const relieves = stuckContainers.mode === 'enforce' && stuckContainers.scope === 'all';
+  const relieves = reliefScope(nodeqos) === 'all';
   const remedy = memoryQos.enabled ? `set ${recommendedSettings()}` : 'remove memoryQos.enabled: false';
   return problemIf(
     mode === 'enforce' && !writesValues && !evicts && !marksNode && !relieves,

@@ -50,7 +50,11 @@ export async function ownFacts(
     statsProbe: probeStatsSource(context),
     runtimeError: whyRuntimeUnavailable(context),
     kubeconfigError: kubeconfigError(context),
-    policy: { throttles: policy.memoryThrottlingFactor !== null, protects: protectsRequests(policy.scheme) },
+    policy: {
+      throttles: policy.memoryThrottlingFactor !== null,
+      ignoresKubeletFactor: policy.ignoresKubeletFactor,
+      protects: protectsRequests(policy.scheme),
+    },
     softPairing: softPairingText(policy.scheme),
     lruLeak: lruLeak({
       machine,

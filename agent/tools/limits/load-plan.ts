@@ -22,7 +22,7 @@ import { type CgroupSnapshot, readCgroupSnapshot } from '#cgroup/tree/snapshot.t
 import { podWarning, type Warning, warning } from '#cgroup/warning.ts';
 import { type Journal } from '#cgroup/write/journal.ts';
 import { raisedFromBytes, temporaryRecords } from '#cgroup/write/temporary.ts';
-import { configuredThresholds, memoryQosPolicy } from '#config/policy.ts';
+import { configuredThresholds, memoryQosPolicy, reliefScope } from '#config/policy.ts';
 import { agentPlanWarnings } from '../shared/agent-options.ts';
 import { coverageOf, type LoadedNode, loadNode, requireCapacity } from '../shared/load-node.ts';
 import { loadReadings, loadReportedMemory, warnIfStale } from '../shared/usage.ts';
@@ -165,7 +165,7 @@ export function planOfNode(node: LoadedNode & Upkeep): PlanWithSnapshot {
     isFake: root?.isFake,
     reportedMemory: loadReportedMemory(node),
     left: memoryLeftOf(node),
-    hasRelief: nodeqos.stuckContainers.mode === 'enforce',
+    hasRelief: reliefScope(nodeqos) !== 'none',
     unlistedPods: coverage.unlisted.length,
     warnings: [
       ...node.warnings,

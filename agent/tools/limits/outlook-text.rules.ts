@@ -107,8 +107,8 @@ export function agentHighNote({ agentHigh }: ThrottledCgroup): string {
 
 function reliefText(relief: boolean): string {
   return relief
-    ? 'While the agent runs, none of them stalls, because it gives such a container a higher memory.high from the start.'
-    : "Nothing would relieve a container that stalls: delete stuckContainers.mode, or raise the container's limit.";
+    ? 'While the agent enforces, it gives a container that stalls a higher memory.high, even if the kubelet wrote the value.'
+    : "Nothing would relieve a container that stalls: set stuckContainers.mode to enforce, or raise the container's limit.";
 }
 
 /** Describes how memory.high affects a container, worded to follow the container's name. */

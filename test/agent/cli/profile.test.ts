@@ -177,7 +177,6 @@ describe("profile protect and the kubelet's throttling factor", () => {
   });
 
   it.each([
-    [factor(0.8, false), /throttles containers with this factor although the MemoryQoS gate is false/],
     [factor(0.8, true), /with a factor of 0.8, as the kubelet does/],
     [THROTTLES_BY_DEFAULT, /with a factor of 0.9, as the kubelet does/],
   ])('says why it throttles under %j', async (kubelet, why) => {
@@ -191,9 +190,17 @@ describe("profile protect and the kubelet's throttling factor", () => {
     ]).toEqual([[], []]);
   });
 
-  it('says that a /configz cannot tell whether the node throttles', async () => {
+  it('says that a /configz cannot tell whether the node throttles under --protection kubelet', async () => {
     const configz = (await webNode()).json('configz.json', { kubeletconfig: factor(0.9, false) });
-    const { policy, said } = await planOf({}, '--kubelet-config', configz, '--kubelet-version', '1.34');
+    const { policy, said } = await planOf(
+      {},
+      '--kubelet-config',
+      configz,
+      '--kubelet-version',
+      '1.34',
+      '--protection',
+      'kubelet',
+    );
     expect([policy.memoryThrottlingFactor, said]).toEqual([
       null,
       [expect.stringContaining('the agent on the node throttles')],

@@ -35,12 +35,14 @@ it('with a 1.37 kubelet, plan advises deleting the throttling factor, not turnin
   );
 });
 
-it('under either profile, plan warns that the throttling factor in /configz may be only a default', async () => {
+it('in either profile, plan warns under protection: kubelet that the throttling factor in /configz may be only a default', async () => {
   const configz = {
     kubeletconfig: { syncFrequency: '1m0s', memoryThrottlingFactor: 0.9, featureGates: { MemoryQoS: false } },
   };
   expect(await said(configz, 'plan')).toContain('this kubelet throttles nothing');
-  expect(await said(configz, 'plan', '--profile', 'protect')).toContain('no memory.high is planned');
+  expect(await said(configz, 'plan', '--profile', 'protect', '--protection', 'kubelet')).toContain(
+    'no memory.high is planned',
+  );
 });
 
 it('check warns about a threshold such as 90% that looks like a usage level', async () => {

@@ -88,6 +88,7 @@ const CONFIG_REPORT = fields({
     evictionPressureTransitionPeriodMs: z.number().nonnegative(),
     evictionMaxPodGracePeriodSeconds: z.int(),
     memoryThrottlingFactor: z.number().positive().max(1).nullable(),
+    relief: z.enum(['none', 'planned', 'all']),
     memoryReservationPolicy: z.enum(['None', 'TieredReservation', 'Soft', 'Hard']),
     memoryQosGate: z.boolean(),
     cgroupDriver: z.enum(['systemd', 'cgroupfs']),

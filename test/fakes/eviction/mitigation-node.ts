@@ -18,6 +18,7 @@ import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import { closeMount, openMount } from '#cgroup/disk/mount.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { MITIGATION_SECTIONS, mitigationSettings } from '#config/nodeqos/mitigation-settings.ts';
@@ -72,6 +73,7 @@ export class MitigationNode {
   limits = this.#openLimits();
   mitigations: Mitigations;
   hasPodList = true;
+  plannedValues: readonly DesiredValue[] = [];
   /** Added to the reading of memory.available. */
   details: Partial<SignalReading> = {};
   policy = policyOf([hard('memory.available', '500Mi')]);
@@ -114,6 +116,7 @@ export class MitigationNode {
   /** As after SIGKILL: only the files are left. */
   restart(): void {
     this.limits = this.#openLimits();
+    this.plannedValues = [];
     this.mitigations = this.#mitigations(settingsOf({}));
     this.#step = this.#evictionStep();
   }
@@ -254,6 +257,7 @@ export class MitigationNode {
         pageSizeBytes: 4096,
         queue: this.#queue,
         limits: () => this.limits,
+        plannedValues: () => this.plannedValues,
         reclaim: async ({ cgroup }, bytes) => {
           this.reclaimWrites += 1;
           await settled();

@@ -248,7 +248,7 @@ export interface ForeignValues {
 
 export interface NodeqosFacts {
   readonly configuration: ConfigurationFacts;
-  readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'listen'>;
+  readonly settings: Pick<NodeQosSettings, 'mode' | 'eviction' | 'memoryQos' | 'stuckContainers' | 'listen'>;
   /** The value of pods.source, or what `auto` would resolve to. */
   readonly podsSource: string;
   readonly podsProbe: SourceFacts;
@@ -258,7 +258,11 @@ export interface NodeqosFacts {
   /** The error with which `run` would reject api.kubeconfig. */
   readonly kubeconfigError?: string;
   /** Whether the active policy sets any memory.high, and any memory.min or memory.low. */
-  readonly policy: { readonly throttles: boolean; readonly protects: boolean };
+  readonly policy: {
+    readonly throttles: boolean;
+    readonly ignoresKubeletFactor?: true;
+    readonly protects: boolean;
+  };
   /** What the kubelet and nodeqos each do, if both have the policy Soft. */
   readonly softPairing?: string;
   /** Why no memory is kept free, on a node where memory.low does not hold without that. */

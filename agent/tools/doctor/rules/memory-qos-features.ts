@@ -9,6 +9,7 @@ import { hasKernelFault } from '#cgroup/kernel-fixes.ts';
 import { REQUESTS_DO_NOT_FIT } from '#cgroup/memory-qos/cap.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
 import { recommendedSettings } from '#config/nodeqos/recommended.ts';
+import { reliefScope } from '#config/policy.ts';
 import { cgroupWriteError, isTrialMount, unprotectedAncestors } from './cgroup-checks.ts';
 import { type DoctorFeature, type Feature, no, partly, yes } from './check.ts';
 import type { DoctorFacts } from './facts.ts';
@@ -89,18 +90,28 @@ function writerFeature({ systemd, cgroup, own, root }: DoctorFacts): DoctorFeatu
 }
 
 function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature): DoctorFeature {
+  if (own.policy.ignoresKubeletFactor === true) {
+    return no(
+      THROTTLING,
+      "it is optional, and off because the kubelet's factor does not count while its MemoryQoS gate is off",
+    );
+  }
   if (!own.policy.throttles)
     return no(THROTTLING, 'it is optional, and off because memoryQos.throttlingFactor is not set');
   if (writes.works === 'no') return no(THROTTLING, writes.because);
   if (hasKernelFault(kernel.release, 'endlessThrottling') === true) {
     return partly(THROTTLING, 'before kernel 5.9 a process over memory.high can be throttled forever');
   }
-  return kernel.swapTotalBytes === 0n || own.podsMaySwap !== true
-    ? yes(
-        THROTTLING,
-        'without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
-      )
-    : yes(THROTTLING, 'memory.high reclaims memory before memory.max is reached');
+  if (reliefScope(own.settings) === 'none')
+    return partly(
+      THROTTLING,
+      'a container can hang at memory.high, because stuckContainers.mode is not enforce',
+    );
+  const effect =
+    kernel.swapTotalBytes === 0n || own.podsMaySwap !== true
+      ? 'without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left'
+      : 'memory.high reclaims memory before memory.max is reached';
+  return yes(THROTTLING, `${effect}; an enforcing agent relieves a container that stalls`);
 }
 
 /**

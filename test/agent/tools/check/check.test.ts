@@ -165,6 +165,7 @@ describe('check', () => {
           evictionPressureTransitionPeriodMs: 300_000,
           evictionMaxPodGracePeriodSeconds: 0,
           memoryThrottlingFactor: 0.9,
+          relief: 'planned',
           memoryReservationPolicy: 'None',
           memoryQosGate: true,
           cgroupDriver: 'cgroupfs',
@@ -383,6 +384,7 @@ SETTING                           VALUE
 pressure transition period        5m0s
 longest grace of a soft eviction  0s
 memory throttling factor          none, so no memory.high
+relief of stalled containers      at a planned memory.high, whoever wrote it
 memory reservation policy         None
 MemoryQoS gate                    on
 configured cgroup driver          cgroupfs

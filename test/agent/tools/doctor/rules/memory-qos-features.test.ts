@@ -177,13 +177,13 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling',
       'throttling',
       {},
-      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
+      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left; an enforcing agent relieves a container that stalls',
     ],
     [
       'throttling with swap',
       'throttling',
       { own: { podsMaySwap: true }, kernel: { swapTotalBytes: 4096n } },
-      'yes: memory.high reclaims memory before memory.max is reached',
+      'yes: memory.high reclaims memory before memory.max is reached; an enforcing agent relieves a container that stalls',
     ],
     [
       'throttling that is not asked for',
@@ -201,7 +201,7 @@ describe('the report of which Memory QoS features will work', () => {
       'throttling on a kernel that is not known',
       'throttling',
       { kernel: { release: undefined } },
-      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left',
+      'yes: without swap, the kernel reclaims page cache at memory.high, and slows down a process that has none left; an enforcing agent relieves a container that stalls',
     ],
     [
       'no throttling without writes',
