@@ -4,7 +4,7 @@ import type { TickRecord } from '#agent/model/tick.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { isProtectThreshold, type Threshold } from '#config/signal.ts';
 import type { SimApi } from '../fakes/simulation/sim-api.ts';
-import type { SimKernel, Truth } from '../fakes/simulation/sim-kernel.ts';
+import { KERNEL_BYTES, type SimKernel, type Truth } from '../fakes/simulation/sim-kernel.ts';
 import type { SimKubelet } from '../fakes/simulation/sim-kubelet.ts';
 import type { SimCgroup, SimNode } from '../fakes/simulation/sim-node.ts';
 import type { Seen, SimVisibility } from '../fakes/simulation/sim-reader.ts';
@@ -50,6 +50,8 @@ const LONGEST_HOLD_MS = 600_000;
 const UNENDED_MS = 20_000;
 /** No leaker may run the node to zero after the agent has had this long to evict it. */
 const PATIENCE_MS = 12_000;
+/** The same if no pod is on its way out meanwhile, so that there is nothing to wait for. */
+const PATIENCE_WITHOUT_VICTIM_MS = 5000;
 /** For this long after a request was refused or has failed, `protect` may leave every leak to the kubelet. */
 const STEP_BACK_MS = 120_000;
 
@@ -72,6 +74,8 @@ export class BenefitCheck {
   /** Since when each leaker has been the agent's to evict, with nothing in the way and nobody else going. */
   #dueSinceMs = new Map<SimCgroup, number>();
   #refusedAtMs = -Infinity;
+  /** When a tick last found a pod that was on its way out, and still there. */
+  #hadVictimAtMs = -Infinity;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -120,7 +124,7 @@ export class BenefitCheck {
   }
 
   tick({ decision }: TickRecord, moment: Moment): void {
-    const { node, kernel, time } = this.#parts;
+    const { node, kernel, kubelet, time } = this.#parts;
     if (moment.settings !== this.#settings || time.runsSinceMs > this.#watchesSinceMs) {
       this.#settings = moment.settings;
       this.#watchesSinceMs = time.nowMs;
@@ -136,6 +140,8 @@ export class BenefitCheck {
     }
     if (kernel === undefined) return;
     this.#noteGrowth();
+    const isGoing = (one: SimCgroup): boolean => one.isPopulated && this.#toldIn.get(nameOf(one.pod)) === one;
+    if (kubelet.deletions.size > 0 || node.cgroups.some(isGoing)) this.#hadVictimAtMs = time.nowMs;
     const isLimited = decision.withheld.some(({ limit }) => limit !== undefined);
     const due =
       isLimited || !this.#mustAct(moment) ? [] : node.cgroups.filter((one) => this.#isDue(one, moment));
@@ -148,7 +154,12 @@ export class BenefitCheck {
     count('node ran out');
     for (const [{ pod, leak }, sinceMs] of this.#dueSinceMs) {
       const waitedMs = time.nowMs - sinceMs;
-      if (leak !== undefined && waitedMs >= PATIENCE_MS && time.runsSinceMs <= sinceMs)
+      if (leak === undefined || time.runsSinceMs > sinceMs) continue;
+      const withoutVictimMs = Math.min(waitedMs, time.nowMs - this.#hadVictimAtMs);
+      // The kubelet's figure counts the kernel's own memory as available, so by that figure a slow leak is never about to run out.
+      const isHonest = this.#settings?.policy.accounting?.availability === 'honest';
+      const isVisible = isHonest || leak.bytesPerMs * NOTICED_MS >= KERNEL_BYTES;
+      if (waitedMs >= PATIENCE_MS || (isVisible && withoutVictimMs >= PATIENCE_WITHOUT_VICTIM_MS))
         broken(`${nameOf(pod)} has run the node to zero, and could have been evicted for ${waitedMs} ms`);
     }
   }

@@ -24,6 +24,8 @@ const SPARED = [
 const MET = [
   ...API_TROUBLES.map((trouble) => `api ${trouble}`),
   ...EVICTION_LIMITS.map((limit) => `limit ${limit}`),
+  "a victim's memory goes to a new pod",
+  "a victim's memory goes to a service",
   'api budget',
   'eviction unreachable',
   'fallback',

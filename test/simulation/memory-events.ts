@@ -45,6 +45,7 @@ export class MemoryEvents {
       [weight(evictor !== 'cgroup', 4), this.#leakUnderBudget.bind(this)],
       [weight(policy.lookaheadMs !== undefined, 5), this.#leakToLimit.bind(this)],
       [2.5, this.#leakBehindBigPod.bind(this)],
+      [4, this.#takeVictimsMemory.bind(this)],
       [1, this.#bloat.bind(this)],
       [2, this.#drainBigPod.bind(this)],
       [weight(policy.withinRequests === 'last', 2), this.#crashWithTmpfs.bind(this)],
@@ -70,7 +71,7 @@ export class MemoryEvents {
     this.#kernel.dropProtectedCache();
     node.leftCacheBytes = 0n;
     for (const cgroup of node.cgroups) {
-      Object.assign(cgroup, { leak: undefined, tmpfsBytes: 0n, cacheBytes: 0n });
+      Object.assign(cgroup, { leak: undefined, onRelease: undefined, tmpfsBytes: 0n, cacheBytes: 0n });
       if (cgroup.taken.memoryBytes > 360n * MI) cgroup.taken.memoryBytes = 200n * MI;
     }
   }
@@ -128,6 +129,30 @@ export class MemoryEvents {
       sight.isTainted = false;
       this.#leak(kubelet.startExposed({ priority: -2, tolerates: true }), SLOW);
     });
+  }
+
+  /**
+   * A big pod is first in line. A new pod or a service takes its memory in the instant in which it ends, and another pod then leaks what
+   * is left within eight seconds.
+   */
+  #takeVictimsMemory(): void {
+    const { random, time, kubelet, count } = this.#parts;
+    const leaker = kubelet.startExposed({ priority: -2, tolerates: true });
+    const big = kubelet.startExposed({ priority: -3, tolerates: true });
+    if (leaker === undefined || big === undefined) return;
+    leaker.taken.memoryBytes = 200n * MI;
+    this.#take(big, this.#thresholdBytes('hard') + 60n * MI);
+    big.leak = { bytesPerMs: Number(30n * MI) / 1000, sinceMs: time.nowMs, stopsAtLimit: false };
+    const isService = random.chance(0.5);
+    big.onRelease = (bytes) => {
+      if (!leaker.containerRuns) return;
+      const late = isService ? undefined : kubelet.startExposed({ priority: 2_000_000_000, tolerates: true });
+      if (late === undefined) this.#kernel.systemBytes += bytes;
+      else late.taken.memoryBytes = bytes;
+      count(`a victim's memory goes to a ${late === undefined ? 'service' : 'new pod'}`);
+      const bytesPerMs = Number(this.#kernel.correctedMemAvailableBytes) / 8000;
+      leaker.leak = { bytesPerMs, sinceMs: time.nowMs, stopsAtLimit: false };
+    };
   }
 
   #bloat(): void {

@@ -61,6 +61,8 @@ export class SimCgroup {
   cacheBytes = 0n;
   /** How fast its memory grows, and since when. */
   leak: { readonly bytesPerMs: number; readonly sinceMs: number; readonly stopsAtLimit: boolean } | undefined;
+  /** Called once, in the instant in which its processes give back their memory. */
+  onRelease: ((bytes: bigint) => void) | undefined;
   isFrozen = false;
   isRemoved = false;
   readonly limits: LimitGroup;
@@ -97,11 +99,14 @@ export class SimCgroup {
 
   /** Its container, or all of it, comes to an end and gives back what it took. */
   end(what: 'container' | 'whole'): void {
+    const [{ onRelease }, { memoryBytes }] = [this, this.taken];
+    this.onRelease = undefined;
     this.containerRuns = false;
     this.leak = undefined;
     if (what === 'whole') this.sandboxRuns = false;
     this.taken.memoryBytes = 0n;
     this.taken.processes = this.sandboxRuns ? 1n : 0n;
+    onRelease?.(memoryBytes);
   }
 
   get usage(): PodUsage {

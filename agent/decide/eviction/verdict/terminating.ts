@@ -3,7 +3,7 @@
 import type { PendingEviction } from '#agent/model/eviction.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { Signal, Threshold } from '#config/signal.ts';
-import { comesInTime, hasLongGrace, isRunningOut } from '../pending/in-time.ts';
+import { comesInTime, hasLongGrace, isReleaseOverdue, isRunningOut } from '../pending/in-time.ts';
 import { isReleased } from '../pending/pending.ts';
 import { candidateOf, isWithinRequest } from '../ranking/candidate.ts';
 import { usesProtectRule } from '../state/policy.ts';
@@ -22,9 +22,10 @@ export function isAwaited(
   context: Context,
 ): boolean {
   const { state, observation, policy } = context;
-  const { atMs, pods } = observation;
+  const { atMs, pods, readings } = observation;
   const { signal } = threshold;
   const { history } = state;
+  if (isReleaseOverdue(eviction, signal, history, readings.get(signal)?.atMs ?? atMs)) return false;
   if (usesProtectRule(signal, policy)) return comesInTime(eviction, threshold, { history, atMs });
   if (isReleased(eviction, signal, observation, policy)) return false;
   const pod = hasLongGrace(eviction, atMs) ? pods.find((one) => podKey(one) === podKey(eviction)) : undefined;
