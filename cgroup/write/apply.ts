@@ -6,8 +6,10 @@ import type {
   PinnedLimitTarget,
   WriteRoute,
 } from '../tree/limit-port.ts';
+import type { Journal } from './journal.ts';
 import { type CgroupOwner, type JournalRecord, ownerField } from './journal-record.ts';
 import type { ListedOriginal } from './originals.ts';
+import { addsToJournal, isRecorded } from './recorded-values.ts';
 
 /** One write of a plan. `desired` is the value as the kernel prints it, without a newline: whole pages, or `max`. */
 export interface LimitWrite extends LimitTarget, ListedOriginal {
@@ -39,7 +41,9 @@ export interface WriteResult<W> extends Partial<WriteRoute> {
 
 /** The journal, which stores the old values. */
 export interface JournalPort {
-  /** Resolves once the records are durable, or with a failure, after which nothing may be written. */
+  /** The records so far. Without them, every write gets a new one. */
+  readonly journal?: Journal;
+  /** Resolves once the records are durable, or with a failure, after which only values that have a record already may be written. */
   record(records: readonly JournalRecord[]): Promise<JournalFailure | undefined>;
 }
 
@@ -72,10 +76,11 @@ export type Prepared<W> =
     }
   | { readonly kind: 'over'; readonly result: WriteResult<W> };
 
-/** The journalled writes, or why journalling failed. */
-export type Preparation<W> =
-  | { readonly kind: 'prepared'; readonly writes: readonly Prepared<W>[] }
-  | ({ readonly kind: 'not-journalled' } & JournalFailure);
+/** The journalled writes. If journalling failed, they are those that had a record already. */
+export type Preparation<W> = { readonly writes: readonly Prepared<W>[] } & (
+  | { readonly kind: 'prepared'; readonly hasNewRecords: boolean }
+  | ({ readonly kind: 'not-journalled' } & JournalFailure)
+);
 
 /**
  * Applies a plan in the given order, after durably journalling the old value of every file. Nothing is written without a
@@ -89,12 +94,12 @@ export async function applyWrites<W extends LimitWrite>(
   const preparation = await prepareWrites(writes, ports);
   return preparation.kind === 'prepared'
     ? { kind: 'applied', results: await writeInOrder(preparation.writes, ports) }
-    : preparation;
+    : { kind: 'not-journalled', code: preparation.code, message: preparation.message };
 }
 
 /**
- * Journals each file's current value along with the writer, which a restore must use too. A write journalled as direct is
- * pinned to that route.
+ * Journals each file's current value along with the writer, which a restore must use too, unless the journal has all that already. A
+ * write journalled as direct is pinned to that route.
  */
 export async function prepareWrites<W extends LimitWrite>(
   writes: readonly W[],
@@ -102,6 +107,7 @@ export async function prepareWrites<W extends LimitWrite>(
 ): Promise<Preparation<W>> {
   const prepared: Prepared<W>[] = [];
   const records: JournalRecord[] = [];
+  const unrecorded = new Set<W>();
   for (const write of writes) {
     // Read memory.max before the limit file, so that a resize between the two reads is noticed later.
     const memoryMax = write.isService ? undefined : ports.files.readMemoryMax?.(write.cgroup);
@@ -110,7 +116,7 @@ export async function prepareWrites<W extends LimitWrite>(
       const { cgroup, file, desired } = write;
       const target = { cgroup, file, inode: read.inode };
       const { writer, ...why } = write.isService ? DIRECT : ((await ports.files.routeOf?.(target)) ?? {});
-      records.push({
+      const record: JournalRecord = {
         ...target,
         before: write.isAdoption ? 'max\n' : read.text,
         written: desired,
@@ -120,7 +126,9 @@ export async function prepareWrites<W extends LimitWrite>(
         memoryMax,
         ofKubelet: write.ofKubelet,
         afterResize: write.afterResize,
-      });
+      };
+      if (!isRecorded(record, ports.journal.journal)) unrecorded.add(write);
+      if (addsToJournal(record, ports.journal.journal)) records.push(record);
       const text = `${desired}\n`;
       prepared.push({
         kind: 'ready',
@@ -133,10 +141,11 @@ export async function prepareWrites<W extends LimitWrite>(
       prepared.push({ kind: 'over', result: resultOf(write, read) });
     }
   }
-  const failure = records.length === 0 ? undefined : await ports.journal.record(records);
-  return failure === undefined
-    ? { kind: 'prepared', writes: prepared }
-    : { kind: 'not-journalled', ...failure };
+  const hasNewRecords = records.length > 0;
+  const failure = hasNewRecords ? await ports.journal.record(records) : undefined;
+  if (failure === undefined) return { kind: 'prepared', writes: prepared, hasNewRecords };
+  const recorded = prepared.filter((one) => one.kind === 'over' || !unrecorded.has(one.write));
+  return { kind: 'not-journalled', writes: recorded, ...failure };
 }
 
 function writerIf(writer: LimitWriter | undefined, expected: LimitWriter): { readonly writer?: LimitWriter } {

@@ -20,7 +20,7 @@ interface FailedTarget extends Delay {
   readonly code: string | undefined;
 }
 
-/** A failure that blocks all writes. */
+/** A failure that blocks all writes, or for the journal, all that need a new record. */
 interface Blocker extends Delay {
   readonly part: 'cgroups' | 'journal';
   readonly message: string;
@@ -42,7 +42,7 @@ export const NO_WRITE_BACKOFF: WriteBackoff = {
 /** The write results since the last update. */
 export interface BatchOutcome<W> {
   readonly results: readonly WriteResult<W>[];
-  /** Undefined if there was nothing to journal. A failure means that nothing was written. */
+  /** Undefined if there was nothing to journal. After a failure, only recorded values were written. */
   readonly journal: 'kept' | JournalFailure | undefined;
 }
 
@@ -62,7 +62,7 @@ export function isRefusal({ write, outcome, code }: WriteResult<LimitWrite>): bo
 
 /**
  * Updates the backoff with write results. A failed target backs off exponentially. The whole tree does so after three
- * consecutive refusals, and while the journal is unwritable. A success clears the blocker.
+ * consecutive refusals, and while the journal is unwritable. A write clears the first blocker, and a new record the second.
  */
 export function updateBackoff<W extends LimitWrite>(
   before: WriteBackoff,
@@ -101,7 +101,7 @@ function afterJournal(
   if (journal === undefined) return blocker;
   const earlier = blocker?.part === 'journal' ? blocker : undefined;
   if (journal === 'kept') return earlier === undefined ? blocker : undefined;
-  const message = `nothing is written, since the old values cannot be journalled: ${journal.message}`;
+  const message = `no new value is written, since the old values cannot be journalled: ${journal.message}`;
   return { part: 'journal', message, ...nextDelay(earlier, nowMs) };
 }
 
@@ -110,7 +110,7 @@ function recordSuccess<W extends LimitWrite>(draft: Draft<W>, result: WriteResul
   draft.targets.delete(targetKey(result.write));
   draft.toReport.push(result);
   if (result.outcome === 'written') {
-    draft.blocker = undefined;
+    if (draft.blocker?.part === 'cgroups') draft.blocker = undefined;
     draft.consecutiveRefusals = 0;
   }
 }
@@ -153,7 +153,7 @@ function nextDelay(earlier: Delay | undefined, nowMs: number): Delay {
   return { untilMs: nowMs + forMs, forMs };
 }
 
-/** How many writes may start now: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
+/** How many writes may start now, apart from repairs during a failure of the journal: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
 export function allowance({ blocker }: WriteBackoff, budget: number, nowMs: number): number {
   if (blocker === undefined) return budget;
   return blocker.untilMs > nowMs ? 0 : Math.min(budget, 1);

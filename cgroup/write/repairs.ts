@@ -43,8 +43,9 @@ export function isAboutToBeRepaired(
 ): boolean {
   const { canWrite, backoff } = state;
   const key = targetKey(value);
-  if (!canWrite || backoff.blocker !== undefined || backoff.targets.has(key)) return false;
-  if (foundInForce.has(key) && isUnprotected(value)) return true;
+  if (!canWrite || backoff.blocker?.part === 'cgroups' || backoff.targets.has(key)) return false;
+  // Such a file has no record, so its repair needs a journal that works.
+  if (foundInForce.has(key) && isUnprotected(value) && backoff.blocker === undefined) return true;
   return wasLowered(value, state) && !isLeftToOtherWriter(value, state);
 }
 

@@ -45,7 +45,7 @@ export interface FinishedWrites {
   readonly results: readonly WriteResult<RequestedWrite>[];
   /** The writes that never started because their batch ended first. They may have been journalled. */
   readonly notBegun: readonly RequestedWrite[];
-  /** Whether the old values were journalled; undefined if there were none. */
+  /** Whether the old values were journalled; undefined if there were no new ones. */
   readonly journal: 'kept' | JournalFailure | undefined;
 }
 
@@ -153,18 +153,18 @@ export class LimitWrites {
     if (preparation.kind === 'not-journalled') {
       const { code, message } = preparation;
       this.#journal = { code, message };
-      this.#isEnding = true;
-    } else {
-      this.#journal = preparation.writes.some(({ kind }) => kind === 'ready') ? 'kept' : undefined;
-      await this.#writeAll(preparation.writes);
+      const recorded = new Set(preparation.writes.map(writeOf));
+      for (const write of writes) if (!recorded.has(write)) this.#abandon(write);
+    } else if (preparation.hasNewRecords) {
+      this.#journal = 'kept';
     }
+    await this.#writeAll(preparation.writes);
   }
 
   async #writeAll(prepared: readonly Prepared<RequestedWrite>[]): Promise<void> {
     let isBehindHighs = false;
     for (const one of prepared) {
-      const { file } = one.kind === 'ready' ? one.write : one.result.write;
-      const isHigh = file === 'memory.high';
+      const isHigh = writeOf(one).file === 'memory.high';
       if (isBehindHighs && !isHigh) {
         await this.#highQueue.idle(this.#highWaitMs);
         isBehindHighs = false;
@@ -228,6 +228,10 @@ export class LimitWrites {
     this.#open.delete(targetKey(write));
     this.#notBegun.push(write);
   }
+}
+
+function writeOf(prepared: Prepared<RequestedWrite>): RequestedWrite {
+  return prepared.kind === 'ready' ? prepared.write : prepared.result.write;
 }
 
 /** A FIFO queue with bounded concurrency. Tasks handle their own errors and never reject. */

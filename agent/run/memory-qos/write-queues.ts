@@ -17,7 +17,8 @@ import {
 } from '#cgroup/write/backoff.ts';
 import type { DriftResult } from '#cgroup/write/drift.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
-import { writesOfTick } from '#cgroup/write/reconcile.ts';
+import { type ReconcileLimits, writesOfTick } from '#cgroup/write/reconcile.ts';
+import { recordedRepairs } from '#cgroup/write/recorded-values.ts';
 import { isOutdatedThrottle, type PodSizes } from '#cgroup/write/resizes.ts';
 import { UrgentLowerings } from './usage-based-min/urgent-lowerings.ts';
 import { requestedWrite } from './write-events.ts';
@@ -82,30 +83,37 @@ export class WriteQueues {
     return this.#urgent.start(differing, () => targetsInBackoff(this.#backoff, atMs), sizes);
   }
 
-  /** Starts this reconciliation's share of the ordinary writes, and returns whether there were any. */
+  /**
+   * Starts this reconciliation's share of the ordinary writes, and returns whether there were any. Repairs during a failure of the
+   * journal do not count, since one that turns out to need a record would fail again at once.
+   */
   start(differing: readonly PlanEntry[], batch: Batch, atMs: number): boolean {
     const { sizes, paused, routine, inFlight, maxWrites, startsRelieved } = batch;
     // Check for an outdated memory.high again, since a pod may have been resized since the files were compared.
     const due = differing.filter((entry) => !isOutdatedThrottle(entry, sizes, this.journal, this.#tree));
-    const chosen = writesOfTick(due, {
+    const limits: ReconcileLimits = {
       paused,
       inFlight,
       inBackoff: targetsInBackoff(this.#backoff, atMs),
       budget: allowance(this.#backoff, maxWrites, atMs),
       isTakenOver: (entry) =>
         entry.file === 'memory.high' && entry.isAdoption !== true && startsRelieved(entry),
-    });
-    const writes = chosen
+    };
+    const repairs = writesOfTick(this.#withoutJournal(due), { ...limits, budget: maxWrites });
+    const repaired = new Set(repairs.map(entryKey));
+    const others = due.filter((entry) => !repaired.has(entryKey(entry)));
+    const chosen = writesOfTick(others, limits);
+    const writes = [...repairs, ...chosen]
       .flatMap((entry) => requestedWrite(entry, this.#tree, sizes))
       .map((write) => ({ ...write, isRoutine: routine.has(targetKey(write)) }));
-    return this.#ordinary?.start(writes) === true && writes.length > 0;
+    return this.#ordinary?.start(writes) === true && writes.length > repairs.length;
   }
 
   /** The entries that no backoff keeps from being written. */
   notInBackoff(entries: readonly PlanEntry[], atMs: number): readonly PlanEntry[] {
-    if (allowance(this.#backoff, 1, atMs) === 0) return [];
+    const writable = allowance(this.#backoff, 1, atMs) === 0 ? this.#withoutJournal(entries) : entries;
     const inBackoff = targetsInBackoff(this.#backoff, atMs);
-    return entries.filter((entry) => !inBackoff.has(entryKey(entry)));
+    return writable.filter((entry) => !inBackoff.has(entryKey(entry)));
   }
 
   /** The files that are being written, by `targetKey`. */
@@ -137,5 +145,12 @@ export class WriteQueues {
   /** Resolves when no write is in flight. */
   async idle(): Promise<void> {
     await Promise.all([this.#ordinary?.idle(), this.#urgent.idle()]);
+  }
+
+  /** The repairs that go on while the journal takes no new record; none while it does. */
+  #withoutJournal(entries: readonly PlanEntry[]): readonly PlanEntry[] {
+    return this.#backoff.blocker?.part === 'journal'
+      ? recordedRepairs(entries, this.journal, this.#tree)
+      : [];
   }
 }

@@ -42,7 +42,7 @@ function after(...steps: readonly Step[]): {
 }
 
 const NO_SPACE: JournalFailure = { code: 'ENOSPC', message: 'no space left' };
-const NOT_KEPT = 'nothing is written, since the old values cannot be journalled: no space left';
+const NOT_KEPT = 'no new value is written, since the old values cannot be journalled: no space left';
 
 describe('a file whose write has failed', () => {
   it('backs off for five seconds, then twice as long each time, up to five minutes', () => {
@@ -169,7 +169,7 @@ describe('a journal that cannot be written', () => {
     const readOnly = { code: 'EROFS', message: 'read-only' };
     expect(after([0, [], NO_SPACE], [5000, [], readOnly]).backoff.blocker).toEqual({
       part: 'journal',
-      message: 'nothing is written, since the old values cannot be journalled: read-only',
+      message: 'no new value is written, since the old values cannot be journalled: read-only',
       untilMs: 15_000,
       forMs: 10_000,
     });

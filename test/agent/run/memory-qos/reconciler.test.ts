@@ -140,7 +140,7 @@ describe('a reconcile pass', () => {
       {
         kind: 'trouble',
         part: 'journal',
-        sentence: 'nothing is written, since the old values cannot be journalled: no space left',
+        sentence: 'no new value is written, since the old values cannot be journalled: no space left',
         over: false,
       },
     ]);
