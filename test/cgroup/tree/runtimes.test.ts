@@ -15,9 +15,14 @@ it.each(Object.values(RUNTIMES))(
   },
 );
 
-it.each(['nodeqos.service', 'nodeqos-apply.service'])('%s starts after k3s and RKE2', (unit) => {
-  const lines = readFileSync(`systemd/${unit}`, 'utf8').match(/(?<=^After=).*/gm) ?? [];
-  expect(lines.join(' ').split(' ')).toEqual(expect.arrayContaining(Object.values(RANCHER_UNITS).flat()));
+it('the agent does not wait for k3s or RKE2, but the unit that writes only once does', () => {
+  const rancherUnits = Object.values(RANCHER_UNITS).flat();
+  const awaitedBy = (unit: string) => {
+    const lines = readFileSync(`systemd/${unit}`, 'utf8').match(/(?<=^After=).*/gm) ?? [];
+    return rancherUnits.filter((one) => lines.join(' ').split(' ').includes(one));
+  };
+  expect(awaitedBy('nodeqos.service')).toEqual([]);
+  expect(awaitedBy('nodeqos-apply.service')).toEqual(rancherUnits);
 });
 
 it.each(['isulad', 'constructor', ''])('%j is not the scheme of a known runtime', (scheme) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { accessSync, constants, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { codeOf } from '#test/kernel/guest/error-code.ts';
 import { FASTEST, FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
 import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '#test/kernel/guest/machine.ts';
@@ -199,6 +199,30 @@ async function appliesWithoutAnAgent(service: Service): Promise<void> {
   assert.equal(readCgroup(late.container, 'memory.min'), '0');
 }
 
+/** Like the real one, this k3s never reports that it is ready while it cannot reach its API server. */
+const WAITING_K3S = '[Service]\nType=notify\nTimeoutStartSec=0\nExecStart=/bin/sleep infinity\n';
+
+async function startsWhileK3sWaits(service: Service): Promise<void> {
+  const path = '/etc/systemd/system/k3s.service';
+  const cart = service.add({ name: 'cart', class: 'Burstable', request: '32Mi', limit: '64Mi' });
+  writeFileSync(path, WAITING_K3S);
+  try {
+    await systemctl('daemon-reload');
+    await systemctl('start', '--no-block', 'k3s.service');
+    service.configure({ mode: 'enforce', memoryQos: { reservationPolicy: 'Soft' }, eviction: {} });
+    await systemctl('restart', '--no-block', UNIT);
+    await service.journalled('k3s is installed, so this node has a kubelet');
+    await service.settled();
+    assert.equal(readCgroup(cart.container, 'memory.low'), String(32 * MIB));
+    assert.equal((await run('systemctl', 'is-active', 'k3s.service')).stdout, 'activating\n');
+  } finally {
+    await systemctl('stop', 'k3s.service', UNIT);
+    rmSync(path);
+    rmSync('/var/lib/nodeqos/kubelet-seen.json', { force: true });
+    await systemctl('daemon-reload');
+  }
+}
+
 type Test = (service: Service, notes: Notes) => Promise<void>;
 
 function serviceCase(name: string, begin: () => Promise<Service>, test: Test): KernelCase {
@@ -260,5 +284,6 @@ export const SERVICE_CASES: readonly KernelCase[] = [
     running,
     appliesWithoutAnAgent,
   ),
+  serviceCase('starts while k3s is still waiting for its API server', stopped, startsWhileK3sWaits),
   serviceCase('is not started again with a configuration that is refused', stopped, refusedIsNotTriedAgain),
 ];
