@@ -10,7 +10,15 @@ import { RUNTIMES } from '#cgroup/tree/runtimes.ts';
 import { greatest, KIB, MIB } from '#config/numbers/bytes.ts';
 import type { FakeCgroup } from './cgroup-files.ts';
 import type { MemoryUsage, UsageByContainer } from './memory-usage.ts';
-import { addUsage, idleCache, NO_USAGE, plausibleUsage, usageOf, wholePages } from './memory-usage.ts';
+import {
+  addUsage,
+  idleCache,
+  NO_USAGE,
+  plausibleUsage,
+  usageOf,
+  wholePages,
+  withCacheReclaimed,
+} from './memory-usage.ts';
 
 /** The inputs from which a fake node's cgroups are built. */
 export interface FakeCgroupInputs {
@@ -25,6 +33,8 @@ export interface FakeCgroupInputs {
   readonly reserved: ReadonlyMap<string, bigint>;
   /** Idle page cache fills the node up to this usage. */
   readonly filledToBytes?: bigint;
+  /** No cgroup has any page cache left. */
+  readonly isCacheReclaimed?: boolean;
 }
 
 /** The cgroup that is charged for a full node's page cache, like a login session that has copied large files. It has no protection. */
@@ -49,7 +59,7 @@ const SYSTEM: readonly (readonly [string, MemoryUsage])[] = [
  * the kubelet sets them (kubelet: ResourceConfigForPod, node container manager). Each parent's usage is the sum of its children's.
  */
 export function fakeCgroups(inputs: FakeCgroupInputs): readonly FakeCgroup[] {
-  const tree = new CgroupSums();
+  const tree = new CgroupSums(inputs.isCacheReclaimed === true);
   for (const [cgroup, usage] of SYSTEM) {
     tree.addLeaf({ cgroup, usage, maxBytes: null, isContainer: false });
   }
@@ -155,7 +165,12 @@ type Leaf = Pick<FakeCgroup, 'cgroup' | 'usage' | 'maxBytes' | 'isContainer'>;
 /** A tree of cgroups. Adding a leaf adds its usage and its task to all of its ancestors. */
 class CgroupSums {
   private readonly byPath = new Map<string, FakeCgroup>();
+  private readonly isCacheReclaimed: boolean;
   private nextProcessId = FIRST_PROCESS_ID;
+
+  constructor(isCacheReclaimed: boolean) {
+    this.isCacheReclaimed = isCacheReclaimed;
+  }
 
   addCgroup(cgroup: string, maxBytes: bigint | null): void {
     for (const path of withParents(cgroup)) {
@@ -168,7 +183,8 @@ class CgroupSums {
     }
   }
 
-  addLeaf({ cgroup, usage, maxBytes, isContainer }: Leaf): void {
+  addLeaf({ cgroup, usage: given, maxBytes, isContainer }: Leaf): void {
+    const usage = this.isCacheReclaimed ? withCacheReclaimed(given, given.fileBytes) : given;
     this.addCgroup(cgroup, maxBytes);
     for (const path of withParents(cgroup)) {
       const known = this.byPath.get(path) ?? emptyCgroup(path);

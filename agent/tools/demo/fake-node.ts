@@ -34,6 +34,8 @@ export interface FakeNodeInputs {
   readonly lru?: Lru;
   /** Whether page cache fills nearly all of the remaining memory. */
   readonly isFull?: boolean;
+  /** Whether a leak has pushed out all page cache. */
+  readonly isCacheReclaimed?: boolean;
 }
 
 /** The path of the fake node's KubeletConfiguration, the same as on a real node. */
@@ -57,6 +59,7 @@ export function cgroupsOf(inputs: FakeNodeInputs): readonly FakeCgroup[] {
     pods: inputs.running,
     layout,
     usage: inputs.usage,
+    isCacheReclaimed: inputs.isCacheReclaimed,
     kubepodsMaxBytes: kubelet.enforceNodeAllocatable.includes('pods') ? allocatable : memoryCapacityBytes,
     reserved: new Map(reservedCgroups(kubelet, layout).map(({ cgroup, bytes }) => [cgroup, bytes])),
     filledToBytes:

@@ -57,6 +57,9 @@ export async function growUntilEviction(
     for (const pod of killed)
       say(`${podName(pod)} is gone, and ${humanBytes(kernel.availableBytes)} of memory is available again.`);
     hasEvicted ||= killed.length > 0;
+    // An agent that counts page cache as available sees no shortage until that cache is gone too.
+    const { bytes, isOwnLimit } = kernel.headroomOf(container);
+    if (!hasEvicted && bytes === 0n && !isOwnLimit) kernel.setCacheReclaimed(true);
     const hasGrown = !hasEvicted && kernel.grow(container, bytesPerSecond / BigInt(STEPS_PER_SECOND));
     idleSteps = hasGrown || killed.length > 0 ? 0 : idleSteps + 1;
     await clock.sleep(1000 / STEPS_PER_SECOND, io.signal);
@@ -64,6 +67,7 @@ export async function growUntilEviction(
   if (hasEvicted) return;
   if (!io.signal.aborted) say(whyNotEvicted(headroom.isOwnLimit, kernel.availableBytes));
   kernel.setUsage(container, before);
+  kernel.setCacheReclaimed(false);
   say(`No pod was evicted, and ${container} is back at ${humanBytes(before.currentBytes)}.`);
 }
 

@@ -116,6 +116,11 @@ export class SimulatedKernel {
     }
   }
 
+  /** Takes away all page cache, as a kernel does before it runs out of memory, or gives it back. */
+  setCacheReclaimed(isCacheReclaimed: boolean): void {
+    this.#become({ ...this.#node, isCacheReclaimed }, []);
+  }
+
   setUsage(container: string, usage: MemoryUsage): void {
     this.#become({ ...this.#node, usage: new Map(this.#node.usage).set(container, usage) }, []);
   }

@@ -63,6 +63,16 @@ describe('a growing pod', () => {
     );
   });
 
+  it('takes the place of the page cache too, which comes back if no pod is evicted', async () => {
+    const node = await twoPods();
+    const before = node.read('proc/meminfo');
+    const availableKib: number[] = [];
+    await grown(node, 'web', () => {
+      availableKib.push(Number(/^MemAvailable: +(\d+)/m.exec(node.read('proc/meminfo'))?.[1]));
+    });
+    expect([availableKib.at(-1), node.read('proc/meminfo')]).toEqual([0, before]);
+  });
+
   it('does not grow while it is frozen', async () => {
     const node = await twoPods();
     node.write(`${TIER}/podweb/cgroup.freeze`, '1');
