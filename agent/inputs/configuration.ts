@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
 import type { KubeletNote } from '#config/kubelet/read.ts';
 import { type KubeletSettings } from '#config/kubelet/settings.ts';
-import { profileOption } from '#config/nodeqos/profile.ts';
+import { type DefaultsWithoutKubelet, profileOption } from '#config/nodeqos/profile.ts';
 import { readNodeQosConfiguration, settingsForUndo } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
@@ -31,6 +31,7 @@ import { commonSubjectOf, subjectOf } from './setting-subjects.ts';
 export interface Configuration {
   readonly kubelet: KubeletSettings;
   readonly nodeqos: NodeQosSettings;
+  readonly withoutKubelet?: DefaultsWithoutKubelet;
   readonly nodeCheck: NodeCheck;
   /** Display names of the main files; absent if the default file does not exist. */
   readonly files: { readonly kubelet?: string; readonly nodeqos?: string };
@@ -41,6 +42,7 @@ export interface Configuration {
 /** nodeqos.yaml, which says where the kubelet's configuration and the API server are. */
 export interface OwnConfiguration {
   readonly nodeqos: NodeQosSettings;
+  readonly withoutKubelet?: DefaultsWithoutKubelet;
   readonly texts: ConfigurationTexts;
   readonly warnings: readonly Diagnostic[];
 }
@@ -54,12 +56,12 @@ export function loadOwnConfiguration(
   { env }: Pick<LoadContext, 'env'>,
 ): OwnConfiguration {
   const texts = nodeqosConfigurationTexts(files, root);
-  const { settings, errors, warnings } = parseOwnConfiguration(texts.main, [
+  const { settings, withoutKubelet, errors, warnings } = parseOwnConfiguration(texts.main, [
     ...texts.dropIns,
     ...(files.optionDropIns ?? []),
   ]);
   const nodeqos = withPodsFromApi(validSettings(settings, errors), root, env);
-  return { nodeqos, texts, warnings: [...(texts.skipped ?? []), ...warnings] };
+  return { nodeqos, withoutKubelet, texts, warnings: [...(texts.skipped ?? []), ...warnings] };
 }
 
 /** Reads both configurations and logs their warnings. Throws Failure like `loadOwnConfiguration`. */
@@ -68,7 +70,7 @@ export function loadConfiguration(
   root: InputRoot | undefined,
   context: LoadContext,
   node?: NodeObject,
-  { nodeqos, texts, warnings }: OwnConfiguration = loadOwnConfiguration(files, root, context),
+  { nodeqos, withoutKubelet, texts, warnings }: OwnConfiguration = loadOwnConfiguration(files, root, context),
 ): Configuration {
   const [missing] = missingKubeletFiles({ nodeqos, texts: { nodeqos: texts }, root }, files);
   if (missing !== undefined && files.areForAgent !== true)
@@ -86,6 +88,7 @@ export function loadConfiguration(
   return {
     kubelet,
     nodeqos,
+    withoutKubelet,
     nodeCheck,
     files: { kubelet: inputs.main?.file, nodeqos: texts.main?.file },
     texts: { kubelet: inputs, nodeqos: texts },

@@ -3,12 +3,14 @@ import { type CgroupLayout, cgroupLayout } from '#cgroup/tree/layout.ts';
 import { about, type Warning, warning } from '#cgroup/warning.ts';
 import type { BothSettings, ImpossibleAmount } from '#config/eviction/capacity.ts';
 import { isMemoryQosOn, usesItsFactor } from '#config/kubelet/memory-qos.ts';
+import { settingsOnNode } from '#config/nodeqos/profile.ts';
 import { type MemoryQosPolicy, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
 import type { MemoryQosSetup } from '../model/agent-state.ts';
 import type { NodeObject } from '../model/node.ts';
 import { readMovedDirectories } from '../observe/node/disk.ts';
 import type { Machine } from '../observe/node/machine.ts';
 import type { Configuration } from './configuration.ts';
+import { kubeletEvidenceOf } from './kubelet-evidence.ts';
 import {
   driverOf,
   machineOf,
@@ -53,7 +55,10 @@ export function loadSetup(
 ): NodeSetup {
   const nodeObject = nodeObjectOf(params.machine, root?.captured);
   const configuration = configurationFor(nodeObject);
-  const { kubelet, nodeqos } = configuration;
+  const { kubelet, withoutKubelet } = configuration;
+  const origin = podOrigin(params.pods, root, nodeObject);
+  const hasKubelet = kubeletEvidenceOf({ ...configuration, ...origin, nodeObject }) !== undefined;
+  const nodeqos = settingsOnNode(configuration.nodeqos, withoutKubelet, hasKubelet);
   const { driver, warnings: driverWarnings } = driverOf(params.machine, root, kubelet);
   const layout = cgroupLayout(driver, kubelet.cgroupRoot);
   const observed = machineOf(params.machine, root, nodeObject, root?.captured);
@@ -62,7 +67,8 @@ export function loadSetup(
   const movedDirectories = root && readMovedDirectories(root.files, flags, paths.dropInDir);
   return {
     ...configuration,
-    ...podOrigin(params.pods, root, nodeObject),
+    ...origin,
+    nodeqos,
     policy: memoryQosPolicy(kubelet, nodeqos, params.policy),
     nodeObject,
     machine: { ...machine, ...hugepageHandling(kubelet), movedDirectories },

@@ -68,7 +68,7 @@ export function treeWarnings(
     0n,
   );
   const totalBytes = currentOf(layout.kubepods) ?? podsBytes;
-  const unsummed = `the pods use ${humanBytes(podsBytes)}, but ${layout.kubepods} only ${humanBytes(totalBytes)}, and no kernel adds up their usage here; for a shortage, run nodeqos fake-tree --grow POD, or also raise anon in the root's memory.stat`;
+  const unsummed = `the pods use ${humanBytes(podsBytes)}, but ${layout.kubepods} only ${humanBytes(totalBytes)}, and no kernel adds up their usage here; for a shortage, run nodeqos fake-tree --grow POD, or also raise anon in the root's memory.stat and lower MemAvailable`;
   return [
     ...lines.map((line) => warning('tree-incomplete', line)),
     // Tolerate a tenth, for files that are being rewritten, plus a few Mi, which are too little to hide a shortage.

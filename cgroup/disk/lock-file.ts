@@ -78,22 +78,6 @@ function acquireOnDisk(path: string, command: string, nowMs: number, options?: A
   return lock ?? { kind: 'failed', code: failed?.code ?? 'EIO', message: failed?.message ?? path };
 }
 
-/** Adds options to this process's lock file. On a failure, the file stays as it was. */
-export function amendLock(stateDirectory: string, options: AgentOptions): void {
-  const path = lockPath(stateDirectory);
-  stateFailure(path, () => {
-    const owner = readLockOwner(path);
-    if (typeof owner === 'string') return;
-    const own = `${path}.${owner.token}`;
-    try {
-      writeDurably(own, `${JSON.stringify({ ...owner, ...options })}\n`);
-      renameSync(own, path);
-    } finally {
-      rmSync(own, { force: true });
-    }
-  });
-}
-
 /** Checks, without acquiring, for a lock whose owner may be alive; undefined if there is none. */
 export function takenByOther(path: string): Extract<Lock, { kind: 'busy' }> | undefined {
   const current = readLockOwner(path);

@@ -41,14 +41,10 @@ const OWNER = IDENTITY.extend({
       })
       .partial(),
   ),
-  /** The agent has seen a running kubelet. A command that starts later could not tell that by itself. */
-  hasSeenKubelet: lenient(z.boolean()),
 });
 
 /** The facts about the running agent that other commands need. */
-export type AgentOptions = Partial<
-  Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy' | 'hasSeenKubelet'>
->;
+export type AgentOptions = Partial<Pick<LockOwner, 'listen' | 'profile' | 'files' | 'policy'>>;
 
 /** The command name of the agent in the lock; `apply` and `reset` also hold the lock briefly. */
 export const AGENT_COMMAND = 'run';
@@ -74,8 +70,8 @@ export function readLockStatus(stateDirectory: string): LockStatus {
   if (current === 'missing') return { kind: 'free' };
   if (current === 'damaged') return { kind: 'unknown' };
   if (isRunning(current) === 'gone') return { kind: 'free' };
-  const { pid, command, since, listen, profile, files, policy, hasSeenKubelet } = current;
-  return { kind: 'taken', pid, command, since, listen, profile, files, policy, hasSeenKubelet };
+  const { pid, command, since, listen, profile, files, policy } = current;
+  return { kind: 'taken', pid, command, since, listen, profile, files, policy };
 }
 
 /** Reads a lock file. Throws system errors other than ENOENT. */

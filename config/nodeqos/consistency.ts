@@ -6,6 +6,7 @@ import type { KeyPath } from '../text/position.ts';
 import { parseListen } from './listen-address.ts';
 import { hasPreEvictionReclaim } from './mitigation-settings.ts';
 import type { NodeQosDocument } from './schema.ts';
+import type { NodeQosSettings } from './settings.ts';
 
 export function conflictingSettings(document: NodeQosDocument): readonly ConfigProblem[] {
   return [...crossProblems(document), ...lookaheadProblems(document), ...taintProblems(document)];
@@ -20,20 +21,12 @@ export function ineffectiveSettings({
   stats,
 }: NodeQosDocument): readonly ConfigProblem[] {
   const polling = loop.pollMemory ? pointlessPolling({ loop, stats }) : undefined;
-  const idleSteps = (['bestEffort', 'burstable'] as const).filter(
-    (step) => eviction.availability === 'honest' && reclaim[step] !== 'disabled',
-  );
   return [
     ...impossibleNamespaces(eviction.protected.namespaces, ['eviction', 'protected']),
     ...impossibleNamespaces(overrides.annotations.namespaces, ['overrides', 'annotations']),
     ...overrides.rules.flatMap(({ namespaces }, index) =>
       ruleNamespaceProblems(namespaces, ['overrides', 'rules', index]),
     ),
-    ...idleSteps.map((step) => ({
-      path: ['reclaim', step],
-      message:
-        'has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
-    })),
     ...problemIf(
       hasPreEvictionReclaim(reclaim) && reclaim.maxBytes < MIB,
       'reclaim.maxBytes',
@@ -42,6 +35,15 @@ export function ineffectiveSettings({
     ...(polling === undefined ? [] : [{ path: ['loop', 'pollMemory'], message: polling }]),
     ...unusableAddress(listen),
   ];
+}
+
+/** The reclaim steps that have no effect. `settings` are those in force, since the default availability depends on the node. */
+export function idleReclaimSteps({ eviction, reclaim }: NodeQosSettings): readonly ConfigProblem[] {
+  const message =
+    'has no effect with eviction.availability: honest, which already counts page cache as available; remove it, or set eviction.availability: kubelet';
+  return (['bestEffort', 'burstable'] as const)
+    .filter((step) => eviction.availability === 'honest' && reclaim[step] !== 'disabled')
+    .map((step) => ({ path: ['reclaim', step], message }));
 }
 
 /** An invalid listen address is only a warning, because the agent can run without its HTTP server. */

@@ -112,7 +112,8 @@ kind: NodeQosConfiguration
 #  # pressureTransitionPeriod: 5m
 #  # maxPodGracePeriodSeconds: 60
 #  # With kubelet, active page cache counts as used. With honest, all memory that could really be freed counts as available, and a
-#  # hard threshold evicts once the node stalls or is running out. Profile protect and alongsideKubelet: act default to honest.
+#  # hard threshold evicts once the node stalls or is running out. The default is honest on a node without a kubelet, under
+#  # profile protect, and with alongsideKubelet: act.
 #  availability: kubelet
 #  # With count, swapped memory is part of a pod's usage, and a hard threshold does not evict while pods can swap without stalling.
 #  swap: ignore
@@ -136,8 +137,8 @@ kind: NodeQosConfiguration
 #  budgetRefused: pass-over
 #  # Whether to skip or evict pods that have no statistics.
 #  unmeasured: skip
-#  # Pods within their requests are evicted last, as in the kubelet, or never. Profile protect and alongsideKubelet: act
-#  # default to never.
+#  # Pods within their requests are evicted last, as in the kubelet, or never. The default is never on a node without a
+#  # kubelet, under profile protect, and with alongsideKubelet: act.
 #  withinRequests: last
 #  # Rate limits. To stop all evictions at once, create the file stop-evictions in stateDir.
 #  limits:

@@ -5,18 +5,22 @@ import { asRecord, type PlainRecord, valueAt } from '../text/plain-value.ts';
 import { forecastHasTicks, pointlessPolling } from './consistency.ts';
 import type { Profile } from './profile-names.ts';
 import type { NodeQosDocument } from './schema.ts';
+import type { NodeQosSettings } from './settings.ts';
 
 /**
- * The defaults for evicting beside a kubelet. Page cache alone would meet thresholds above the kubelet's, so it counts as
- * available. Pods within their requests are left to the kubelet.
+ * The defaults wherever nodeqos may evict on its own account. Page cache counts as available, since evicting a pod does not free it,
+ * and pods within their requests are left to the kubelet or the OOM killer.
  */
-const BESIDE_KUBELET = { availability: 'honest', withinRequests: 'never' } as const;
+const CAUTIOUS = { availability: 'honest', withinRequests: 'never' } as const;
+
+/** The cautious defaults that no file overrides. Every profile has them on a node that is not a kubelet's. */
+export type DefaultsWithoutKubelet = Partial<typeof CAUTIOUS>;
 
 /** The defaults of `protect`, by section and key. */
 export const PROTECT = {
   memoryQos: { reservationPolicy: 'Soft', protection: 'safe' },
   stuckContainers: { mode: 'enforce' },
-  eviction: { ...BESIDE_KUBELET, alongsideKubelet: 'act' },
+  eviction: { ...CAUTIOUS, alongsideKubelet: 'act' },
   loop: { pollMemory: true },
   forecast: { announce: true },
 } as const;
@@ -34,14 +38,11 @@ export function withProfile(document: NodeQosDocument, explicit: PlainRecord): N
   const section = <Name extends keyof typeof PROTECT>(
     name: Name,
     defaults: Partial<NodeQosDocument[Name]>,
-  ): NodeQosDocument[Name] => ({
-    ...document[name],
-    ...Object.fromEntries(Object.entries(defaults).filter(([key]) => !isExplicit(explicit, name, key))),
-  });
+  ): NodeQosDocument[Name] => ({ ...document[name], ...unstated(defaults, explicit, name) });
   const loop = section('loop', { pollMemory: pointlessPolling(document) === undefined });
   if (document.profile !== 'protect') {
     const acts = document.eviction.alongsideKubelet === 'act';
-    return { ...document, loop, eviction: section('eviction', acts ? BESIDE_KUBELET : {}) };
+    return { ...document, loop, eviction: section('eviction', acts ? CAUTIOUS : {}) };
   }
   return {
     ...document,
@@ -52,12 +53,30 @@ export function withProfile(document: NodeQosDocument, explicit: PlainRecord): N
   };
 }
 
+export function defaultsWithoutKubelet(explicit: PlainRecord): DefaultsWithoutKubelet {
+  return unstated(CAUTIOUS, explicit, 'eviction');
+}
+
+/** The settings that are in force on a node, which its files alone cannot tell. */
+export function settingsOnNode(
+  settings: NodeQosSettings,
+  withoutKubelet: DefaultsWithoutKubelet | undefined,
+  hasKubelet: boolean,
+): NodeQosSettings {
+  return hasKubelet ? settings : { ...settings, eviction: { ...settings.eviction, ...withoutKubelet } };
+}
+
 /**
  * Whether `eviction.alongsideKubelet` is left at `act`, the default of `protect`. That default never keeps the agent from
  * starting.
  */
 export function actsByProfile({ profile }: NodeQosDocument, explicit: PlainRecord): boolean {
   return profile === 'protect' && !isExplicit(explicit, 'eviction', 'alongsideKubelet');
+}
+
+function unstated<T extends object>(defaults: T, explicit: PlainRecord, section: string): Partial<T> {
+  const entries = Object.entries(defaults).filter(([key]) => !isExplicit(explicit, section, key));
+  return Object.fromEntries(entries) as Partial<T>;
 }
 
 function isExplicit(explicit: PlainRecord, section: string, key: string): boolean {

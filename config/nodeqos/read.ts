@@ -12,7 +12,14 @@ import { defined } from '../text/defined.ts';
 import { type PlainRecord, type PlainValue, valueIn } from '../text/plain-value.ts';
 import { formatPath } from '../text/position.ts';
 import { actProblems, actWarnings, conflictingSettings, ineffectiveSettings } from './consistency.ts';
-import { actsByProfile, PROTECT, weakenedProfileProblems, withProfile } from './profile.ts';
+import {
+  actsByProfile,
+  type DefaultsWithoutKubelet,
+  defaultsWithoutKubelet,
+  PROTECT,
+  weakenedProfileProblems,
+  withProfile,
+} from './profile.ts';
 import { KIND, NODEQOS_SCHEMA } from './schema.ts';
 import { ANY_REMEDY, problemsOf } from './schema-errors.ts';
 import { type NodeQosSettings, settingsOf } from './settings.ts';
@@ -21,8 +28,9 @@ import { impossibleLabels, labelsWithoutValue, sizesWithoutUnit } from './typos.
 export interface NodeQosReading {
   readonly errors: readonly Diagnostic[];
   readonly warnings: readonly Diagnostic[];
-  /** Present if and only if there are no errors. */
+  /** Present if and only if there are no errors. These are the settings for a kubelet's node; `settingsOnNode` adapts them. */
   readonly settings?: NodeQosSettings;
+  readonly withoutKubelet?: DefaultsWithoutKubelet;
   /**
    * The positions of the explicit keys that `protect` has a default for; absent under the profile `kubelet`, which has no
    * defaults.
@@ -64,7 +72,12 @@ export function readNodeQosConfiguration(
   const { settings } = result;
   if (settings === undefined || errors.length > 0) return sorted;
   const configuredAt = settings.profile === 'protect' ? profileKeysIn(sources, explicit) : undefined;
-  return { ...sorted, settings, ...defined({ configuredAt: configuredAt }) };
+  return {
+    ...sorted,
+    settings,
+    withoutKubelet: defaultsWithoutKubelet(explicit),
+    ...defined({ configuredAt }),
+  };
 }
 
 /**

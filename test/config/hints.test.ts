@@ -147,7 +147,6 @@ set the thresholds explicitly => evictionHard: «null|{memory.available: 1Gi}»
 `;
 
 const NODEQOS_FIELDS = `
-as available; remove it => profile: protect ¶ «reclaim: {burstable: enforce}|»
 write a size such as 500Mi => reclaim: {burstable: enforce, maxBytes: «500|500Mi»}
 list the namespaces, or remove the key => overrides: {rules: [{«namespaces: [], |namespaces: [ci], |»set: {evict: first}}]}
 in lower case, without patterns => eviction: {protected: {namespaces: [«kube-*|kube-system»]}}

@@ -38,6 +38,7 @@ async function fullNode(): Promise<BuiltNode> {
   node.edit('sys/fs/cgroup/memory.stat', (text) =>
     text.replace(/^anon (\d+)/m, (_, bytes) => `anon ${Number(bytes) + available - 40 * MI}`),
   );
+  node.edit('proc/meminfo', (text) => text.replace(/(?<=^Mem(?:Free|Available): +)\d+/gm, `${40 * 1024}`));
   for (const key of KEYS.slice(3)) node.write(PATHS[key].slice(1), '{}');
   const files = {
     'etc/kubelet/main.yaml': { ...KUBELET, memoryReservationPolicy: 'TieredReservation' },

@@ -82,6 +82,7 @@ describe('a hint', () => {
   });
 
   it('from status names the file to edit if only MemAvailable was lowered', async () => {
+    node.evictAsKubelet();
     node.edit('proc/meminfo', (text) => text.replace(/MemAvailable: +\d+/, 'MemAvailable: 1000'));
     expect(await said('status')).toContain("raise anon in the root's memory.stat");
   });

@@ -179,7 +179,9 @@ describe("a pod's usage", () => {
         await node.askCapture('rank', honest(node)),
       ])
         expect(order).toMatchObject([{ usage: 2 * GI + grownMib * MI }]);
-      expect((await node.ask('rank')).order).toMatchObject([{ usage: 2 * GI + newMib * MI }]);
+      expect((await node.ask('rank', '--compat', 'kubelet')).order).toMatchObject([
+        { usage: 2 * GI + newMib * MI },
+      ]);
     },
   );
 });

@@ -9,6 +9,7 @@ const PODS = [runningPod('web', '1Gi'), runningPod('db', '1Gi')];
 /** A node of 16Gi with these working sets, in its tree, in a summary and in a trace. */
 async function measured(nodeBytes: number, dbBytes: number) {
   const node = await BuiltNode.of({
+    hasKubelet: true,
     pods: PODS,
     usage: { 'web/app': '2Gi', 'db/app': '1Gi' },
     kubelet: SHORT,
@@ -68,6 +69,7 @@ describe('the eviction message, with statistics of the cgroup tree', () => {
       initContainerStatuses: [{ name: 'proxy', containerID: `${runtime}://${'a'.repeat(64)}` }],
     };
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods: [runningPod('mesh', '512Mi', { spec, status })],
       usage: { 'mesh/proxy': '2Gi', 'mesh/app': '100Mi' },
       kubelet: SHORT,
@@ -84,6 +86,7 @@ describe('the eviction message, with statistics of the cgroup tree', () => {
       containers: [container('app')],
     };
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods: [runningPod('vm', '', { spec })],
       usage: { 'vm/app': '2Gi' },
       kubelet: SHORT,

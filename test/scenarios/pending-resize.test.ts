@@ -119,7 +119,7 @@ describe('a node with pending resizes', () => {
   });
 
   it('evicts the pod that exceeds its allocation, also in a trace that contains the desired resources', async () => {
-    const node = await BuiltNode.of(recipe);
+    const node = await BuiltNode.of({ ...recipe, hasKubelet: true });
     expect((await node.ask('rank')).order[0]?.name).toBe('small');
     expect(await node.eviction()).toMatchObject({ name: 'small' });
     expect(await node.replayed()).toMatchObject({ evict: { name: 'small' } });

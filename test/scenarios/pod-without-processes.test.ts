@@ -10,6 +10,7 @@ const HOST_DIRECTORY = { name: 'run', hostPath: { path: '/run' } };
 /** A node that is short of memory. `loader` has no process, and 13Gi are still charged to it. */
 async function nodeWith(sharedBytes: number, volumes: readonly PlainRecord[] = []): Promise<BuiltNode> {
   const node = await BuiltNode.of({
+    hasKubelet: true,
     pods: [runningPod('loader', '256Mi', { spec: { volumes } }), runningPod('api', '1Gi')],
     usage: { 'loader/app': '13Gi', 'api/app': '800Mi' },
     kubelet: { evictionHard: { 'memory.available': '3Gi' } },

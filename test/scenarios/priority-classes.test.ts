@@ -40,6 +40,7 @@ describe.each([
   it('makes a pod critical', async () => {
     const pods = [runningPod('agent', '1Mi', { spec: { priorityClassName } }), runningPod('web', '1Mi')];
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods,
       usage: { 'agent/app': '2Gi', 'web/app': '1Gi' },
       kubelet: SHORT,
@@ -69,6 +70,7 @@ describe('a PriorityClass that is missing from the input', () => {
 
   it('ranks a pod after those of known priority, but before any within its request if it exceeds its own', async () => {
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods: [
         runningPod('gold-over', '1Gi', { spec }),
         runningPod('gold-within', '1Gi', { spec }),

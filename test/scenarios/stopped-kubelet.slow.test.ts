@@ -98,11 +98,11 @@ describe('a node with a kubelet', () => {
     }
     node.fill({ anonOf: 'crawler' }, 50);
     await agent.live(10, 1);
-    expect(agent.log).toContain('since it started, the agent has seen a kubelet');
+    expect(agent.log).toContain('since the last boot, an agent has seen a kubelet');
     expect(node.lost).toEqual([]);
   });
 
-  it('is still treated as such by the commands, as long as the agent that saw the kubelet is running', async () => {
+  it('is still treated as such by the commands and a restarted agent, until kubelet-seen.json is removed', async () => {
     const { node, start } = await nodeWith('listen: none', 'profile: protect');
     // Under protect, the thresholds for disks are nodeqos' only where no kubelet acts on them.
     const answers = async () => [
@@ -119,14 +119,31 @@ describe('a node with a kubelet', () => {
     node.stopKubelet();
     expect(await answers()).toEqual([true, true, true]);
     await start();
+    expect(await answers()).toEqual([true, true, true]);
+    node.delete('var/lib/nodeqos/kubelet-seen.json');
+    await start();
     expect(await answers()).toEqual([false, false, false]);
+  });
+
+  it.each([
+    ['keeps its pods when the agent restarts', false, []],
+    ['is forgotten at a reboot', true, ['crawler']],
+  ])('%s, if only its process has shown the kubelet', async (_, reboots, lost) => {
+    const { node, start } = await nodeWith();
+    node.startKubelet();
+    await start();
+    node.stopKubelet();
+    node.exhaust('crawler', 50);
+    if (reboots) node.write('proc/sys/kernel/random/boot_id', '11111111-2222-4333-8444-555555555555\n');
+    await (await start()).live(10, 1);
+    expect(node.lost).toEqual(lost);
   });
 
   it('is recognised before the first eviction if its kubelet starts between two checks', async () => {
     const { node, start } = await nodeWith();
     const agent = await start();
     node.startKubelet();
-    node.fill({ anonOf: 'crawler' }, 50);
+    node.exhaust('crawler', 50);
     await agent.live(10, 1);
     expect(agent.log).toContain('would evict');
     expect(node.lost).toEqual([]);
@@ -167,7 +184,7 @@ describe('a node with a kubelet', () => {
   it("has none of its runtime's pods evicted, even without evidence of the kubelet", async () => {
     const { node, start } = await withRuntime('kubelet');
     const agent = await start();
-    node.fill({ anonOf: 'crawler' }, 50);
+    node.exhaust('crawler', 50);
     await agent.live(20, 1);
     expect(agent.log).toContain('MemoryPressure');
     expect(node.lost).toEqual([]);
@@ -223,14 +240,15 @@ describe('a host without a kubelet', () => {
   const [recipe = ''] = captures(guide, /## A host without a kubelet.*?```yaml\n(.*?)```/gs);
 
   it.each([
-    ['its defaults', { cacheOf: 'ledger' }, ['crawler', 'ledger']],
-    ['its defaults', 'outside', ['crawler', 'mailer', 'checkout', 'ledger']],
+    ["the kubelet's settings", { cacheOf: 'ledger' }, ['crawler', 'ledger']],
+    ["the kubelet's settings", 'outside', ['crawler', 'mailer', 'checkout', 'ledger']],
     ["the guide's recipe", { cacheOf: 'ledger' }, []],
     ["the guide's recipe", 'outside', ['crawler']],
   ] as const)('with %s, when %j fills the node, evicts %j', async (settings, cause, lost) => {
     const { node, start } = await nodeWith();
     node.write('etc/nodeqos/pods.yaml', node.read('pods.json'));
-    if (settings !== 'its defaults') node.write('etc/nodeqos/nodeqos.yaml', recipe);
+    node.write('etc/nodeqos/nodeqos.yaml', recipe);
+    if (settings === "the kubelet's settings") node.evictAsKubelet();
     const agent = await start();
     for (let seconds = 0; seconds < 80; seconds += 4) {
       node.fill(cause, 40);
@@ -244,7 +262,7 @@ describe('a host without a kubelet', () => {
     const annotations = { 'kubernetes.io/config.source': 'api' };
     node.runtime.pod({ name: 'relic', uid: 'relic', annotations }, { name: 'app' });
     const agent = await start();
-    node.fill({ anonOf: 'crawler' }, 50);
+    node.exhaust('crawler', 50);
     await agent.live(15, 1);
     expect(node.lost).toEqual(['crawler']);
     expect(node.runtime.asked).toContainEqual(expect.stringContaining('RemovePodSandbox'));

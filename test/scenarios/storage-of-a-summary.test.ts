@@ -28,7 +28,7 @@ function stats(node: BuiltNode, ofPod: object | undefined, ofNode: object = {}):
   return `--stats=summary:${node.scratch.path('summary.json')}`;
 }
 
-const built = (kubelet: PlainRecord = {}) => BuiltNode.of({ pods: [BUILD], kubelet });
+const built = (kubelet: PlainRecord = {}) => BuiltNode.of({ hasKubelet: true, pods: [BUILD], kubelet });
 
 describe('a limit on local storage', () => {
   it('is enforced by a single tick', async () => {

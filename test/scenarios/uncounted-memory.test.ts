@@ -37,6 +37,7 @@ describe('the ZFS ARC', () => {
     expect(await node.eviction(honest(node))).toBeUndefined();
     for (const answer of [await node.ask('status'), await node.askCapture('status')])
       expect(memoryIn(answer)).toMatchObject({ honestBytes: 11 * GI, arcBytes: 10 * GI });
+    node.evictAsKubelet();
     expect((await node.run('status')).stdout).toContain('MemAvailable misses 10Gi');
   });
 
@@ -84,6 +85,7 @@ describe.each([
 ])('%s of a pod', (key, words) => {
   async function built(): Promise<BuiltNode> {
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods: [runningPod('other', '1Gi'), runningPod('leak', '1Gi')],
       usage: { 'other/app': '8704Mi', 'leak/app': '5Gi' },
       kubelet: { evictionHard: { 'memory.available': '8Gi' } },
@@ -120,6 +122,7 @@ describe.each([
 
 it("the services' mapped code counts as page cache in use, so that nodeqos still acts before the kubelet", async () => {
   const node = await BuiltNode.of({
+    hasKubelet: true,
     pods: [runningPod('db', '1Gi')],
     usage: { 'db/app': '2Gi' },
     kubelet: { evictionHard: { 'memory.available': '15Gi' }, enforceNodeAllocatable: ['none'] },

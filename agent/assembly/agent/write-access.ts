@@ -6,12 +6,14 @@ import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
 import type { NodeParams } from '#agent/inputs/params.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
 import { foreignOwnerRemedy } from '#agent/observe/agent/state-directory.ts';
+import { recordSeenKubelet } from '#agent/observe/kubelet/seen-file.ts';
+import { readBootId } from '#agent/observe/node/machine.ts';
 import type { NodeRoot } from '#agent/observe/node/root.ts';
 import type { CgroupIdentity, Clock } from '#agent/ports.ts';
 import type { EventReporter } from '#agent/run/event-reporter.ts';
 import { controlFiles } from '#cgroup/disk/control-files.ts';
 import { type JournalFile, journalPath } from '#cgroup/disk/journal-file.ts';
-import { acquireLock, amendLock, type Lock } from '#cgroup/disk/lock-file.ts';
+import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import type { AgentOptions } from '#cgroup/disk/lock-owner.ts';
 import { type CgroupMount, closeMount, limitFailure } from '#cgroup/disk/mount.ts';
 import { writeReclaim } from '#cgroup/disk/reclaim-file.ts';
@@ -41,7 +43,7 @@ export interface WriteAccessDependencies {
 
 /**
  * The resources that the agent needs to change a node: the state directory's lock, the cgroup mount and the journal. Each can fail
- * separately and is retried. On a full disk there is no lock and no journal, so no limit is written, but pods can still be evicted.
+ * separately and is retried. An agent that starts on a full disk gets no lock, so it writes no limit, but it can still evict pods.
  */
 export class NodeWriteAccess {
   readonly #deps: WriteAccessDependencies;
@@ -57,11 +59,10 @@ export class NodeWriteAccess {
   #isNotPermitted = false;
   #isLockedByOther = false;
   #lockFailure: string | undefined;
-  #options: AgentOptions;
+  #hasRecordedKubelet = false;
 
   constructor(deps: WriteAccessDependencies) {
     this.#deps = deps;
-    this.#options = deps.options ?? {};
   }
 
   /** The control files of pods; undefined where the mount cannot be opened. Nothing is opened for writing before it is used. */
@@ -123,12 +124,12 @@ export class NodeWriteAccess {
     if (needsLimits && this.#lock !== undefined) await this.#openLimits();
   }
 
-  /** Records in the lock file that a kubelet manages this node. Other commands rely on that for as long as this agent runs. */
+  /** Records that a kubelet manages this node, for the commands and for the next agent. After a failure, the next call tries again. */
   noteKubelet(): void {
-    if (this.#options.hasSeenKubelet === true) return;
-    this.#options = { ...this.#options, hasSeenKubelet: true };
-    if (this.#lock !== undefined && isStillOurs(this.#lock))
-      amendLock(this.#deps.paths.stateDirectory, this.#options);
+    if (this.#hasRecordedKubelet) return;
+    const { paths, root } = this.#deps;
+    const failure = recordSeenKubelet(paths.stateDirectory, readBootId(root.files) ?? null);
+    this.#hasRecordedKubelet = failure === undefined;
   }
 
   /** Writes back a journal that was removed, without waiting for the next check. */
@@ -165,6 +166,7 @@ export class NodeWriteAccess {
     this.#lock = undefined;
     this.#limits = undefined;
     this.#triedAtMs = undefined;
+    this.#hasRecordedKubelet = false;
     await this.#deps.reporter.reportFailure(
       'lock',
       `the lock was removed by another process; ${this.#withoutLock()}`,
@@ -181,8 +183,8 @@ export class NodeWriteAccess {
   }
 
   #acquireLock(): Lock {
-    const { paths, clock } = this.#deps;
-    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), this.#options);
+    const { paths, clock, options } = this.#deps;
+    return acquireLock(paths.stateDirectory, 'run', clock.wallMs(), options);
   }
 
   async #retryLock(): Promise<void> {

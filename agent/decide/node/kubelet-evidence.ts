@@ -15,7 +15,7 @@ export interface KubeletEvidenceInputs {
   readonly distribution?: RancherDistribution;
   /** The evidence that a kubelet is running now, as a clause for messages. */
   readonly running?: string;
-  /** Whether a kubelet has run since the agent started. */
+  /** Whether an agent has seen a kubelet since the last boot. */
   readonly hasRun: boolean;
 }
 
@@ -32,5 +32,5 @@ export function kubeletEvidence(inputs: KubeletEvidenceInputs): string | undefin
   if (inputs.hasNodeObject) return 'its Node object shows that this node has a kubelet';
   if (isClusterSource(podSource)) return `the pod source ${podSource} shows that this node has a kubelet`;
   if (distribution !== undefined) return `${distribution} is installed, so this node has a kubelet`;
-  return inputs.running ?? (inputs.hasRun ? 'since it started, the agent has seen a kubelet' : undefined);
+  return inputs.running ?? (inputs.hasRun ? 'since the last boot, an agent has seen a kubelet' : undefined);
 }

@@ -13,6 +13,7 @@ import {
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import { isMemoryQosOn, statedFactor } from '#config/kubelet/memory-qos.ts';
 import { rulesMinor } from '#config/kubelet/version.ts';
+import { idleReclaimSteps } from '#config/nodeqos/consistency.ts';
 import { preciseBytes } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { evictionThresholds, ignoresUsableSwap, memoryQosPolicy, type WhatIf } from '#config/policy.ts';
@@ -59,6 +60,7 @@ export function settingWarnings(settings: BothSettings, context: SettingContext)
       'nodeqos',
       problemIf(ignoresUsableSwap(kubelet, nodeqos), 'eviction.swap', SWAP_NOT_COUNTED),
     ),
+    ...coded('reclaim-has-no-effect', 'nodeqos', idleReclaimSteps(nodeqos)),
     ...unreachableSoftThresholds(settings, capacities).map((one) => ({
       ...one,
       code: 'threshold-never-met',

@@ -10,7 +10,7 @@ import { kubeletSocket } from './sockets.ts';
 export interface KubeletDetection {
   /** A message with the evidence that a kubelet is running now; undefined if none is. */
   readonly running: string | undefined;
-  /** Whether this check or an earlier one has found a kubelet. */
+  /** Whether this check or an earlier one in this boot has found a kubelet. */
   readonly hasRun: boolean;
   /**
    * The kubelet's process. The last one is kept while the kubelet is down, since a restart must not change the files and thresholds.

@@ -16,7 +16,7 @@ import { missingFiles } from '#agent/inputs/named-files.ts';
 import { nodeUncheckedMessage } from '#agent/inputs/own-node.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import { lacksClusterAccess } from '#agent/inputs/pod-source.ts';
-import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { type InputRoot, loadRoot, unlessWorkstation, withSeenKubelet } from '#agent/inputs/root.ts';
 import { readNodeFacts } from '#agent/inputs/thresholds.ts';
 import { WatchedTaints } from '#agent/inputs/watched-taints.ts';
 import type { ConfigurationTexts } from '#agent/observe/files/configuration-files.ts';
@@ -33,6 +33,7 @@ import { isMemoryQosOn } from '#config/kubelet/memory-qos.ts';
 import type { KubeletReading } from '#config/kubelet/read.ts';
 import type { CgroupDriver, KubeletSettings } from '#config/kubelet/settings.ts';
 import { type KubeletVersion, rulesMinor } from '#config/kubelet/version.ts';
+import { settingsOnNode } from '#config/nodeqos/profile.ts';
 import { type NodeQosReading, nodeqosDiagnostic, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings, TaintSettings } from '#config/nodeqos/settings.ts';
 import { formatQuantity, type Quantity } from '#config/numbers/quantity.ts';
@@ -46,7 +47,6 @@ import {
 import type { Threshold } from '#config/signal.ts';
 import type { ConfigurationSummary } from '#config/summary.ts';
 import { defined } from '#config/text/defined.ts';
-import { withAgentsKubelet } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { checkInputs } from './inputs.ts';
 import { cpuWarnings, daemonSetSettings, type Manifests } from './manifests.ts';
@@ -210,11 +210,6 @@ function refusalReport(diagnostic: Diagnostic): ConfigReport {
   return { ...HEAD, valid: false, errors: [ordered(diagnostic)], warnings: [] };
 }
 
-/** Ignores a host without kubepods: a workstation's memory says nothing about the node that the file is meant for. */
-function unlessWorkstation(root: InputRoot | undefined, hasKubepods: boolean): InputRoot | undefined {
-  return root?.kind === 'host' && !hasKubepods ? undefined : root;
-}
-
 async function checkFiles(
   asked: NodeParams,
   own: ConfigurationTexts,
@@ -234,7 +229,7 @@ async function checkFiles(
   const lacksKubeletConfiguration = missingFileDiagnostics.length === 0 && assumesDefaults(kubelet);
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
-  const node = unlessWorkstation(withAgentsKubelet(root, nodeqos), driver !== undefined);
+  const node = unlessWorkstation(withSeenKubelet(root, nodeqos.stateDir), driver !== undefined);
   const missing = missingCgroups(kubelet.settings, driver, node);
   const sources = {
     root: node,
@@ -244,7 +239,13 @@ async function checkFiles(
     nodeObject,
   };
   const facts = readNodeFacts(sources);
-  const ofNode = nodeDiagnostics({ ...sources, texts }, kubelet.settings, params.files, facts);
+  const inForce = settingsOnNode(nodeqos, nodeqosReading.withoutKubelet, facts.hasKubelet);
+  const ofNode = nodeDiagnostics(
+    { ...sources, nodeqos: inForce, texts },
+    kubelet.settings,
+    params.files,
+    facts,
+  );
   const report = configReport(
     {
       ...kubelet,
@@ -410,18 +411,19 @@ export function configReport(
   if (errors.length > 0 || kubelet.settings === undefined || nodeqos.settings === undefined) {
     return { ...HEAD, valid: false, errors, warnings, ...notes };
   }
-  const thresholds = evictionThresholds(kubelet.settings, nodeqos.settings, node);
+  const inForce = settingsOnNode(nodeqos.settings, nodeqos.withoutKubelet, node.hasKubelet);
+  const thresholds = evictionThresholds(kubelet.settings, inForce, node);
   const headroomField =
-    hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, nodeqos.settings.eviction) };
+    hidden === undefined ? {} : { memoryRoom: memoryHeadroom(thresholds, hidden, inForce.eviction) };
   return {
     ...HEAD,
-    summary: expectedSummary(kubelet.settings, nodeqos.settings, node.hasKubelet, node.lacksClusterAccess),
+    summary: expectedSummary(kubelet.settings, inForce, node.hasKubelet, node.lacksClusterAccess),
     valid: true,
     errors,
     warnings,
     ...notes,
-    effective: effective(kubelet.settings, nodeqos.settings, thresholds),
-    profile: profileReport(kubelet.settings, nodeqos.settings, nodeqos.configuredAt),
+    effective: effective(kubelet.settings, inForce, thresholds),
+    profile: profileReport(kubelet.settings, inForce, nodeqos.configuredAt),
     ...headroomField,
   };
 }

@@ -5,11 +5,12 @@ import {
   withPodsFromApi,
 } from '#agent/inputs/configuration.ts';
 import { effectiveKubelet, type NodeCheck } from '#agent/inputs/effective-kubelet.ts';
+import { kubeletEvidenceOf } from '#agent/inputs/kubelet-evidence.ts';
 import { driverOf, machineOf, nodeObjectOf, withKubeletsCapacity } from '#agent/inputs/machine.ts';
 import { missingFiles } from '#agent/inputs/named-files.ts';
 import { readNodeName } from '#agent/inputs/node-name.ts';
 import type { LoadContext, OnNodeParams } from '#agent/inputs/params.ts';
-import { hostPath, type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { hostPath, type InputRoot, loadRoot, withSeenKubelet } from '#agent/inputs/root.ts';
 import type { Io } from '#agent/io.ts';
 import type { NodeObject } from '#agent/model/node.ts';
 import { loadNative } from '#agent/native/load-native.ts';
@@ -24,9 +25,10 @@ import { type Diagnostic, formatDiagnostic } from '#config/diagnostic.ts';
 import { hasEvictionHardFlag } from '#config/kubelet/flags.ts';
 import { readKubeletConfiguration } from '#config/kubelet/read.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
-import { readNodeQosConfiguration } from '#config/nodeqos/read.ts';
+import { settingsOnNode } from '#config/nodeqos/profile.ts';
+import { type NodeQosReading, readNodeQosConfiguration } from '#config/nodeqos/read.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
-import { adoptableOptions, agentOptionWarnings, withAgentsKubelet } from '../shared/agent-options.ts';
+import { adoptableOptions, agentOptionWarnings } from '../shared/agent-options.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { readOwnUser } from './probes/access.ts';
 import { listProcesses, type ProcessList } from './probes/processes.ts';
@@ -102,12 +104,14 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const { flags, paths } = reading?.inputs ?? {};
   const movedDirectories = readMovedDirectories(root.files, flags, paths?.dropInDir);
   const user = readOwnUser(diskTree('/'));
+  const seen = withSeenKubelet(root, nodeqos.stateDir);
+  const evidence = kubeletEvidenceOf({ root: seen, nodeqos, nodeObject, namedSource: params.pods.source });
   return {
     params,
-    root: withAgentsKubelet(root, nodeqos),
+    root: seen,
     nodeObject,
     nodeName: readNodeName({ root, nodeqos, nodeName: params.pods.nodeName ?? nodeObject?.name, env }),
-    nodeqos,
+    nodeqos: settingsOnNode(nodeqos, own.reading?.withoutKubelet, evidence !== undefined),
     nodeqosFacts: own.facts,
     unlikeAgent: agentOptionWarnings(read, params.files)[0]?.message,
     kubelet,
@@ -132,7 +136,10 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   };
 }
 
-function readOwnConfiguration(params: OnNodeParams, root: InputRoot): Reading<NodeQosSettings> {
+function readOwnConfiguration(
+  params: OnNodeParams,
+  root: InputRoot,
+): NodeQosReading & Reading<NodeQosSettings> {
   const texts = nodeqosConfigurationTexts(params.files, root);
   const reading = readNodeQosConfiguration(texts.main, texts.dropIns);
   const { settings: nodeqos } = reading;

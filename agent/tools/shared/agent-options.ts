@@ -4,13 +4,11 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
 import type { ConfigurationFiles, NodeParams } from '#agent/inputs/params.ts';
-import type { InputRoot } from '#agent/inputs/root.ts';
 import { stateDirectoryIn } from '#agent/observe/agent/state-directory.ts';
 import { listed } from '#agent/text/sentences.ts';
 import { type LockStatus, readLockStatus } from '#cgroup/disk/lock-owner.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
-import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import { defined } from '#config/text/defined.ts';
 
 /** The settings that a command has read, and the files that it read them from. */
@@ -36,19 +34,6 @@ export function adoptableOptions(node: ReadNode, own: ConfigurationFiles): Confi
     ...defined({ profile: otherProfile(node, own) }),
   };
   return Object.keys(options).length === 0 ? undefined : options;
-}
-
-/**
- * Marks the root as having a kubelet if the running agent has seen one, so that a command gives the same answers as the agent while
- * the kubelet is stopped.
- */
-export function withAgentsKubelet<Root extends InputRoot | undefined>(
-  root: Root,
-  nodeqos: NodeQosSettings,
-): Root {
-  const lock = root?.kubelet.hasRun === false ? lockOf({ root, nodeqos }) : undefined;
-  if (root === undefined || lock?.kind !== 'taken' || lock.hasSeenKubelet !== true) return root;
-  return { ...root, kubelet: { ...root.kubelet, hasRun: true } };
 }
 
 /** Warns about each configuration file and profile that the running agent uses and this command does not. */

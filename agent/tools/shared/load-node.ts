@@ -14,7 +14,7 @@ import {
   readCapacities,
   withoutImpossibleAmounts,
 } from '#agent/inputs/possible-amounts.ts';
-import { type InputRoot, loadRoot } from '#agent/inputs/root.ts';
+import { type InputRoot, loadRoot, unlessWorkstation, withSeenKubelet } from '#agent/inputs/root.ts';
 import { withSummaryCapacities } from '#agent/inputs/summary.ts';
 import { readNodeFacts } from '#agent/inputs/thresholds.ts';
 import { requireTree, treeWarnings } from '#agent/inputs/tree-warnings.ts';
@@ -23,9 +23,10 @@ import type { Pod, PodSnapshot, UsageByUid } from '#agent/model/pod.ts';
 import { readInputFile } from '#agent/observe/files/input-file.ts';
 import { podCgroups, podsInTree } from '#agent/observe/pods/pods-in-tree.ts';
 import { kubeletSummaryText } from '#agent/peers/kubelet/kubelet-summary.ts';
+import { detectDriver } from '#cgroup/tree/driver.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/diagnostic.ts';
-import { adoptableOptions, agentOptionWarnings, withAgentsKubelet } from './agent-options.ts';
+import { adoptableOptions, agentOptionWarnings } from './agent-options.ts';
 import { listPodsOnce, podsNotKnown, withClients } from './list-pods.ts';
 import { withOwnNode } from './with-own-node.ts';
 
@@ -104,9 +105,17 @@ export async function loadSetupOnce(
   context: LoadContext,
 ): Promise<SetupOnce> {
   const own = loadOwnConfiguration(params.files, opened, context);
-  const root = withAgentsKubelet(opened, own.nodeqos);
+  const root = withSeenKubelet(opened, own.nodeqos.stateDir);
   const { files } = await withOwnNode(params, { root, nodeqos: own.nodeqos }, context);
-  const setup = loadSetup(params, root, (node) => loadConfiguration(files, root, context, node, own));
+  const setup = loadSetup(params, root, (node) => {
+    const configuration = loadConfiguration(files, root, context, node, own);
+    const hasKubepods =
+      root !== undefined && detectDriver(root.cgroups, configuration.kubelet.cgroupRoot) !== undefined;
+    // A workstation has no kubelet, but the node whose summary it reads has one.
+    return unlessWorkstation(root, hasKubepods)
+      ? configuration
+      : { ...configuration, withoutKubelet: undefined };
+  });
   return files.published instanceof Failure ? { ...setup, nodeFailure: files.published } : setup;
 }
 

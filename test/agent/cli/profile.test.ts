@@ -82,6 +82,7 @@ describe('--profile', () => {
 
   it('protect spares a pod within its request, in run and in replay', async () => {
     const node = await BuiltNode.of({
+      hasKubelet: true,
       pods: [runningPod('db', '15Gi')],
       usage: { 'db/app': '14Gi' },
       kubelet: { evictionHard: { 'memory.available': '4Gi' } },

@@ -18,7 +18,7 @@ describe('kubeletEvidence', () => {
     [{ podSource: 'kubelet:https://localhost:10250' }, 'the pod source kubelet:'],
     [{ podSource: 'pods-api:/run/pods.sock' }, 'the pod source pods-api:'],
     [{ running: 'process 7 is a kubelet', hasRun: true }, 'process 7'],
-    [{ hasRun: true }, 'since it started'],
+    [{ hasRun: true }, 'since the last boot'],
   ] as const)('names the evidence of a kubelet in %j', (signs, part) => {
     expect(kubeletEvidence({ ...NO_SIGNS, ...signs })).toContain(part);
   });
@@ -44,8 +44,8 @@ it('check, status, doctor, the agent and a capture all detect whether a fake nod
     !JSON.stringify(await node.tick()).includes('nodefs.available hard'),
   ];
   for (const [state, hasKubelet] of [
-    ['running', true],
     ['stopped', false],
+    ['running', true],
   ] as const) {
     await run('fake-tree', '--dir', node.root, '--kubelet-state', state);
     expect(await answers()).toEqual(Array.from({ length: 5 }, () => hasKubelet));

@@ -114,11 +114,10 @@ export const NODEQOS: Readonly<Record<string, readonly [string, readonly string[
     [],
   ],
   'settings without effect': [
-    'eviction: {availability: honest, protected: {namespaces: [shop, "kube-*"]}}\nreclaim: {burstable: dry-run}',
+    'eviction: {availability: honest, protected: {namespaces: [shop, "kube-*"]}}',
     [],
     [
       'f:3:65: eviction.protected.namespaces[1]: matches no namespace; write each name in full and in lower case, without patterns',
-      'f:4:11: reclaim.burstable: has no effect with eviction.availability: honest, which already counts page cache as available; remove it',
     ],
   ],
   'polling memory beside a summary': [

@@ -32,6 +32,7 @@ describe('readNodeQosConfiguration', () => {
     expect(readNodeQosConfiguration(undefined, [])).toEqual({
       errors: [],
       warnings: [],
+      withoutKubelet: { availability: 'honest', withinRequests: 'never' },
       settings: {
         profile: 'kubelet',
         mode: 'dry-run',

@@ -90,7 +90,7 @@ describe('the JSON schema of nodeqos.yaml', () => {
 
   it('has the same defaults as the commented file', () => {
     const reading = readNodeQosConfiguration({ file: 'nodeqos.yaml', text: OPENED }, []);
-    expect(reading).toEqual(readNodeQosConfiguration(undefined, []));
+    expect(reading).toEqual({ ...readNodeQosConfiguration(undefined, []), withoutKubelet: {} });
   });
 
   it('accepts the default file with every commented key uncommented', () => {

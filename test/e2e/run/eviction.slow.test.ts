@@ -117,6 +117,7 @@ describe.concurrent('run --enforce when memory runs short', () => {
     'reacts long before its next tick when memory.events reports a limit, and polls more often near a threshold',
     onCalmNode(async (on) => {
       on.configure(HARD_ONLY);
+      on.node.evictAsKubelet();
       const agent = await on.started(['--enforce', '--interval', '60s']);
       await on.state(agent, ({ tick }) => tick.nextInMs === 60_000, 'a whole interval');
       on.kernel.use(FLOUR.leaf, NEAR_MIB);

@@ -128,6 +128,7 @@ describe.concurrent('run with the pods of a kubelet', () => {
     'reads statistics from the kubelet, and evicts based on them',
     besideKubelet(async (on, kubelet) => {
       on.configure(KUBELET_ACCESS, `stats: {source: "kubelet:https://127.0.0.1:${kubelet.port}"}`, HARD_ONLY);
+      on.node.evictAsKubelet();
       kubelet.summary = summaryOf(1500);
       const agent = await on.started(['--enforce']);
       await on.state(

@@ -112,7 +112,7 @@ describe.concurrent('run whose nodeqos.yaml changes', () => {
       ).toEqual(
         expect.arrayContaining([
           'profile: "kubelet" -> "protect"',
-          'eviction.withinRequests: "last" -> "never"',
+          'eviction.alongsideKubelet: "observe" -> "act"',
         ]),
       );
     }),
@@ -233,6 +233,7 @@ describe.concurrent('run that is told to reload', () => {
   it(
     "loads a changed KubeletConfiguration, and keeps the command line's overrides",
     onCalmNode(async (on) => {
+      on.node.evictAsKubelet();
       const agent = await on.started(['--dry-run', '--throttling-factor', '0.5']);
       await on.recorded(agent, 'plan-applied');
       const kubelet = 'var/lib/kubelet/config.yaml';
@@ -313,5 +314,22 @@ it(
       await reloadWith(threshold, 11 + index);
     await agent.says('write 20%');
     expect(agent.stderr.match(/Z warning: .* write 10%/g)).toHaveLength(2);
+  }),
+);
+
+it(
+  'an agent that has waited for the lock starts with the settings of that moment',
+  onCalmNode(async (on) => {
+    const first = await on.started(['--dry-run']);
+    on.configure('mode: enforce');
+    const second = on.start([]);
+    await second.says('holds the lock; waiting');
+    second.whileStopped(() => {
+      on.configure('mode: dry-run');
+      first.child.kill('SIGKILL');
+    });
+    await second.says('would write');
+    expect(on.records('start').map(({ mode }) => mode)).toEqual(['dry-run', 'dry-run']);
+    expect(existsSync(`${on.node.state}/journal.jsonl`)).toBe(false);
   }),
 );

@@ -154,6 +154,7 @@ describe.concurrent('run under a service manager', () => {
     'is ready after its first tick, notifies of changes, reloads and its stop, and pings the watchdog',
     onCalmNode(async (on) => {
       on.configure(HARD_ONLY);
+      on.node.evictAsKubelet();
       const manager = new Manager(on.node.path('notify.sock'));
       const agent = on.start(['--enforce'], { NOTIFY_SOCKET: manager.socket, WATCHDOG_USEC: '2000000' });
       await manager.hears(agent, /^WATCHDOG=1$/);

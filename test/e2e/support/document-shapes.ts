@@ -303,6 +303,7 @@ const NODE_STATUS = z.looseObject({
       available: bytes,
       capacity: bytes,
       honestBytes: bytes.optional(),
+      isHonest: z.literal(true).optional(),
       activeCacheBytes: bytes.optional(),
       servicesCacheBytes: bytes.optional(),
       lowProtectedBytes: bytes.optional(),

@@ -26,6 +26,8 @@ export interface NodeRecipe {
   /** Fields of its KubeletConfiguration. */
   readonly kubelet?: PlainRecord;
   readonly driver?: 'cgroupfs' | 'systemd';
+  /** A kubelet runs on it, so nodeqos counts memory and chooses victims as the kubelet does. */
+  readonly hasKubelet?: boolean;
 }
 
 /** The parts of the commands' JSON documents that tests look at. */
@@ -37,7 +39,13 @@ export interface Answer {
 
 /** A node of 16Gi that `fake-tree` builds from pods, with shortcuts for running commands on it. Removed when the test ends. */
 export class BuiltNode extends NodeFolder {
-  static async of({ pods, usage = {}, kubelet = {}, driver = 'cgroupfs' }: NodeRecipe): Promise<BuiltNode> {
+  static async of({
+    pods,
+    usage = {},
+    kubelet = {},
+    driver = 'cgroupfs',
+    hasKubelet,
+  }: NodeRecipe): Promise<BuiltNode> {
     const node = new BuiltNode('empty');
     onTestFinished(() => {
       node.remove();
@@ -58,6 +66,7 @@ export class BuiltNode extends NodeFolder {
       ...['fake-tree', '--dir', node.root, '--driver', driver, '--pods', node.list(pods)],
       ...['--usage', node.json('usage.json', Object.fromEntries(used))],
       ...['--kubelet-config', node.json('kubelet.json', configuration)],
+      ...(hasKubelet === true ? ['--kubelet-state', 'running'] : []),
     );
     if (status !== 0) throw new Error(stderr);
     return node;

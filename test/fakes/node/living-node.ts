@@ -193,6 +193,13 @@ export class LivingNode extends NodeFolder {
     this.#render();
   }
 
+  /** Lets a pod's memory push out all page cache, and grow until this much is left. */
+  exhaust(pod: string, leftMib: number): void {
+    this.#inputs = { ...this.#inputs, isCacheReclaimed: true };
+    this.#render();
+    this.fill({ anonOf: pod }, leftMib);
+  }
+
   /** Gives the node the multi-generational LRU, and lets page cache take its free memory, also after `free`. */
   flood(): void {
     this.#inputs = { ...this.#inputs, lru: 'multi-generational', kernelRelease: '6.12.9', isFull: true };

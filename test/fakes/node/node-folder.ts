@@ -73,6 +73,12 @@ export class NodeFolder {
     for (const [name, text] of Object.entries(files)) this.writeCgroup(name, text);
   }
 
+  /** Has nodeqos count memory and choose victims as the kubelet does, which is not the default on a node without one. */
+  evictAsKubelet(): void {
+    const settings = 'eviction: {availability: kubelet, withinRequests: last}\n';
+    this.write('etc/nodeqos/nodeqos.yaml.d/00-as-kubelet.yaml', settings);
+  }
+
   edit(name: string, change: (text: string) => string): void {
     writeFileSync(this.path(name), change(readFileSync(this.path(name), 'utf8')));
   }

@@ -18,7 +18,8 @@ export function nodeChangeChecker(daemon: Daemon): () => Promise<boolean> {
   const { env, reload, nodeWatch, stopping } = daemon;
   const pauseMs = (): number =>
     Math.min(LONGEST_PAUSE_MS, TICKS_PER_READING * daemon.inputs.settings.loop.intervalMs);
-  let dueAtMs = env.clock.nowMs() + pauseMs();
+  // Read it before the first tick too. A start can be slow, and the file watch reports only the changes after it began.
+  let dueAtMs = Number.NEGATIVE_INFINITY;
   const readSoon = (): void => {
     dueAtMs = Number.NEGATIVE_INFINITY;
   };

@@ -8,18 +8,19 @@ const POLL_MS = 100;
 /**
  * Waits a little until no other process holds the lock. When a node passes from one DaemonSet to another, the new agent can start
  * before the old one has even been told to stop. If it exited, the kubelet's restart backoff would leave the node without an agent
- * for longer.
+ * for longer. Resolves with whether it had to wait.
  */
 export async function awaitFreeLock(
   stateDirectory: string,
   { clock, io }: Pick<AgentEnvironment, 'clock' | 'io'>,
-): Promise<void> {
+): Promise<boolean> {
   const lock = readLockStatus(stateDirectory);
-  if (lock.kind !== 'taken') return;
+  if (lock.kind !== 'taken') return false;
   io.warn(
     `nodeqos ${lock.command} (PID ${lock.pid}) holds the lock; waiting up to ${WAIT_MS / 1000} s for it to end`,
   );
   const untilMs = clock.nowMs() + WAIT_MS;
   while (clock.nowMs() < untilMs && !io.signal.aborted && readLockStatus(stateDirectory).kind === 'taken')
     await clock.sleep(POLL_MS, io.signal);
+  return true;
 }

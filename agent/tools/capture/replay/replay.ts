@@ -15,6 +15,7 @@ import type { Io } from '#agent/io.ts';
 import type { Observation } from '#agent/model/observation.ts';
 import { type Capacities, withinCapacity } from '#config/eviction/capacity.ts';
 import { hasPreEvictionReclaim } from '#config/nodeqos/mitigation-settings.ts';
+import { settingsOnNode } from '#config/nodeqos/profile.ts';
 import { isDiskThresholdMet } from './compare.rules.ts';
 import { LazyMap } from './lazy-map.ts';
 import { Replay, type ReplayedTick } from './replay.rules.ts';
@@ -92,13 +93,13 @@ function replayer(files: ConfigurationFiles, { compare, compat }: ReplayParams, 
     );
   }
   const policyAt = policies(configuration, compat, io);
-  const policy = policyAt({ readings: new Map() });
   const hasMitigations =
     hasPreEvictionReclaim(nodeqos.reclaim) || nodeqos.stuckContainers.withoutRoom === 'evict-first';
   if (hasMitigations && compat === 'nodeqos') io.warn(NO_MITIGATIONS);
-  const replay = new Replay(policy, nodeqos.forecast);
+  const replay = new Replay(policyAt({ readings: new Map() }), nodeqos.forecast);
   return (observation, onDecided) => {
-    replay.use(policyAt(observation));
+    const policy = policyAt(observation);
+    replay.use(policy);
     const tick = replay.tick(observation, onDecided);
     const memory = policy.accounting && observation.readings.get('memory.available');
     if (memory !== undefined && memory.honestBytes === undefined) io.warn(NO_KERNEL_AVAILABILITY);
@@ -120,17 +121,20 @@ function policies(
   const reported = new Set<string>();
   let capacities: Capacities = { bySignal: new Map() };
   let last: { readonly key: string; readonly policy: EvictionPolicy } | undefined;
-  return ({ readings, node = { hasKubelet: false } }) => {
+  return ({ readings, node }) => {
     if (compat === 'nodeqos') capacities = withReadings(capacities, readings);
-    const facts = withCapacities(node, readings);
-    const key = [...Object.entries(facts), ...capacities.bySignal].join();
+    const facts = withCapacities(node ?? { hasKubelet: false }, readings);
+    // A trace that does not say whether its node has a kubelet gets the defaults of one that has, as any offline input does.
+    const hasKubelet = node?.hasKubelet !== false;
+    const key = [hasKubelet, ...Object.entries(facts), ...capacities.bySignal].join();
     if (key === last?.key) return last.policy;
     const { kubelet, nodeqos, impossible } = withinCapacity(configured, capacities);
     for (const problem of impossible.filter(({ id }) => !reported.has(id))) {
       reported.add(problem.id);
       io.warn(impossibleAmountText(problem, configured.texts));
     }
-    last = { key, policy: evictionPolicy(kubelet, nodeqos, compat, facts) };
+    const settings = settingsOnNode(nodeqos, configured.withoutKubelet, hasKubelet);
+    last = { key, policy: evictionPolicy(kubelet, settings, compat, facts) };
     return last.policy;
   };
 }

@@ -5,6 +5,7 @@ import type { MemoryAccounting } from '#agent/decide/signals/accounting.ts';
 import { timeLeftMs } from '#agent/decide/signals/memory-trend.ts';
 import { withKernelAvailableMemory } from '#agent/observe/node/kernel-availability.ts';
 import { nodeReader } from '#agent/observe/node/node-reader.ts';
+import { startFakeKubelet } from '#agent/tools/demo/fake-kubelet.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
@@ -176,6 +177,7 @@ describe('corrected MemAvailable of a cgroup tree', () => {
       expect(stdout).toContain('uses 300Mi (not counting 600Mi of active page cache)');
     }
     const trace = folder.path('trace.jsonl');
+    startFakeKubelet(folder.root);
     await run('record', ...node, '--out', trace, '--duration', '1s');
     expect((await run('replay', trace)).stdout).toContain(': 1 eviction.');
     expect((await run('replay', trace, ...honest)).stdout).toContain(': 0 evictions.');

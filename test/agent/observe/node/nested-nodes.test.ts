@@ -1,6 +1,8 @@
 // What people reported about nodes that are containers, and about nodes with a past: the smallest node of each.
+
 import { cpSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { startFakeKubelet } from '#agent/tools/demo/fake-kubelet.ts';
 import { type Answer, BuiltNode, codesOf, GI, MI, runningPod } from '#test/fakes/node/built-node.ts';
 import { nestedNode, setMemory } from '#test/fakes/node/nested-node.ts';
 
@@ -51,6 +53,7 @@ function withSettings(node: BuiltNode, eviction: object): readonly string[] {
 describe('a node in a container whose limit the kubelet does not see', () => {
   it("reports the kubelet's memory.available, including kernel memory, and a corrected MemAvailable within the limit", async () => {
     const node = await nestedNode({ limit: 2048, anon: 1000, cache: 900, kernel: 100 });
+    startFakeKubelet(node.root);
     const expected = { available: 16_384 - 1100, capacity: 16_384, honest: 948 };
     expect(await memoryOf(node.ask('status'))).toEqual(expected);
     expect(await memoryOf(node.askCapture('status'))).toEqual(expected);

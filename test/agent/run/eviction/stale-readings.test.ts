@@ -22,6 +22,7 @@ const BREACHES: Record<string, Breach> = {
 /** The count of processes is taken for each request, so it is fresh even if the kubelet's statistics have stopped. */
 async function evictedFor({ spec, memoryLeftBytes = 8 * GI, pidsLeft = 9000 }: Breach, ageMs: number) {
   const node = await BuiltNode.of({
+    hasKubelet: true,
     pods: [runningPod('upload', '0', { spec: { ...spec } })],
     kubelet: { evictionHard: { 'memory.available': '100Mi', 'pid.available': '100' } },
   });

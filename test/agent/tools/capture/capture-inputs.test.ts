@@ -3,6 +3,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openRoot } from '#agent/observe/node/root.ts';
+import { startFakeKubelet } from '#agent/tools/demo/fake-kubelet.ts';
 import { evictedPod } from '#test/fakes/cluster/evicted-pod.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { run } from '#test/fakes/program/run-command.ts';
@@ -23,6 +24,7 @@ beforeAll(async () => {
     '--memory-capacity',
     '8Gi',
   );
+  startFakeKubelet(node);
 });
 afterAll(() => {
   work.remove();

@@ -39,6 +39,7 @@ describe('explain --evicted', () => {
         annotations: { 'nodeqos.dev/evict': 'first' },
       };
       const node = await BuiltNode.of({
+        hasKubelet: true,
         pods: [runningPod('hog', '1Gi'), { ...runningPod('eager', '1Gi'), metadata }],
         usage: { 'hog/app': '8Gi', 'eager/app': '2Gi' },
         kubelet: { evictionHard: { 'memory.available': '8Gi' } },

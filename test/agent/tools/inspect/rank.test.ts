@@ -28,6 +28,7 @@ beforeAll(() => {
     'protect.yaml':
       'apiVersion: nodeqos.dev/v1alpha1\nkind: NodeQosConfiguration\neviction: {unmeasured: evict, protected: {namespaces: [shop]}}\n',
   });
+  node.evictAsKubelet();
 });
 
 afterAll(() => {

@@ -28,6 +28,7 @@ let others: HttpServer[];
 
 beforeEach(() => {
   node = nodeUnderPressure();
+  node.evictAsKubelet();
   stateDir = `${node.root}/var/lib/nodeqos`;
   locks = [];
   servers = [];

@@ -12,6 +12,7 @@ beforeAll(() => {
   node = nodeUnderPressure({
     'summary.json': JSON.stringify({ node: { rlimit: { maxpid: 100, curproc: 30 } }, pods: [] }),
   });
+  node.evictAsKubelet();
 });
 
 afterAll(() => {

@@ -7,12 +7,15 @@ const WITHIN = [runningPod('db', '2Gi'), runningPod('web', '1Gi')];
 const OVER = ['a', 'b', 'c'].map((name) => runningPod(name, '256Mi'));
 const ASSUMED = 'Assumed: no eviction under way, none refused, no rate limit reached.';
 
-function shortNode(): Promise<BuiltNode> {
-  return BuiltNode.of({
+async function shortNode(hasKubelet = false): Promise<BuiltNode> {
+  const node = await BuiltNode.of({
+    hasKubelet,
     pods: [...WITHIN, ...OVER],
     usage: { 'db/app': '1Gi', 'web/app': '500Mi', 'a/app': '5Gi', 'b/app': '4Gi', 'c/app': '4Gi' },
     kubelet: { evictionHard: { 'memory.available': '2Gi' }, enforceNodeAllocatable: [] },
   });
+  node.evictAsKubelet();
+  return node;
 }
 
 const unwrapped = (text: string): string => text.replace(/\n +(?=\S)/g, ' ');
@@ -39,7 +42,7 @@ describe('on a node whose listed pods are all within their requests', () => {
   });
 
   it('replay says why no pod is evicted', async () => {
-    const node = await shortNode();
+    const node = await shortNode(true);
     expect(await node.replayed('--pods', node.list(WITHIN))).toMatchObject({
       evict: null,
       withheld: [{ signal: 'memory.available', reason: 'unlisted-pods' }],

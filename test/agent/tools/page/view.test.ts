@@ -12,6 +12,7 @@ const PODS = [runningPod('db', '2Gi'), runningPod('hog', '100Mi')];
 
 function builtNode(threshold = '500Mi'): Promise<BuiltNode> {
   return BuiltNode.of({
+    hasKubelet: true,
     pods: PODS,
     usage: { 'db/app': '1Gi', 'hog/app': '700Mi' },
     kubelet: {

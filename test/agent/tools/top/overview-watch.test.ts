@@ -24,6 +24,7 @@ let server: Server | undefined;
 
 beforeEach(() => {
   node = nodeUnderPressure();
+  node.evictAsKubelet();
 });
 
 afterEach(async () => {
