@@ -1,9 +1,9 @@
 import { Forecaster } from '#agent/decide/forecast/forecaster.ts';
+import { type HeldForecast, heldForecasts } from '#agent/decide/overview/held-forecasts.ts';
 import { nodeOverview, type OverviewInputs, overviewSample } from '#agent/decide/overview/overview.ts';
 import { countedObservation } from '#agent/decide/overview/queue.ts';
 import { type OverviewSample, withOverviewSample } from '#agent/decide/overview/rates.ts';
 import type { NodeSetup } from '#agent/inputs/node-setup.ts';
-import type { Forecast } from '#agent/model/forecast.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import { AuditTail } from '#agent/observe/overview/audit-tail.ts';
@@ -14,8 +14,6 @@ import { ContainerWatch } from '#agent/observe/sizing/container-watch.ts';
 
 /** Shorter than the agent's window: somebody is waiting, and a wrong forecast here raises no alarm. */
 const FORECAST_WINDOW_MS = 18_000;
-/** A forecast stays on screen for this long, so that it does not flicker when one late sample interrupts a steady decline. */
-const FORECAST_HOLD_MS = 5000;
 
 interface OverviewFiles {
   readonly node: NodeSetup;
@@ -26,7 +24,7 @@ interface OverviewFiles {
 export class OverviewSeries {
   readonly #audit = new AuditTail();
   readonly #forecaster = new Forecaster({ windowMs: FORECAST_WINDOW_MS, horizonMs: 0 });
-  #lastForecast: { readonly own: readonly Forecast[]; readonly atMs: number } = { own: [], atMs: 0 };
+  #held: readonly HeldForecast[] = [];
   /** Used only by a viewer outside the agent. The agent passes in the containers that it already watches. */
   readonly #containers = new ContainerWatch();
   #samples: readonly OverviewSample[] = [];
@@ -45,10 +43,8 @@ export class OverviewSeries {
       overviewSample(observation, tree, inputs.policy.accounting),
     );
     const own = this.#forecaster.update({ ...observation, usage: () => undefined }, inputs.policy.thresholds);
-    if (own.length > 0) this.#lastForecast = { own, atMs: observation.atMs };
-    const lingering =
-      observation.atMs - this.#lastForecast.atMs < FORECAST_HOLD_MS ? this.#lastForecast.own : [];
-    const forecasts = [...(inputs.forecasts ?? []), ...lingering];
+    this.#held = heldForecasts(this.#held, own, observation);
+    const forecasts = [...(inputs.forecasts ?? []), ...this.#held.map(({ forecast }) => forecast)];
     const containers = inputs.containers ?? this.#readContainers(node, inputs);
     const containerValues = node.root && (await readContainerValues(node.root.cgroups, containers, pause));
     const covered = node.root && tree?.kubepods && readProtectedMemory(node.root.cgroups, tree, node);

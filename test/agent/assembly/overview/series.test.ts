@@ -1,8 +1,8 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { OverviewSeries } from '#agent/assembly/overview/series.ts';
 import { HARD, overviewInputs } from '#test/fakes/eviction/overview.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
-import { used } from '#test/fakes/eviction/ranking.ts';
+import { memoryPod, used } from '#test/fakes/eviction/ranking.ts';
 
 const NO_FILES = { node: {}, auditFile: undefined } as Parameters<OverviewSeries['next']>[1];
 
@@ -32,3 +32,35 @@ it.each([
     ]);
   },
 );
+
+describe('after a steady leak', () => {
+  /** The time until the threshold of 500Mi in each overview that follows the leak, given the MiB that are then left. */
+  async function timesLeft(
+    ...afterwards: readonly number[]
+  ): Promise<readonly (number | null | undefined)[]> {
+    const series = new OverviewSeries();
+    const leak = Array.from({ length: 30 }, (_, second) => 3520 - 100 * second);
+    const times = [];
+    for (const [second, mib] of [...leak, ...afterwards].entries()) {
+      const { observation, wallMs } = overviewInputs([memoryPod('healthy', 100)], `${mib}Mi`);
+      const inputs = {
+        policy: policyOf([HARD]),
+        wallMs,
+        observation: { ...observation, atMs: second * 1000 },
+      };
+      times.push((await series.next(inputs, NO_FILES)).signals[0]?.thresholds[0]?.crossedInMs);
+    }
+    return times.slice(leak.length);
+  }
+
+  it('keeps the forecast through a late sample', async () => {
+    expect(await timesLeft(620, 620)).toEqual([expect.any(Number), expect.any(Number)]);
+  });
+
+  it.each([
+    ['memory is back', [5300]],
+    ['the threshold was met, and an eviction has freed the memory', [420, 3000]],
+  ])('shows no forecast once %s', async (_, afterwards) => {
+    expect((await timesLeft(...afterwards)).at(-1)).toBeNull();
+  });
+});
