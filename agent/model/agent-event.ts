@@ -218,8 +218,6 @@ export type AgentEvent =
       readonly isHandedOver?: boolean;
       /** The evictor is a fallback for the configured one. */
       readonly isFallback?: boolean;
-      /** Set if an earlier run of the agent began the eviction: how long before this run resumed it. */
-      readonly resumedAfterMs?: number;
     }
   /** The outcome of an eviction that an earlier run began and this run did not resume. Its audit record has the kind `eviction`. */
   | {
@@ -229,9 +227,8 @@ export type AgentEvent =
       readonly gracePeriodSeconds: number;
       readonly outcome: EvictionOutcome;
       readonly unconfirmed?: Unconfirmed;
-      /** How long ago the eviction began; undefined if the node has rebooted since. */
-      readonly ageMs: number | undefined;
     }
+  | (PodEnd & { readonly kind: 'pod-ended' })
   | ({ readonly kind: 'no-eviction' } & (WithheldEviction | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
   | KeepFreeEvent
@@ -269,6 +266,16 @@ export interface TimedEvent {
   /** Wall clock, milliseconds since the epoch. */
   readonly wallMs: number;
   readonly mode: AgentMode;
+}
+
+/** A pod that the kubelet has evicted, or that has ended during a shortage, while no eviction by nodeqos accounts for its end. */
+export interface PodEnd {
+  readonly pod: Pick<Pod, 'namespace' | 'name' | 'uid'>;
+  readonly hasKubelet: boolean;
+  /** Set if the pod's status says so. Most pod sources leave out finished pods, so its absence proves nothing. */
+  readonly evictedByKubelet?: true;
+  /** The kubelet's reason for that eviction. */
+  readonly message?: string;
 }
 
 /** Processes of one cgroup below kubepods that the kernel's OOM killer killed since the tick before. */

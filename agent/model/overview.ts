@@ -69,7 +69,7 @@ const next = z.object({
   severity,
   /** `namespace/name`; null: no pod can be evicted. */
   pod: text.nullable(),
-  /** Set if `pod` is null while an eviction is under way: a short sentence that names its pods. */
+  /** Set if `pod` is null because an eviction is under way or has failed: a short sentence that names its pods. */
   underWay: text.optional(),
   /** Why this pod and not the one after it, or why none. */
   why: text,
@@ -79,6 +79,8 @@ const next = z.object({
   caveat: text.nullable(),
   /** No threshold is near, for the kubelet either, so the pod is only the first in line. */
   isCalm: z.boolean().optional(),
+  /** One of the kubelet's thresholds is met, while none of nodeqos is near. `caveat` has the figures. */
+  isLeftToKubelet: z.boolean().optional(),
   /** Names the missing input, so that no view reports the node as healthy; absent if nothing is missing. */
   blindness: text.optional(),
   /** Neither nodeqos nor a kubelet is known to act on this. */
@@ -197,7 +199,10 @@ const tier = cgroup.extend({
 
 export type OverviewEviction = z.output<typeof eviction>;
 const eviction = z.object({
+  /** When its first attempt began. */
   atMs: time,
+  /** Set if it was tried more than once: how often, and when the last attempt began. */
+  retried: z.object({ attempts: number, lastAtMs: time }).optional(),
   /** `namespace/name`. */
   pod: text,
   uid: text.nullable(),
@@ -209,6 +214,8 @@ const eviction = z.object({
    */
   outcome: text,
   ...OUTCOME_FLAGS,
+  /** The pod has left the agent's pod list, although `outcome` does not say that it is gone. */
+  hasEnded: z.boolean().optional(),
 });
 
 /** `target` is `namespace/pod`, `namespace/pod/container`, or else the cgroup. `outcome` is that of its audit record. */

@@ -1,4 +1,5 @@
-import type { NodeOverview, OverviewLimit } from './overview.ts';
+import type { NodeOverview, OverviewEviction, OverviewLimit } from './overview.ts';
+import type { RecordedPodEnd } from './recorded-eviction.ts';
 import type { PROTECTION_STATES } from './rereads.ts';
 
 /** Everything that the web page shows at one moment. Like the overview, it can be sent as JSON and its texts are raw. */
@@ -47,9 +48,17 @@ export interface MemorySample {
   readonly allocatableBytes: number | null;
 }
 
+/** What a series of audit records says about evictions and other ends of pods, newest first. */
+export interface RecordedEnds<Eviction extends OverviewEviction = OverviewEviction> {
+  readonly evictions: readonly Eviction[];
+  readonly podEnds: readonly RecordedPodEnd[];
+}
+
 export interface PageDecision {
   /** Absent for an eviction whose status has no time. */
   readonly atMs?: number;
+  /** When the last attempt began, for an eviction that was tried more than once. */
+  readonly lastAtMs?: number;
   readonly text: string;
   /** Set for an eviction: `namespace/name`, the signal or other cause, and the key of its report, if there is one. */
   readonly eviction?: { readonly pod: string; readonly cause: string; readonly report?: string };

@@ -88,6 +88,8 @@ export const OUTCOME_FLAGS = {
   budgetOverridden: z.boolean().optional(),
   /** An earlier run of the agent began the eviction, and this run only found its outcome. */
   unresumed: z.boolean().optional(),
+  /** With the outcome `refused`: nobody has refused, but the agent gave the attempt up. */
+  withdrawn: z.boolean().optional(),
   /** The API server was not seen to accept the request, and nodeqos did not stop the pod itself. */
   unconfirmed: z.boolean().optional(),
   /** With `unconfirmed`: why the pod has ended, if its status says so. */
@@ -129,7 +131,19 @@ export interface RecordedEviction extends z.output<typeof EVICTION> {
   readonly cause: RecordedCause;
   /** The forecast that announced the shortage, from an earlier record. */
   readonly forecast?: RecordedForecast;
+  /** The end of a pod that outlived this attempt, from a later record. */
+  readonly podEnd?: RecordedPodEnd;
 }
+
+/** A record of the kind `pod-ended`. `PodEnd` explains the fields. */
+export type RecordedPodEnd = z.output<typeof POD_END>;
+export const POD_END = z.object({
+  time: text,
+  ...identity,
+  hasKubelet: z.boolean(),
+  evictedByKubelet: z.boolean().optional(),
+  message: text.optional(),
+});
 
 export type RecordedForecast = z.output<typeof FORECAST>;
 export const FORECAST = z.object({

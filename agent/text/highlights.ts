@@ -100,3 +100,8 @@ export function percentText(percent: number | null): string {
 export function isBlind({ blindness, severity }: NodeOverview['next']): boolean {
   return blindness !== undefined && severity === 'ok';
 }
+
+/** The severity of the node as a whole, which includes a shortage that only the kubelet sees. */
+export function shownSeverity({ severity, isLeftToKubelet }: NodeOverview['next']): Severity {
+  return isLeftToKubelet === true ? 'met' : severity;
+}

@@ -56,7 +56,6 @@ const ENDED = {
   graceGrantedMs: 0,
   isHandedOver: true,
   isFallback: true,
-  resumedAfterMs: 0,
   freezeReport: {
     frozenMs: 0,
     killed: { because: 'running-out', graceMs: 0 },
@@ -162,7 +161,7 @@ export const KINDS: Kinds = {
   eviction: {
     when: 'The outcome of an eviction is known. The record has `handedOver` if the agent stopped before that. Other fields say [what was done to the pod](evictors.md#records)',
     events: [
-      { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '' } },
+      { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'refused', why: '', isWithdrawn: true } },
       { ...ENDED, order: FOR_PRESSURE, outcome: { kind: 'gone', wasAlreadyDeleted: true } },
       { ...ENDED, order: FOR_TAINT, outcome: { kind: 'dry-run', because: '' } },
     ],
@@ -176,8 +175,13 @@ export const KINDS: Kinds = {
       gracePeriodSeconds: 0,
       outcome: { kind: 'still-there', why: '' },
       unconfirmed: { ownReason: 'completed' },
-      ageMs: 0,
     })),
+  },
+  'pod-ended': {
+    when: 'A pod [ends during a shortage](views.md#evictions-on-the-page), and no eviction by nodeqos accounts for that. The record has `evictedByKubelet` if the status of the pod says so',
+    events: [
+      { kind: 'pod-ended', pod: FOR_PRESSURE.pod, hasKubelet: true, evictedByKubelet: true, message: '' },
+    ],
   },
   'no-eviction': {
     when: 'An eviction is due, but none starts',
@@ -312,7 +316,8 @@ export const KINDS: Kinds = {
 export const EVICTION_OUTCOMES: Readonly<Record<EvictionOutcome['kind'], string>> = {
   gone: 'The pod has terminated',
   'still-there': 'The pod had not terminated when the evictor stopped waiting',
-  refused: 'This pod cannot be evicted, for example because of a PodDisruptionBudget',
+  refused:
+    'This pod cannot be evicted, for example because of a PodDisruptionBudget. With `withdrawn`, the agent gave the attempt up instead',
   unreachable: 'The request to the API server or the runtime failed, so the state of the pod is not known',
   'dry-run': 'The pod would have been evicted, but nothing was done',
 };

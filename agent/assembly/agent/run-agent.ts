@@ -17,6 +17,7 @@ import { discardStartupCode, ownsProcess } from './process/v8-flags.ts';
 import { startWakeSources } from './process/wake.ts';
 import { attachCluster } from './report/cluster.ts';
 import { attachEndpoints, healthInput } from './report/http.ts';
+import { attachPodEnds } from './report/pod-ends.ts';
 import {
   closeCluster,
   drain,
@@ -44,6 +45,7 @@ export async function runDaemon(daemon: Daemon, runTicks: () => Promise<void>): 
 
   // 1. Attach the parts that the settings ask for.
   await loadOptionalParts(daemon);
+  attachPodEnds(daemon);
   const endpoints = await attachEndpoints(daemon);
   const flushCluster = await attachCluster(daemon);
 

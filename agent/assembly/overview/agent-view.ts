@@ -1,3 +1,4 @@
+import { isEvictionStarting } from '#agent/decide/overview/eviction-progress.ts';
 import type { OverviewInputs } from '#agent/decide/overview/overview.ts';
 import type { NodeOverview } from '#agent/model/overview.ts';
 import type { Pod, PodUsage, UsageByUid } from '#agent/model/pod.ts';
@@ -9,6 +10,8 @@ import { OverviewSeries } from './series.ts';
 /** The work runs for this long, and then sleeps for the same time. */
 const SLICE_MS = 2;
 const BUSY_POLL_MS = 10;
+/** The longest that one result waits for a busy agent, so that viewers stay current during a series of evictions. */
+const MAX_BUSY_WAIT_MS = 1000;
 /** A result is reused for this multiple of the time that it took to compute, within the bounds below. */
 const REUSE_FACTOR = 10;
 const MIN_REUSE_MS = 400;
@@ -17,8 +20,6 @@ const MAX_REUSE_MS = 5000;
 /** Resolves with undefined before the first tick. */
 export type OverviewReader = () => Promise<NodeOverview | undefined>;
 
-/** Work for viewers pauses this long after an eviction begins: recording and starting it takes many turns of the event loop. */
-const EVICTION_START_MS = 250;
 /** After this long without a viewer, the samples and the last overview are dropped. */
 const FORGET_AFTER_MS = 120_000;
 
@@ -50,10 +51,7 @@ export function inAgentSpareTime<T>(
   work: (pause: () => Promise<void>) => Promise<T>,
 ): () => Promise<T> {
   const { evictions, env, stopping } = daemon;
-  const isBusy = (): boolean =>
-    evictions.pending.some(
-      ({ evictedAtMs }) => Math.abs(env.clock.nowMs() - evictedAtMs) < EVICTION_START_MS,
-    );
+  const isBusy = (): boolean => isEvictionStarting(evictions.state, env.clock.nowMs());
   return inSpareTime(work, { clock: env.clock, isBusy, signal: stopping.signal });
 }
 
@@ -106,8 +104,8 @@ async function usageInSteps(
 }
 
 /**
- * Runs work for viewers on the agent's thread without delaying the agent: in short slices, never while `isBusy`, and only once for
- * requests that arrive at about the same time. The work awaits `pause` between small steps.
+ * Runs work for viewers on the agent's thread without delaying the agent: in short slices, and only once for requests that arrive
+ * at about the same time. The work awaits `pause` between small steps, which waits for a limited time while `isBusy`.
  */
 export function inSpareTime<T>(
   work: (pause: () => Promise<void>) => Promise<T>,
@@ -122,12 +120,17 @@ export function inSpareTime<T>(
   const run = async (): Promise<T> => {
     let sliceFromMs = clock.nowMs();
     let spentMs = 0;
+    let waitedMs = 0;
+    const mustWait = (): boolean => waitedMs < MAX_BUSY_WAIT_MS && isBusy() && !signal.aborted;
     const pause = async (): Promise<void> => {
       const sliceMs = clock.nowMs() - sliceFromMs;
-      if (sliceMs < SLICE_MS && !isBusy()) return;
+      if (sliceMs < SLICE_MS && !mustWait()) return;
       spentMs += sliceMs;
       await clock.sleep(SLICE_MS, signal);
-      while (isBusy() && !signal.aborted) await clock.sleep(BUSY_POLL_MS, signal);
+      while (mustWait()) {
+        await clock.sleep(BUSY_POLL_MS, signal);
+        waitedMs += BUSY_POLL_MS;
+      }
       sliceFromMs = clock.nowMs();
     };
     reusedUntilMs = Infinity;

@@ -1,18 +1,29 @@
 import type { RequestListener } from 'node:http';
-import { isContinuedBy, withLateEnd } from '#agent/decide/explain/eviction-outcome.ts';
+import { isEndAfter } from '#agent/decide/explain/eviction-outcome.ts';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
+import { withProgress } from '#agent/decide/overview/eviction-progress.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
-import { RESUMED_MESSAGE } from '#agent/model/eviction.ts';
-import type { Observation } from '#agent/model/observation.ts';
 import type { NodeOverview, OverviewEviction } from '#agent/model/overview.ts';
-import type { MemorySample, PageDecision, PageMemoryQos, PageSnapshot } from '#agent/model/page.ts';
+import type {
+  MemorySample,
+  PageDecision,
+  PageMemoryQos,
+  PageSnapshot,
+  RecordedEnds,
+} from '#agent/model/page.ts';
 import { type TickRecord, wallClockMs } from '#agent/model/tick.ts';
-import { withEarlierRecords } from '#agent/observe/audit/audit-log.ts';
+import { readEarlierEnds, withEarlierRecords } from '#agent/observe/audit/audit-log.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
-import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
+import {
+  evictionDecision,
+  newestFirst,
+  pageMemoryQos,
+  pagePlan,
+  podEndDecision,
+} from '#agent/report/page/content.ts';
 import type { MemorySampleHistory } from '#agent/report/page/history.ts';
-import type { DecisionRecorder } from '#agent/report/page/recorder.ts';
+import { type DecisionRecorder, KEPT_DECISIONS, type KeptEviction } from '#agent/report/page/recorder.ts';
 import { pageRoutes } from '#agent/report/page/routes.ts';
 import type { Daemon } from '../agent/daemon.ts';
 import { memoryQosOutcome } from '../agent/report/memory-qos-outcome.ts';
@@ -27,17 +38,24 @@ export function agentRoutes(
   recorder: DecisionRecorder,
 ): RequestListener {
   const { agent } = daemon;
+  const { auditFile } = daemon.sinks;
+  let earlier: Promise<RecordedEnds> | undefined;
+  const recorded = async (tick: TickRecord): Promise<RecordedEnds<KeptEviction>> => {
+    earlier ??= readEarlierEnds(auditFile, tick.agent.startedAtMs, KEPT_DECISIONS);
+    return recorder.after(await earlier);
+  };
   const measure = inAgentSpareTime(daemon, (pause) => measuredInputs(daemon, pause));
   return pageRoutes({
     snapshot: async () => {
       const overview = await readOverview();
       if (overview === undefined || agent.last === undefined) return undefined;
+      const ends = await recorded(agent.last);
       return {
         origin: { kind: 'agent' },
         overview,
         memoryQos: memoryQosOf(daemon, agent.last, overview),
         memory: memoryUntil(overview, history, agent.last),
-        decisions: decisions(recorder, overview, agent.last, daemon.evictions.observation),
+        decisions: decisions(ends, recorder.others, daemon),
         plan: plan(daemon),
       };
     },
@@ -49,12 +67,13 @@ export function agentRoutes(
       );
     },
     report: async (key) => {
-      const kept = recordedEviction(recorder.evictions.get(key)?.record);
-      if (kept === undefined) return undefined;
-      const { auditFile } = daemon.sinks;
-      const isInherited = kept.message === RESUMED_MESSAGE;
-      const eviction = isInherited ? await withEarlierRecords(kept, auditFile) : kept;
-      return evictionReport(eviction, daemon.inputs.node.nodeName);
+      if (agent.last === undefined) return undefined;
+      const { evictions, podEnds } = await recorded(agent.last);
+      const last = recordedEviction(evictions.find((one) => reportKey(one) === key)?.record);
+      if (last === undefined) return undefined;
+      const podEnd = podEnds.findLast((end) => isEndAfter(last, end));
+      const eviction = await withEarlierRecords(last, auditFile);
+      return evictionReport({ ...eviction, podEnd }, daemon.inputs.node.nodeName);
     },
   });
 }
@@ -89,28 +108,35 @@ function memoryUntil(
   ];
 }
 
-/** The decisions to list on the page, newest first. Evictions from before a restart come from the audit log. */
+/** The decisions to list on the page, newest first. */
 function decisions(
-  { evictions, others }: DecisionRecorder,
-  { recent }: NodeOverview,
-  { agent: { startedAtMs }, pending }: TickRecord,
-  observation: Observation | undefined,
+  { evictions, podEnds }: RecordedEnds<KeptEviction>,
+  others: readonly PageDecision[],
+  { evictions: { state, observation, pending } }: Daemon,
 ): readonly PageDecision[] {
-  const earlier = (recent?.evictions ?? []).filter(
-    (one) => one.atMs < startedAtMs && ![...evictions.values()].some((later) => isContinuedBy(one, later)),
-  );
-  // If pending.json was lost, nothing will ever record the outcome.
-  const isAbandoned = ({ outcome, pod, uid }: OverviewEviction): boolean =>
-    outcome === 'evicting' && !pending.some((one) => podName(one) === pod && (one.uid ?? null) === uid);
-  return [
-    ...others,
-    ...earlier.map((one) =>
-      evictionDecision(isAbandoned(one) ? { ...one, outcome: 'unknown' } : withLateEnd(one, observation)),
-    ),
-    ...[...evictions].map(([key, eviction]) => evictionDecision(withLateEnd(eviction, observation), key)),
-  ]
-    .reverse()
-    .sort(newestFirst);
+  const ofEvictions = evictions.map((recorded) => {
+    const eviction = observation === undefined ? recorded : withProgress(recorded, state, observation);
+    if (eviction.record !== undefined) return evictionDecision(eviction, reportKey(eviction));
+    // If pending.json was lost, nothing will ever record the outcome.
+    const isAbandoned = eviction.outcome === 'evicting' && !pending.some((one) => isOfPod(eviction, one));
+    return evictionDecision({ ...eviction, isAbandoned });
+  });
+  const ofPodEnds = podEnds.map((end) => {
+    const eviction = evictions.find((one) => isOfPod(one, end));
+    return podEndDecision(podName(end), end, Date.parse(end.time), eviction?.unconfirmed);
+  });
+  return [...ofPodEnds, ...ofEvictions, ...others.toReversed()].sort(newestFirst);
+}
+
+function isOfPod(
+  eviction: OverviewEviction,
+  pod: { readonly namespace: string; readonly name: string; readonly uid?: string | null },
+): boolean {
+  return eviction.pod === podName(pod) && eviction.uid === (pod.uid ?? null);
+}
+
+function reportKey({ uid, pod, atMs }: OverviewEviction): string {
+  return `${uid ?? pod}@${atMs}`;
 }
 
 function plan({ agent, access }: Daemon): PageSnapshot['plan'] {

@@ -29,10 +29,7 @@ export function attachPage(listen: string, daemon: Daemon, readOverview: Overvie
     event: (event) => {
       recorder.add(event);
     },
-    tick: ({ atMs, wallMs, readings, decision }) => {
-      const { observation, state } = daemon.evictions;
-      const isShort = decision.thresholds.some(({ met }) => met === true);
-      if (observation !== undefined) recorder.trackEndedPods(observation, wallMs, isShort, state);
+    tick: ({ atMs, readings }) => {
       const { accounting } = daemon.agent.config.eviction.policy;
       history.add(memorySample(atMs, countedReadings(readings, accounting)));
     },

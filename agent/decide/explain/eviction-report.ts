@@ -5,7 +5,7 @@ import {
 } from '#agent/model/recorded-eviction.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { withoutFullStop } from '#agent/text/sentences.ts';
-import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
+import { EFFECT_NOT_KNOWN, podEndText, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import type { Signal } from '#config/signal.ts';
 import { budgetOverriddenText } from '../eviction/message.ts';
@@ -57,6 +57,7 @@ export function evictionReport(eviction: RecordedEviction, nodeName?: string): E
         ? [`${budgetOverriddenText(eviction.unconfirmed !== true)}.`]
         : []),
       outcomeSentence(eviction),
+      ...podEndSentences(eviction),
       ...(eviction.controller === null ? [NO_CONTROLLER] : []),
     ],
     advice: evictionAdvice(eviction),
@@ -130,7 +131,7 @@ function outcomeSentence(eviction: RecordedEviction): string {
     case 'dry-run':
       return `This was a dry run, so nodeqos left the pod alone${ending}`;
     case 'refused':
-      return `The eviction was refused, and may be tried again${ending}`;
+      return `${refusalText(eviction)}${ending}`;
     case 'unreachable':
       return `The API server or the container runtime failed, so ${eviction.unconfirmed === true ? EFFECT_NOT_KNOWN : 'the eviction was not confirmed'}${ending}`;
     case 'still-there':
@@ -140,6 +141,18 @@ function outcomeSentence(eviction: RecordedEviction): string {
     case undefined:
       return 'The eviction began, but no outcome is recorded: it is still under way, or the agent was killed.';
   }
+}
+
+function refusalText({ withdrawn, unconfirmed, podEnd }: RecordedEviction): string {
+  if (withdrawn === true)
+    return `nodeqos gave up this attempt${unconfirmed === true ? `, and ${EFFECT_NOT_KNOWN}` : ''}`;
+  return `The eviction was refused${podEnd === undefined ? ', and may be tried again' : ''}`;
+}
+
+function podEndSentences({ podEnd, unconfirmed }: RecordedEviction): readonly string[] {
+  return podEnd === undefined
+    ? []
+    : [`Later, at ${podEnd.time}: the pod ${podEndText(podEnd, unconfirmed)}.`];
 }
 
 /** The grace period that was granted, followed by the requested one if that differs. */

@@ -1,29 +1,11 @@
 import type { Readings } from '#agent/model/node.ts';
-import type { Observation } from '#agent/model/observation.ts';
 import { humanDuration } from '#agent/text/human.ts';
-import { whereFirst } from '#agent/text/ordered-by.ts';
-import { truncatedList } from '#agent/text/sentences.ts';
-import { isProtectThreshold, type Signal } from '#config/signal.ts';
-import { type Headroom, kubeletThresholdBytes } from '../eviction/protect/headroom.ts';
+import type { Signal } from '#config/signal.ts';
+import type { Headroom } from '../eviction/protect/headroom.ts';
 import type { EvictionPolicy } from '../eviction/state/policy.ts';
-import { pendingEvictions } from '../eviction/state/record.ts';
-import type { EvictionState } from '../eviction/state/state.ts';
 import { criticalBytes } from '../eviction/thresholds/confirmation.ts';
-import type { EvictionVerdict } from '../eviction/verdict/verdict.ts';
-import { podName } from '../pods/pod.ts';
-import { availableToKubelet } from '../signals/own-pages.ts';
 import { amountText } from '../signals/usage.ts';
 import { type ThresholdOutlook, untilDueAt } from './signals.ts';
-
-/** Names the pods that are being evicted, or whose resources a threshold is waiting for. undefined if there are none. */
-export function underWayText({ skipReason }: EvictionVerdict, state: EvictionState): string | undefined {
-  const victims = pendingEvictions(state).filter(({ goneAtMs }) => goneAtMs === undefined);
-  if (victims.length > 0)
-    return `${truncatedList(victims.map(podName))} ${victims.length === 1 ? 'is' : 'are'} being evicted`;
-  return skipReason?.kind === 'being-freed'
-    ? `Waiting for the resources of ${truncatedList(skipReason.pods)} to be freed`
-    : undefined;
-}
 
 /** Says when a threshold will cause an eviction. Only a running agent knows how much of a grace period has passed. */
 export function whenText(outlook: ThresholdOutlook | undefined, knowsGrace: boolean): string {
@@ -111,31 +93,6 @@ export function lookaheadText(
   if (lookaheadMs === undefined || outlook?.type !== 'hard' || outlook.severity === 'met') return '';
   const isAhead = outlook.distance >= 0 && readings.get(outlook.threshold.signal)?.isHonest === true;
   return isAhead ? `; up to ${humanDuration(lookaheadMs)} sooner if it leaks fast` : '';
-}
-
-/** A caveat if the kubelet would evict for a threshold that is not met by nodeqos' way of counting memory. */
-export function kubeletCaveat(
-  outlooks: readonly ThresholdOutlook[],
-  { readings, node }: Observation,
-  { isLastResort, thresholds }: EvictionPolicy,
-): string | null {
-  const isDerived = thresholds.some(isProtectThreshold);
-  if (node?.hasKubelet === false || (isDerived && isLastResort === true)) return null;
-  for (const { threshold, type, amount, severity } of outlooks.toSorted(
-    whereFirst((one) => one.type === 'hard'),
-  )) {
-    const { signal, gracePeriodMs } = threshold;
-    const reading = readings.get(signal);
-    if (severity === 'met' || reading === undefined) continue;
-    const knownBytes = isProtectThreshold(threshold) ? kubeletThresholdBytes(threshold.basis) : undefined;
-    if (availableToKubelet(reading) >= (knownBytes ?? amount)) continue;
-    const counts = `the kubelet counts only ${amountText(signal, availableToKubelet(reading))} of ${signal}`;
-    if (knownBytes !== undefined)
-      return `${counts}, below its hard threshold of ${amountText(signal, knownBytes)}, so it evicts now`;
-    const when = gracePeriodMs === 0 ? 'now' : `within ${humanDuration(gracePeriodMs)}`;
-    return `${counts}: if its ${type} threshold is ${signalAmountText(signal, amount)} too, it evicts ${when}`;
-  }
-  return null;
 }
 
 /** Joins several caveats; null if there is none. */

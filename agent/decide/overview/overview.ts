@@ -26,7 +26,9 @@ import { availableForThresholds } from '../signals/own-pages.ts';
 import { starvedResource } from '../signals/usage.ts';
 import { type MemoryTree, numberOrNull, overviewCgroups, overviewTiers } from './cgroups.ts';
 import { type ContainerValues, overviewContainers } from './containers.ts';
-import { joinedCaveats, kubeletCaveat, lookaheadText, underWayText, whenText } from './next-eviction.ts';
+import { underWayText, withProgress } from './eviction-progress.ts';
+import { type KubeletShortage, kubeletShortages, kubeletShortageText } from './kubelet-shortage.ts';
+import { joinedCaveats, lookaheadText, whenText } from './next-eviction.ts';
 import { overStorageLimit } from './over-storage-limit.ts';
 import {
   type DecisionInputs,
@@ -72,7 +74,8 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
   const cgroups = tree === undefined ? new Map<string, OverviewCgroup>() : overviewCgroups(tree);
   const signals = overviewSignals(observation.readings, outlooks, inputs);
   const pods = overviewPods(queue, cgroups, inputs, growthRates(signals, signal, inputs));
-  const ofKubelet = kubeletCaveat(outlooks, observation, policy);
+  const ofKubelet = kubeletsOwnShortage(situation);
+  const severity = queue.outlook?.severity ?? 'ok';
   const blindness = missingInputText(situation);
   const isFarFromAll = outlooks.length > 0 && outlooks.every(({ severity }) => severity === 'ok');
   return {
@@ -82,17 +85,18 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
     ...clearingConditions(situation),
     next: {
       signal,
-      severity: queue.outlook?.severity ?? 'ok',
+      severity,
       pod,
       underWay: pod === null ? underWayText(queue, situation.state) : undefined,
       why,
       when: `${whenText(queue.outlook, inputs.state !== undefined)}${lookaheadText(queue.outlook, observation.readings, policy)}`,
       caveat: joinedCaveats(
         queue === served ? null : `no pod is evicted for ${verdict.signal}: ${verdict.why}`,
-        ofKubelet,
+        ofKubelet === undefined ? null : kubeletShortageText(ofKubelet),
         caveatOf(queue, inputs),
       ),
-      isCalm: isFarFromAll && ofKubelet === null && blindness === undefined,
+      isCalm: isFarFromAll && ofKubelet === undefined && blindness === undefined,
+      isLeftToKubelet: ofKubelet !== undefined && severity === 'ok' ? true : undefined,
       blindness,
       isHypothetical: nobodyEvicts(inputs.agent, inputs.isKubeletsPolicy),
     },
@@ -102,6 +106,23 @@ export function nodeOverview(inputs: OverviewInputs): NodeOverview {
     pods,
     tiers: tree === undefined ? [] : overviewTiers(pods, cgroups, tree.layout),
   };
+}
+
+/** A shortage that the kubelet sees, in a signal for which no threshold of nodeqos is met. */
+function kubeletsOwnShortage({
+  observation,
+  policy,
+  outlooks,
+}: EvictionSituation): KubeletShortage | undefined {
+  const met = outlooks.filter(({ severity }) => severity === 'met').map(({ threshold }) => threshold.signal);
+  return kubeletShortages(observation.readings, policy).find(
+    ({ threshold }) => !met.includes(threshold.signal),
+  );
+}
+
+function recentActions({ recent, state, observation }: OverviewInputs): RecentActions | null {
+  if (recent === undefined || state === undefined) return recent ?? null;
+  return { ...recent, evictions: recent.evictions.map((one) => withProgress(one, state, observation)) };
 }
 
 function missingInputText({
@@ -172,7 +193,7 @@ function givenFields(
     kubeletAvailableBytes: numberOrNull(memory?.available),
     honestAvailableBytes: numberOrNull(memory?.honestBytes),
     stallPercent: inputs.psi?.some.avg10 ?? null,
-    recent: inputs.recent ?? null,
+    recent: recentActions(inputs),
     warnings: [...new Set(inputs.warnings)],
   };
 }

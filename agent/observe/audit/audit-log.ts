@@ -1,11 +1,14 @@
 // Reads an audit log and its rotated files as streams, since this may run within the agent's memory limit.
 
-import { createReadStream, existsSync, statSync } from 'node:fs';
+import { createReadStream, existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { withOutcomeOf } from '#agent/decide/explain/eviction-outcome.ts';
+import { overviewEviction, withEviction, withOutcomeOf } from '#agent/decide/explain/eviction-outcome.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
-import type { RecordedEviction } from '#agent/model/recorded-eviction.ts';
+import type { OverviewEviction } from '#agent/model/overview.ts';
+import type { RecordedEnds } from '#agent/model/page.ts';
+import { POD_END, type RecordedEviction, type RecordedPodEnd } from '#agent/model/recorded-eviction.ts';
 import { errorCode } from '#cgroup/disk/system-error.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 import { failedRead, HOST_PATHS, STANDARD_INPUT } from '../files/input-file.ts';
@@ -14,6 +17,7 @@ import { recordedEviction } from './eviction-record.ts';
 /** A hundred times the largest eviction record. */
 const MAX_LINE_LENGTH = 1 << 20;
 export const IS_EVICTION = /"kind":\s*"evict(?:ing|ion)"/;
+export const IS_POD_END = /"kind":\s*"pod-ended"/;
 
 /** The log's files, oldest first. */
 export function logFiles(log: string): readonly string[] {
@@ -22,23 +26,40 @@ export function logFiles(log: string): readonly string[] {
   return files;
 }
 
-/** Completes the outcome of an eviction that an earlier run of the agent began with that run's records, if the log has them. */
-export async function withEarlierRecords(end: RecordedEviction, log: string): Promise<RecordedEviction> {
+/** The evictions and the ended pods that the log recorded before a time, newest first, and at most `count` of each. */
+export async function readEarlierEnds(log: string, beforeMs: number, count: number): Promise<RecordedEnds> {
+  let evictions: readonly OverviewEviction[] = [];
+  let podEnds: readonly RecordedPodEnd[] = [];
+  await forEachReadableLine(log, (line) => {
+    const eviction = IS_EVICTION.test(line) ? overviewEviction(parseAs(z.unknown(), line)) : undefined;
+    if (eviction !== undefined && eviction.atMs < beforeMs)
+      evictions = withEviction(evictions, eviction).slice(0, count);
+    const end = IS_POD_END.test(line) ? parseAs(POD_END, line) : undefined;
+    if (end !== undefined && Date.parse(end.time) < beforeMs) podEnds = [end, ...podEnds].slice(0, count);
+  });
+  return { evictions, podEnds };
+}
+
+/** Completes a record of an eviction with the earlier records of the same attempt, if the log has them. */
+export async function withEarlierRecords(last: RecordedEviction, log: string): Promise<RecordedEviction> {
   const evictions: RecordedEviction[] = [];
-  const take = (line: string): void => {
-    if (!IS_EVICTION.test(line) || !line.includes(end.name)) return;
+  await forEachReadableLine(log, (line) => {
+    if (!IS_EVICTION.test(line) || !line.includes(last.name)) return;
     const record = recordedEviction(parseAs(z.unknown(), line));
-    if (record?.uid === end.uid && podName(record) === podName(end) && record.time <= end.time)
+    if (record?.uid === last.uid && podName(record) === podName(last) && record.time < last.time)
       addRecord(evictions, record);
-  };
-  try {
+  });
+  addRecord(evictions, last);
+  return evictions.at(-1) ?? last;
+}
+
+/** Reads a log and its rotated files, and skips those that cannot be read. */
+async function forEachReadableLine(log: string, take: (line: string) => void): Promise<void> {
+  for (const file of logFiles(log)) {
+    const stats = await stat(file).catch(() => undefined);
     // Reading a pipe would take records away from its reader.
-    for (const file of logFiles(log)) if (statSync(file).isFile()) await forEachLine(file, take);
-  } catch {
-    return end;
+    if (stats?.isFile() === true) await forEachLine(file, take).catch(() => undefined);
   }
-  const earlier = evictions.at(-1);
-  return earlier === undefined ? end : withOutcomeOf(earlier, end);
 }
 
 /** Adds a record to the evictions of one pod name. An outcome is merged into the record of its eviction's start. */

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { isContinuedBy, overviewEviction } from '#agent/decide/explain/eviction-outcome.ts';
+import { overviewEviction, withEviction } from '#agent/decide/explain/eviction-outcome.ts';
 import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
 import type { OverviewEviction, OverviewWrite, RecentActions } from '#agent/model/overview.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -86,9 +86,7 @@ export class AuditTail {
       if (kind === 'write') writes.push(line);
       const eviction =
         kind === undefined || kind === 'write' ? undefined : overviewEviction(parseAs(z.unknown(), line));
-      if (eviction === undefined) continue;
-      const others = this.#evictions.filter((earlier) => !isContinuedBy(earlier, eviction));
-      this.#evictions = [eviction, ...others].slice(0, KEPT);
+      if (eviction !== undefined) this.#evictions = withEviction(this.#evictions, eviction).slice(0, KEPT);
     }
     const latest = writes.slice(-KEPT).flatMap((line) => parseAs(WRITE, line) ?? []);
     this.#writes = [...latest.toReversed(), ...this.#writes].slice(0, KEPT);

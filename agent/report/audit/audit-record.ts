@@ -1,5 +1,6 @@
 import { forecastEntry } from '#agent/decide/forecast/describe.ts';
 import type { AgentEvent, ReportedEvictionMode, TimedEvent } from '#agent/model/agent-event.ts';
+import type { RecordedPodEnd } from '#agent/model/recorded-eviction.ts';
 import { evictingFields, evictionFields, nameFields, unresumedFields } from './eviction-fields.ts';
 
 /**
@@ -44,6 +45,8 @@ function fieldsOf(event: AgentEvent): object {
       return evictionFields(event);
     case 'unresumed-eviction':
       return unresumedFields(event);
+    case 'pod-ended':
+      return podEndFields(event);
     case 'no-eviction':
       return withheldFields(event);
     case 'start':
@@ -99,6 +102,11 @@ function oomFields(event: EventOf<'oom-kill'>): object {
     spare: event.spare,
     growing,
   };
+}
+
+function podEndFields(event: EventOf<'pod-ended'>): Omit<RecordedPodEnd, 'time'> {
+  const { pod, hasKubelet, evictedByKubelet, message } = event;
+  return { ...nameFields(pod), hasKubelet, evictedByKubelet, message };
 }
 
 function driftFields(event: EventOf<'drift'>): object {

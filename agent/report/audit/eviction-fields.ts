@@ -107,8 +107,9 @@ function freezeFields({ frozenMs, killed, alsoFrozen }: FreezeReport): RecordedE
 
 function whyOf(outcome: EvictionOutcome): RecordedEnd {
   switch (outcome.kind) {
-    case 'still-there':
     case 'refused':
+      return { why: outcome.why, withdrawn: outcome.isWithdrawn };
+    case 'still-there':
     case 'unreachable':
       return { why: outcome.why };
     case 'dry-run':

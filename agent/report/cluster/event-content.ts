@@ -248,7 +248,7 @@ function reasonAndMessage({
     case 'refused':
       return [
         'EvictionRefused',
-        `nodeqos tried to evict this pod and was refused: ${withoutFullStop(outcome.why)}. ${order.message}`,
+        `${outcome.isWithdrawn === true ? 'nodeqos gave up its attempt to evict this pod' : 'nodeqos tried to evict this pod and was refused'}: ${withoutFullStop(outcome.why)}${doubt}. ${order.message}`,
       ];
     case 'unreachable':
       return [

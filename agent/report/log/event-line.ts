@@ -89,6 +89,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return evictionLine(event);
     case 'unresumed-eviction':
       return unresumedLine(event);
+    case 'pod-ended':
+      return { level: 'debug', text: `${podName(event.pod)} has ended` };
     case 'no-eviction':
       return withheldLine(event);
     case 'start':

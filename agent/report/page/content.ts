@@ -3,9 +3,10 @@ import { overviewLimit } from '#agent/decide/overview/cgroups.ts';
 import type { MemoryQosSummary } from '#agent/model/agent-state.ts';
 import type { OverviewEviction } from '#agent/model/overview.ts';
 import type { PageDecision, PageMemoryQos, PagePlan } from '#agent/model/page.ts';
+import type { RecordedPodEnd } from '#agent/model/recorded-eviction.ts';
 import { PROTECTION_STATES } from '#agent/model/rereads.ts';
 import { memoryQosFacts } from '#agent/text/memory-qos.ts';
-import { EFFECT_NOT_KNOWN, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
+import { EFFECT_NOT_KNOWN, podEndText, unconfirmedEnding } from '#agent/text/unconfirmed-eviction.ts';
 import { isKnown } from '#agent/text/unrecognised.ts';
 import type { PlanEntry, PlanSummary } from '#cgroup/plan/diff.ts';
 import { parseLimit } from '#cgroup/tree/memory-files.ts';
@@ -22,37 +23,61 @@ const OUTCOMES = new Map([
   ['already-deleted', 'was already deleted when nodeqos chose it'],
   ['dry-run', 'would have been evicted by nodeqos'],
   ['still-there', 'kept running after nodeqos evicted it'],
+  ['ended', 'has ended while nodeqos was evicting it'],
   ['ended-late', 'ended late after nodeqos evicted it'],
-  ['unknown', 'was being evicted by nodeqos'],
 ]);
 
-type ListedEviction = Omit<OverviewEviction, 'uid'> & { readonly insteadOf?: string };
+/** `isAbandoned` means that an earlier run began the eviction, and that nothing will record its outcome. */
+type ListedEviction = Omit<OverviewEviction, 'uid'> & {
+  readonly insteadOf?: string;
+  readonly isAbandoned?: boolean;
+};
 
 export function evictionDecision(eviction: ListedEviction, report?: string): PageDecision {
-  const { atMs, pod, cause } = eviction;
+  const { atMs, pod, cause, retried } = eviction;
+  const attempts = retried === undefined ? '' : ` (${retried.attempts} attempts)`;
   return {
     atMs,
-    text: evictionText(eviction),
+    lastAtMs: retried?.lastAtMs,
+    text: evictionText({ ...eviction, cause: `${cause}${attempts}` }),
     eviction: report === undefined ? { pod, cause } : { pod, cause, report },
   };
 }
 
 function evictionText(eviction: ListedEviction): string {
-  const { cause, outcome, insteadOf, unconfirmed, ownReason } = eviction;
+  const { cause, outcome, insteadOf, unconfirmed, ownReason, hasEnded, isAbandoned } = eviction;
+  if (isAbandoned === true)
+    return `was being evicted by nodeqos for ${cause}; the agent was restarted, and recorded no outcome`;
   const shown = shownOutcome(eviction);
-  if (unconfirmed === true && !['evicting', 'unknown', 'oom-killed'].includes(shown)) {
-    const hasEnded = outcome === 'gone' || outcome === 'ended-late';
-    return `was chosen by nodeqos for ${cause}; ${hasEnded ? `it ${unconfirmedEnding(ownReason)}` : EFFECT_NOT_KNOWN}`;
-  }
-  const instead = insteadOf === undefined ? '' : `, instead of ${insteadOf}`;
-  const unknown = outcome === 'unknown' ? '; the agent was restarted, and recorded no outcome' : '';
-  const what = OUTCOMES.get(shown) ?? `could not be evicted by nodeqos (${outcome})`;
-  return `${what} for ${cause}${instead}${unknown}`;
+  const known = OUTCOMES.get(shown);
+  if (known !== undefined)
+    return `${known} for ${cause}${insteadOf === undefined ? '' : `, instead of ${insteadOf}`}`;
+  const chosen = `was chosen by nodeqos for ${cause}`;
+  if (shown === 'requested') return `${chosen}; the eviction request has not been confirmed`;
+  if (shown === 'unanswered') return `${chosen}; ${EFFECT_NOT_KNOWN}`;
+  if (unconfirmed === true) return `${chosen}; it ${unconfirmedEnding(ownReason)}`;
+  const failure =
+    shown === 'withdrawn'
+      ? `${chosen}, but the attempt was given up`
+      : `could not be evicted by nodeqos (${outcome}) for ${cause}`;
+  return hasEnded === true ? `${failure}; it has since ended` : failure;
 }
 
-/** Entries without a time come last. */
+/** The entry for a pod whose end no eviction by nodeqos accounts for. `isUnconfirmed` is that flag of its last eviction. */
+export function podEndDecision(
+  pod: string,
+  end: Omit<RecordedPodEnd, 'time' | 'namespace' | 'name' | 'uid'>,
+  atMs: number | undefined,
+  isUnconfirmed?: boolean,
+): PageDecision {
+  const mayBeEvicted = end.hasKubelet && end.evictedByKubelet !== true;
+  const hint = mayBeEvicted ? `; nodeqos explain ${pod} says whether the kubelet evicted it` : '';
+  return { atMs, text: `${pod} ${podEndText(end, isUnconfirmed)}${hint}`, isEndedPod: true };
+}
+
+/** An eviction is placed by its last attempt. Entries without a time come last. */
 export function newestFirst(a: PageDecision, b: PageDecision): number {
-  return (b.atMs ?? 0) - (a.atMs ?? 0);
+  return (b.lastAtMs ?? b.atMs ?? 0) - (a.lastAtMs ?? a.atMs ?? 0);
 }
 
 /**

@@ -168,7 +168,7 @@ export function outcomeEvent(
   freezeReport: FreezeReport | undefined,
   { isConfirmed, isStopping }: { readonly isConfirmed: boolean; readonly isStopping: boolean },
 ): AgentEvent {
-  const { order, outcome, evictor, reactionMs, resumedAfterMs } = ended;
+  const { order, outcome, evictor, reactionMs } = ended;
   const warnings = [...(ended.warnings ?? []), ...(freezeReport?.failures ?? [])];
   const wasAsked = isConfirmed && (outcome.kind === 'gone' || outcome.kind === 'still-there');
   return {
@@ -186,7 +186,6 @@ export function outcomeEvent(
     warnings: warnings.length === 0 ? undefined : warnings,
     isFallback: ended.isFallback || undefined,
     isHandedOver: (isStopping && outcome.kind === 'still-there') || undefined,
-    resumedAfterMs,
   };
 }
 

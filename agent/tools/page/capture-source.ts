@@ -2,11 +2,18 @@ import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { OverviewSeries } from '#agent/assembly/overview/series.ts';
 import { shortageOutcome } from '#agent/assembly/page/what-if.ts';
-import { kubeletEvictionEntry } from '#agent/decide/pods/ended-pods.ts';
+import { endByKubelet } from '#agent/decide/pods/ended-pods.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
 import { Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
 import type { PageDecision, PageOrigin, PageSnapshot } from '#agent/model/page.ts';
-import { evictionDecision, newestFirst, pageMemoryQos, pagePlan } from '#agent/report/page/content.ts';
+import {
+  evictionDecision,
+  newestFirst,
+  pageMemoryQos,
+  pagePlan,
+  podEndDecision,
+} from '#agent/report/page/content.ts';
 import type { PageSource } from '#agent/report/page/routes.ts';
 import { readMemoryQosStatus } from '../inspect/status/memory-qos.ts';
 import { journalForPlan, planOfNode } from '../limits/load-plan.ts';
@@ -51,8 +58,9 @@ function originOf(file: string, { root }: LoadedNode): PageOrigin {
 
 function kubeletEvictions({ podSnapshot }: LoadedNode): readonly PageDecision[] {
   return (podSnapshot?.pods ?? []).flatMap((pod) => {
-    const time = pod.disruption?.time;
-    return kubeletEvictionEntry(pod, time === undefined ? undefined : Date.parse(time)) ?? [];
+    const [end, time] = [endByKubelet(pod), pod.disruption?.time];
+    if (end === undefined) return [];
+    return podEndDecision(podName(pod), end, time === undefined ? undefined : Date.parse(time));
   });
 }
 

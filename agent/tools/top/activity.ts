@@ -8,6 +8,9 @@ import { aligned, cut, type Line, type Style, text, widthOf } from './lines.ts';
 /** The verb and style with which each outcome in the audit log is shown. */
 const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['evicting', ['evicting', 'red']],
+  ['requested', ['eviction requested', 'red']],
+  ['ended', ['ended', 'red']],
+  ['ended-late', ['evicted late', 'red']],
   ['gone', ['evicted', 'red']],
   ['oom-killed', ['OOM-killed first', 'red']],
   ['already-deleted', ['already deleted', 'dim']],
@@ -18,6 +21,7 @@ const OUTCOMES: ReadonlyMap<string, readonly [string, Style]> = new Map([
   ['own-kubelet-eviction', ['evicted by the kubelet', 'yellow']],
   ['dry-run', ['would evict', 'cyan']],
   ['refused', ['eviction refused', 'yellow']],
+  ['withdrawn', ['eviction given up', 'dim']],
   ['still-there', ['eviction overdue', 'yellow']],
   ['unreachable', ['eviction failed', 'yellow']],
   ['written', ['wrote', 'green']],
@@ -39,7 +43,7 @@ export function recentLines(
       ...one,
       outcome: shownOutcome(one),
       target: one.pod,
-      detail: `for ${one.cause}`,
+      detail: `for ${one.cause}${one.retried === undefined ? '' : `, ${one.retried.attempts} attempts`}`,
     })),
     ...recent.writes.map((one) => ({
       ...one,

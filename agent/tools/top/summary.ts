@@ -7,7 +7,13 @@ import type {
   OverviewSignal,
   OverviewThreshold,
 } from '#agent/model/overview.ts';
-import { conditionLabels, growingPods, isBlind, slowedContainers } from '#agent/text/highlights.ts';
+import {
+  conditionLabels,
+  growingPods,
+  isBlind,
+  shownSeverity,
+  slowedContainers,
+} from '#agent/text/highlights.ts';
 import { counted } from '#agent/text/human.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
 import { bytesText, countText, SEVERITY_COLOURS, signedBytesText, timeText } from './amounts.ts';
@@ -52,15 +58,17 @@ function viewText(agent: OverviewAgent | null): string {
 
 function headlineOf({ next, verdict }: NodeOverview): readonly [badge: string, lead: string] {
   if (isBlind(next)) return ['CANNOT SEE', 'first in a shortage: '];
+  if (next.isLeftToKubelet === true) return ['KUBELET EVICTS', 'first for nodeqos: '];
   if (verdict?.noThreshold !== undefined) return ['NO THRESHOLD', 'first in the order: '];
   if (next.isCalm === true) return ['NO SHORTAGE', 'first in a shortage: '];
+  if (next.underWay !== undefined) return ['EVICTIONS', ''];
   return [next.isHypothetical === true ? 'NEXT IN LINE' : 'EVICTED NEXT', ''];
 }
 
 /** The headline: which pod is evicted next, and why. */
 export function nextEvictionLines(overview: NodeOverview, width: number): readonly Line[] {
   const { next, assumes, pods } = overview;
-  const { pod, why, when, caveat, severity, isCalm = false } = next;
+  const { pod, underWay, why, when, caveat, severity, isCalm = false } = next;
   const named = (name: string, what: Line): Line => [
     ...cut(text(name), Math.max(20, width - 16 - widthOf(what)), 16),
     ...what,
@@ -71,11 +79,15 @@ export function nextEvictionLines(overview: NodeOverview, width: number): readon
   const slowed = slowedContainers(pods).map((one) =>
     named(one.name, text(` ${one.what}`, SEVERITY_COLOURS[one.severity])),
   );
-  const colour = SEVERITY_COLOURS[isBlind(next) ? 'near' : severity];
+  const colour = SEVERITY_COLOURS[isBlind(next) ? 'near' : shownSeverity(next)];
   const [heading, leadText] = headlineOf(overview);
   const badge = [...text(` ${heading} `, 'bold', 'inverse', colour), ...text(' ')];
   const lead = text(leadText);
-  const victim = text(pod ?? 'no pod', 'bold', ...(isCalm ? [] : [colour]));
+  const victim = text(
+    pod ?? (leadText === '' ? underWay : undefined) ?? 'no pod',
+    'bold',
+    ...(isCalm ? [] : [colour]),
+  );
   const label = (word: string): Line => padded(text(`${word}  `, 'dim'), widthOf(badge), 'right');
   return [
     [...badge, ...lead, ...cut(victim, width - widthOf([...badge, ...lead]), 6)],

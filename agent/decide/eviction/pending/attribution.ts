@@ -15,6 +15,7 @@ export function unconfirmedOf(outcome: EvictionOutcome, isConfirmed: boolean): U
     case 'unreachable':
       return outcome.wasAccepted === true || outcome.isUnanswered === true ? {} : undefined;
     case 'refused':
+      return outcome.isUnanswered === true ? {} : undefined;
     case 'dry-run':
       return undefined;
   }

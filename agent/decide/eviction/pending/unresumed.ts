@@ -19,7 +19,14 @@ export interface VictimNow {
 /** The outcome if the API server has not deleted the pod. The request is not sent again, since the shortage may be over. */
 export const NEVER_RECEIVED: EvictionOutcome = {
   kind: 'refused',
-  why: 'the API server did not get the request of an earlier run, so this run decides again',
+  why: 'the agent was restarted before its request had deleted the pod, so this run decides again',
+  isWithdrawn: true,
+  isUnanswered: true,
+};
+
+const REBOOTED: EvictionOutcome = {
+  kind: 'refused',
+  why: 'the node rebooted during the eviction, and still has the pod',
   isWithdrawn: true,
 };
 
@@ -30,10 +37,7 @@ export function unresumedOutcome(
 ): EvictionOutcome | undefined {
   if (pod !== undefined && isFinished(pod)) return { kind: 'gone', lastStatus: pod };
   if (pod === undefined || goneAtMs !== undefined) return { kind: 'gone' };
-  if (isFromEarlierBoot === true)
-    return pod.terminating
-      ? { kind: 'gone' }
-      : { kind: 'refused', why: 'the node rebooted during the eviction, and still has the pod' };
+  if (isFromEarlierBoot === true) return pod.terminating ? { kind: 'gone' } : REBOOTED;
   if (isPending) return undefined;
   if (isThroughApi && !pod.terminating) return NEVER_RECEIVED;
   return isRunning

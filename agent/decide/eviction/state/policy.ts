@@ -16,6 +16,8 @@ import type { Signal, Threshold } from '#config/signal.ts';
 /** The settings that govern evictions. */
 export interface EvictionPolicy {
   readonly thresholds: readonly Threshold[];
+  /** The thresholds at which the node's kubelet evicts; absent without a kubelet. They are only reported. */
+  readonly kubeletThresholds?: readonly Threshold[];
   /**
    * Set if the thresholds come from nodeqos' settings or profile rather than from the KubeletConfiguration. A threshold that is
    * met only because of reclaimable page cache then causes no eviction.
@@ -85,6 +87,7 @@ export function evictionPolicy(
       compat === 'kubelet'
         ? configuredThresholds(kubelet, nodeqos)
         : evictionThresholds(kubelet, nodeqos, node),
+    kubeletThresholds: node.hasKubelet ? kubelet.evictionThresholds : undefined,
     ...(accounting && { accounting: { ...accounting, countsSlabInUse: evictsGrowingPod } }),
     lookaheadMs: lookaheadMs > 0 && compat === 'nodeqos' ? lookaheadMs : undefined,
     pressureTransitionPeriodMs: pressureTransitionPeriodMs(kubelet, nodeqos),

@@ -1,15 +1,18 @@
 import * as z from 'zod';
+import { isEndAfter } from '#agent/decide/explain/eviction-outcome.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import {
   FORECAST,
   OOM_KILL,
+  POD_END,
   type RecordedEviction,
   type RecordedForecast,
   type RecordedOomKill,
+  type RecordedPodEnd,
   type RecordedStall,
   STALL,
 } from '#agent/model/recorded-eviction.ts';
-import { addRecord, forEachLine, IS_EVICTION, logFiles } from '#agent/observe/audit/audit-log.ts';
+import { addRecord, forEachLine, IS_EVICTION, IS_POD_END, logFiles } from '#agent/observe/audit/audit-log.ts';
 import { recordedEviction } from '#agent/observe/audit/eviction-record.ts';
 import { HOST_PATHS } from '#agent/observe/files/input-file.ts';
 import { PROFILES, type Profile } from '#config/nodeqos/profile-names.ts';
@@ -48,6 +51,7 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
   const evictions: RecordedEviction[] = [];
   const oomKills: RecordedOomKill[] = [];
   let stalls: readonly RecordedStall[] = [];
+  let podEnd: RecordedPodEnd | undefined;
   let profile: Profile | undefined;
   const otherPods = new Set<string>();
   const unreadable: string[] = [];
@@ -64,6 +68,8 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
         oomKills.shift();
       const stall = IS_STALL.test(line) ? parseAs(STALL, line) : undefined;
       if (stall?.pod === pod) stalls = [stall];
+      const end = IS_POD_END.test(line) ? parseAs(POD_END, line) : undefined;
+      if (end !== undefined && podName(end) === pod) podEnd = addPodEnd(evictions, end);
       if (!IS_EVICTION.test(line)) return;
       const record = recordedEviction(parseAs(z.unknown(), line));
       if (record === undefined) unreadable.push(`${HOST_PATHS.nameOf(file)}:${number}`);
@@ -78,11 +84,20 @@ export async function readAuditPast(log: string, pod: string): Promise<AuditPast
     evictions,
     oomKills,
     stalls,
+    podEnd,
     writes: writes.all,
     profile,
     otherPods: [...otherPods].reverse(),
     unreadable,
   };
+}
+
+/** Adds a pod's end to the last eviction, if that pod has outlived it. Otherwise returns the end, to be reported on its own. */
+function addPodEnd(evictions: RecordedEviction[], podEnd: RecordedPodEnd): RecordedPodEnd | undefined {
+  const last = evictions.at(-1);
+  if (last === undefined || !isEndAfter(last, podEnd)) return podEnd;
+  evictions[evictions.length - 1] = { ...last, podEnd };
+  return undefined;
 }
 
 /** Collects the write that gave each file of a pod its latest value. */

@@ -57,9 +57,10 @@ export async function readPodPast(
   { node, params, recorded }: PastSources,
   context: LoadContext,
 ): Promise<PodPast> {
-  const { evictions, oomKills, stalls } = recorded ?? (await recordedPast(name, node, context));
+  const { evictions, oomKills, stalls, podEnd } = recorded ?? (await recordedPast(name, node, context));
   const events = await eventsOf(name, pod, params, context);
-  return { ...statusPast(pod), evictions, oomKills, stalls, strain: pressureCountersOf(pod, node), events };
+  const strain = pressureCountersOf(pod, node);
+  return { ...statusPast(pod), evictions, oomKills, stalls, podEnd, strain, events };
 }
 
 function pressureCountersOf(
@@ -150,7 +151,7 @@ export async function podHistory(
   const own = eviction && evictionReport(eviction, params.pods.nodeName);
   // Keep only the evicted pod's OOM kills, since a StatefulSet reuses the name for other pods.
   const oomKills = happened.oomKills.filter(({ uid }) => uid === null || uid === eviction?.uid);
-  const others = happenedLines(pod, { ...happened, evictions: [], oomKills });
+  const others = happenedLines(pod, { ...happened, evictions: [], oomKills, podEnd: undefined });
   const report = ofKubelet ?? (own && { ...own, happened: [...own.happened, ...others] });
   const lines = report === undefined ? [...sentences, ...whereToLook(pod, params)] : sentences;
   return { pod: name, phase: pod?.phase ?? null, happened, sentences: lines, report: report ?? null };

@@ -1,7 +1,7 @@
 import type { PageDecision, PageOrigin, PageSnapshot, PlannedWrite } from '#agent/model/page.ts';
 import { fileValueText } from '#agent/text/limit-change.ts';
 import { h, show, withAttributes } from './dom.ts';
-import { bytes, time } from './format.ts';
+import { bytes, decisionTime } from './format.ts';
 
 const NO_DECISIONS = {
   agent: 'None so far.',
@@ -15,8 +15,9 @@ export function showDecisions({ decisions, origin }: PageSnapshot): void {
   show('decisions', items.length === 0 ? h('p.note', NO_DECISIONS[origin.kind]) : h('ol', ...items));
 }
 
-function decisionItem({ atMs, text, eviction }: PageDecision, origin: PageOrigin): HTMLElement {
-  const when = h('span.note', atMs === undefined ? 'time unknown' : time(atMs, origin));
+function decisionItem(decision: PageDecision, origin: PageOrigin): HTMLElement {
+  const { text, eviction } = decision;
+  const when = h('span.note', decisionTime(decision, origin));
   if (eviction === undefined) return h('li', when, h('p', text));
   const { pod, report } = eviction;
   const link = (label: string, href: string): HTMLElement =>

@@ -68,8 +68,10 @@ function chartData({ origin, overview, memory, decisions }: PageSnapshot, spanMs
   const reachMs = origin.kind === 'trace' ? spanMs / 2 : spanMs;
   const isInSpan = (atMs: number): boolean =>
     Math.abs(atMs - overview.atMs) <= reachMs && atMs >= (memory[0]?.atMs ?? Infinity);
-  const evictions = decisions.flatMap(({ atMs, eviction }) =>
-    eviction !== undefined && atMs !== undefined && isInSpan(atMs) ? [{ atMs, ...eviction }] : [],
+  const evictions = decisions.flatMap(({ atMs, lastAtMs = atMs, eviction }) =>
+    eviction !== undefined && lastAtMs !== undefined && isInSpan(lastAtMs)
+      ? [{ atMs: lastAtMs, ...eviction }]
+      : [],
   );
   const { next } = overview;
   // Chart the signal of the current shortage, else that of the last eviction, else that of the next one.

@@ -1,5 +1,5 @@
 import type { OverviewLimit } from '#agent/model/overview.ts';
-import type { PageOrigin } from '#agent/model/page.ts';
+import type { PageDecision, PageOrigin } from '#agent/model/page.ts';
 import { humanBytes } from '#agent/text/human.ts';
 
 export function bytes(amount: OverviewLimit): string {
@@ -23,6 +23,14 @@ export function axisTime(atMs: number, origin: PageOrigin): string {
 /** `axisTime` with its time zone. */
 export function time(atMs: number, origin: PageOrigin): string {
   return `${axisTime(atMs, origin)}${isRelative(origin) ? '' : ' UTC'}`;
+}
+
+/** The time of a decision, or of the first and the last attempt of an eviction. */
+export function decisionTime({ atMs, lastAtMs }: PageDecision, origin: PageOrigin): string {
+  if (atMs === undefined) return 'time unknown';
+  return lastAtMs === undefined
+    ? time(atMs, origin)
+    : `${axisTime(atMs, origin)} to ${time(lastAtMs, origin)}`;
 }
 
 /** When a capture was taken, as far as that is known. */

@@ -26,7 +26,8 @@ export function showMemoryQos(snapshot: PageSnapshot): void {
   const { memoryQos, overview } = snapshot;
   const card = byId('memory-qos', HTMLElement);
   card.hidden = memoryQos === undefined;
-  const isShort = overview.signals.some(({ severity }) => severity !== 'ok');
+  const isShort =
+    overview.next.isLeftToKubelet === true || overview.signals.some(({ severity }) => severity !== 'ok');
   const isAftermath = recentEvictions(snapshot).length > 0 && protectionAlarm(memoryQos) === undefined;
   putFirst(memoryQos === undefined || isShort || isAftermath ? 'evictions' : 'qos');
   if (memoryQos === undefined) return;

@@ -1,6 +1,6 @@
 import type { PageDecision, PageSnapshot } from '#agent/model/page.ts';
 import { h } from './dom.ts';
-import { time } from './format.ts';
+import { decisionTime } from './format.ts';
 
 /** Long enough for an operator to open the page after an alert. */
 const RECENT_MS = 30 * 60_000;
@@ -10,8 +10,8 @@ const MAX_SHOWN = 3;
 export function recentEvictions({ decisions, origin, overview }: PageSnapshot): readonly PageDecision[] {
   const nowMs = (origin.kind === 'capture' ? origin.takenAtMs : undefined) ?? overview.atMs;
   return decisions.filter(
-    ({ atMs = -Infinity, eviction, isEndedPod }) =>
-      (eviction !== undefined || isEndedPod === true) && atMs < nowMs && nowMs - atMs < RECENT_MS,
+    ({ atMs = -Infinity, lastAtMs = atMs, eviction, isEndedPod }) =>
+      (eviction !== undefined || isEndedPod === true) && atMs < nowMs && nowMs - lastAtMs < RECENT_MS,
   );
 }
 
@@ -20,12 +20,12 @@ export function recentEvictionLines(snapshot: PageSnapshot): readonly HTMLElemen
   const recent = recentEvictions(snapshot);
   const lines = recent
     .slice(0, MAX_SHOWN)
-    .map(({ atMs = 0, eviction, text }) =>
+    .map((one) =>
       h(
         'p',
-        `${time(atMs, snapshot.origin)}: `,
-        eviction !== undefined && h('strong', `${eviction.pod} `),
-        text,
+        `${decisionTime(one, snapshot.origin)}: `,
+        one.eviction !== undefined && h('strong', `${one.eviction.pod} `),
+        one.text,
       ),
     );
   const omitted = recent.length - lines.length;

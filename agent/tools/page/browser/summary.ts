@@ -1,7 +1,13 @@
 import { amountText } from '#agent/decide/signals/usage.ts';
 import type { NodeOverview, OverviewSignal, OverviewThreshold } from '#agent/model/overview.ts';
 import type { PageSnapshot } from '#agent/model/page.ts';
-import { conditionLabels, growingPods, isBlind, slowedContainers } from '#agent/text/highlights.ts';
+import {
+  conditionLabels,
+  growingPods,
+  isBlind,
+  shownSeverity,
+  slowedContainers,
+} from '#agent/text/highlights.ts';
 import { humanDuration } from '#agent/text/human.ts';
 import { labelOf } from '#agent/text/unrecognised.ts';
 import { assumptionsText } from '#agent/text/verdict.ts';
@@ -14,6 +20,7 @@ import { recentEvictionLines } from './recent-evictions.ts';
 const URGENCY = { ok: 'No pressure', near: 'Close to a threshold', met: 'Under pressure' } as const;
 const CALM = 'No shortage';
 const CALM_AGAIN = 'No shortage now';
+const LEFT_TO_KUBELET = "The kubelet's eviction threshold is met";
 const BLIND = 'Cannot see the node';
 const EVICTIONS = { on: 'evictions on', dry: 'evictions dry-run', off: 'evictions off' } as const;
 
@@ -25,7 +32,8 @@ export function showSummary(snapshot: PageSnapshot): void {
   const recent = recentEvictionLines(snapshot);
   const hasRecent = recent.length > 0;
   const urgency = urgencyOf(overview, hasRecent);
-  showTitle((next.severity === 'ok' ? protectionAlarm(memoryQos) : undefined) ?? urgency, name);
+  const severity = shownSeverity(next);
+  showTitle((severity === 'ok' ? protectionAlarm(memoryQos) : undefined) ?? urgency, name);
   show('node', name);
   const modes =
     agent === null
@@ -40,7 +48,7 @@ export function showSummary(snapshot: PageSnapshot): void {
   );
   const instead = quietText(overview, hasRecent) ?? next.underWay;
   show('announcement', `${urgency}. ${instead ?? `${nextHeading(overview)}: ${next.pod ?? 'no pod'}`}.`);
-  const tone = isBlind(next) || (hasRecent && next.severity === 'ok') ? 'near' : next.severity;
+  const tone = isBlind(next) || (hasRecent && severity === 'ok') ? 'near' : severity;
   byId('next', HTMLElement).className = `card wide ${tone}`;
   show(
     'next',
@@ -75,25 +83,30 @@ function urgencyOf({ signals, next, conditions }: NodeOverview, hasRecent: boole
   if (signals.length === 0) return 'No signal is observed';
   if (isBlind(next)) return 'State unknown';
   // A node condition stays set for the transition period after the pressure has ended.
-  return next.severity === 'ok' && (hasRecent || conditions.length > 0)
-    ? 'Recovered'
-    : URGENCY[next.severity];
+  const severity = shownSeverity(next);
+  return severity === 'ok' && (hasRecent || conditions.length > 0) ? 'Recovered' : URGENCY[severity];
 }
 
-/** Why no eviction is expected; undefined if one is. */
+/** Why no eviction by nodeqos is expected; undefined if one is. */
 function quietText({ next, verdict }: NodeOverview, hasRecent: boolean): string | undefined {
   if (isBlind(next)) return BLIND;
+  if (next.isLeftToKubelet === true) return LEFT_TO_KUBELET;
   if (verdict?.noThreshold !== undefined) return `No threshold is set for ${verdict.signal}`;
   if (next.isCalm !== true) return undefined;
   return hasRecent ? CALM_AGAIN : CALM;
 }
 
+/** When the first pod in line would be evicted, while no eviction by nodeqos is expected. */
+function occasionOf(next: NodeOverview['next']): string {
+  if (next.isLeftToKubelet === true) return 'by nodeqos, but the kubelet may choose another pod';
+  return next.isCalm === true || isBlind(next) ? 'in a shortage' : 'if a threshold were set';
+}
+
 function nextEviction(overview: NodeOverview, recent: readonly HTMLElement[]): readonly Child[] {
   const { next, assumes, pods } = overview;
-  const { pod, underWay, why, when, caveat, isCalm = false } = next;
+  const { pod, underWay, why, when, caveat, isCalm = false, isLeftToKubelet = false } = next;
   const quiet = quietText(overview, recent.length > 0);
   const whyTerm = underWay === undefined ? 'Why' : 'Why no other';
-  const occasion = isCalm || isBlind(next) ? 'in a shortage' : 'if a threshold were set';
   const list = (term: string, items: readonly HTMLElement[]): readonly Child[] =>
     items.length === 0 ? [] : [h('dt', term), h('dd', ...items)];
   const growing = growingPods(overview).map(({ namespace, name, changeBytesPerMinute }) =>
@@ -113,11 +126,15 @@ function nextEviction(overview: NodeOverview, recent: readonly HTMLElement[]): r
     h(
       'dl',
       ...fact('Unknown', next.blindness ?? null),
+      ...fact('Kubelet', isLeftToKubelet ? caveat : null),
       ...(quiet === undefined ? [] : list('Recently', recent)),
-      ...fact('First', quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasion}` : null),
+      ...fact(
+        'First',
+        quiet !== undefined && pod !== null ? `${pod} would be evicted ${occasionOf(next)}` : null,
+      ),
       ...fact(isCalm && pod === null ? 'If short' : whyTerm, why),
       ...fact('When', pod === null ? null : when),
-      ...fact('But', caveat),
+      ...fact('But', isLeftToKubelet ? null : caveat),
       ...list('Growing', growing),
       ...list('Slowed', slowed),
       ...(quiet === undefined ? list('Recently', recent) : []),

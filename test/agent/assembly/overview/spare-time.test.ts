@@ -30,6 +30,12 @@ it('computes the overview in slices, and not at all while the agent is busy', as
   expect(stepsAtMs.slice(0, 5)).toEqual([0, 1, 4, 207, 208]);
 });
 
+it('finishes the overview even if the agent stays busy', async () => {
+  const { time, read } = setUp((nowMs) => nowMs < 60_000);
+  expect(await read()).toBe(1);
+  expect(time.nowMs).toBeLessThan(60_000);
+});
+
 it('computes the overview once for all viewers, and again only after ten times the time that it took', async () => {
   const { time, stepsAtMs, read } = setUp();
   expect(stepsAtMs).toEqual([]);

@@ -6,7 +6,7 @@ import { nodeOverview, overviewSample } from '#agent/decide/overview/overview.ts
 import { changePerMinute, type OverviewSample, withOverviewSample } from '#agent/decide/overview/rates.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { hard } from '#test/fakes/eviction/eviction.ts';
-import { HARD, overviewInputs, SOFT } from '#test/fakes/eviction/overview.ts';
+import { HARD, overviewInputs } from '#test/fakes/eviction/overview.ts';
 import { policyOf } from '#test/fakes/eviction/policy.ts';
 import { MI, memoryPod, type UsedPod, used } from '#test/fakes/eviction/ranking.ts';
 
@@ -162,57 +162,6 @@ it.each([100, 1000, 100_000])(
     }
     expect(changePerMinute(samples, 'x')).toBe(60_000);
     expect(samples.length).toBeLessThan(15);
-  },
-);
-
-it.each([
-  [
-    300n,
-    'the kubelet counts only 300Mi of memory.available: if its hard threshold is 500Mi too, it evicts now',
-  ],
-  [
-    500n,
-    'the kubelet counts only 500Mi of memory.available: if its soft threshold is 1Gi too, it evicts within 90 s',
-  ],
-  [1024n, null],
-])(
-  'warns that the kubelet would evict only if its count of %s MiB is below a threshold, on a node full of page cache',
-  (mib, caveat) => {
-    const accounting = {
-      availability: 'honest',
-      swap: 'ignore',
-      stall: { share: 0.1, durationMs: 1000 },
-    } as const;
-    const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
-    expect(nodeOverview({ ...inputs, policy: policyOf([HARD, SOFT], { accounting }) }).next.caveat).toBe(
-      caveat,
-    );
-    expect(nodeOverview(inputs).next.caveat).toBeNull();
-    const observation = { ...inputs.observation, node: { hasKubelet: false } };
-    const policy = policyOf([HARD, SOFT], { accounting });
-    expect(nodeOverview({ ...inputs, observation, policy }).next.caveat).toBeNull();
-  },
-);
-
-it.each([
-  [450n, null],
-  [
-    300n,
-    'the kubelet counts only 300Mi of memory.available, below its hard threshold of 400Mi, so it evicts now',
-  ],
-])(
-  'warns that the kubelet would evict, judging by its own threshold and not the derived one, at %s MiB',
-  (mib, caveat) => {
-    const accounting = {
-      availability: 'honest',
-      swap: 'ignore',
-      stall: { share: 0.1, durationMs: 1000 },
-    } as const;
-    const basis = { kubeletBytes: 400n * MI, marginBytes: 100n * MI, restingBytes: 400n * MI };
-    const inputs = overviewInputs(PODS, { available: mib * MI, honestBytes: 8000n * MI, stallUs: 0n });
-    const policy = policyOf([{ ...HARD, basis }], { accounting });
-    expect(nodeOverview({ ...inputs, policy }).next.caveat).toBe(caveat);
-    expect(nodeOverview({ ...inputs, policy: { ...policy, isLastResort: true } }).next.caveat).toBeNull();
   },
 );
 

@@ -102,7 +102,6 @@ describe('an eviction that spans a restart', () => {
     trigger,
     gracePeriodSeconds,
     outcome: { kind: 'gone' },
-    ageMs: 5,
   });
 
   it('is shown as in progress after it was handed over to the next run', async () => {

@@ -52,7 +52,7 @@ describe('the history of decisions', () => {
     }
     const latest = Array.from({ length: 50 }, (_, index) => ({ atMs: index + 10 }));
     expect(recorder.others).toMatchObject(latest);
-    expect([...recorder.evictions.values()]).toMatchObject(
+    expect(recorder.after({ evictions: [], podEnds: [] }).evictions.toReversed()).toMatchObject(
       latest.map((one) => ({ ...one, outcome: 'gone' })),
     );
   });

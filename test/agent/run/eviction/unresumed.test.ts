@@ -65,12 +65,14 @@ describe('if the agent is down until after the deadline', () => {
     );
   });
 
-  it('a request that the API server never got is recorded as refused', async () => {
+  it('a request that has not deleted its pod is recorded as given up', async () => {
     const node = Object.assign(new RacingNode(200, [HOG, WEB]), { mayKill: false, stepMs: 50 });
     await node.runUntil(() => node.done.includes('POST hog'));
     node.restart('SIGTERM', PAST_DEADLINE_MS);
     await node.runFor(PAST_DEADLINE_MS + 100);
-    expect(outcomesOf(node)).toMatchObject([{ name: 'hog', outcome: 'refused', unresumed: true }]);
+    expect(outcomesOf(node)).toMatchObject([
+      { name: 'hog', outcome: 'refused', withdrawn: true, unconfirmed: true, unresumed: true },
+    ]);
   });
 });
 

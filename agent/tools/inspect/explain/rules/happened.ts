@@ -11,10 +11,16 @@ import { oomExit } from '#agent/decide/pods/pod.ts';
 import { memoryLimitBytes, podMemoryLimitBytes } from '#agent/decide/pods/resources.ts';
 import type { Container, Pod } from '#agent/model/pod.ts';
 import type { ContainerExit, Disruption } from '#agent/model/pod-status.ts';
-import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
+import type {
+  RecordedEviction,
+  RecordedOomKill,
+  RecordedPodEnd,
+  RecordedStall,
+} from '#agent/model/recorded-eviction.ts';
 import { counted, humanBytes, humanDuration } from '#agent/text/human.ts';
 import { byNumber } from '#agent/text/ordered-by.ts';
 import { listed } from '#agent/text/sentences.ts';
+import { podEndText } from '#agent/text/unconfirmed-eviction.ts';
 import { bystanderLines } from './bystander.ts';
 import type { ContainerPressureCounters, PodPast } from './pod-past.ts';
 
@@ -40,16 +46,19 @@ export function statusPast(pod: Pod | undefined): Pick<PodPast, 'disruption' | '
 
 /** One paragraph for each thing that happened to a pod; empty if nothing did. `pod` is undefined if the pod is gone. */
 export function happenedLines(pod: Pod | undefined, past: PodPast): readonly string[] {
-  const { disruption, evictions, oomKills, stalls, strain, events } = past;
+  const { disruption, evictions, oomKills, stalls, podEnd, strain, events } = past;
   const eviction = evictions.at(-1);
   const containers = pod?.containers.map(({ name }) => name) ?? [];
   // If the pod is gone, take its UID from the latest record with that name.
-  const latest = [...evictions, ...oomKills].toSorted(byNumber(({ time }) => Date.parse(time))).at(-1);
+  const latest = [...evictions, ...oomKills, ...(podEnd === undefined ? [] : [podEnd])]
+    .toSorted(byNumber(({ time }) => Date.parse(time)))
+    .at(-1);
   const subject = { pod, uid: pod === undefined ? (latest?.uid ?? undefined) : pod.uid };
   const killed = new Set([...containers, ...oomKills.map(({ container }) => container)]);
   return [
     ...(disruption === null ? [] : [disruptionLine(disruption)]),
     ...(eviction === undefined ? [] : evictionLines(eviction, subject)),
+    ...(podEnd === undefined || disruption !== null ? [] : [podEndLine(podEnd, subject)]),
     ...[...killed].flatMap((name) => oomParagraph(name, subject, past)),
     ...strain.flatMap((one) => countedKillLine(one, pod, oomKills)),
     ...past.containers.flatMap(restartLine),
@@ -111,6 +120,11 @@ function evictionLines(eviction: RecordedEviction, explained: Subject): readonly
     .slice(0, 1)
     .map(({ title }) => `What to change: ${title}; --evicted gives the whole report.`);
   return [`${subject} ${evictionVerdict(eviction)}${atText(eviction.time)}.`, ...happened, ...change];
+}
+
+function podEndLine(end: RecordedPodEnd, explained: Subject): string {
+  const subject = isOfEarlierPod(end, explained) ? 'an earlier pod of this name' : 'it';
+  return `At ${clockText(end.time)}: ${subject} ${podEndText(end)}.`;
 }
 
 /** Describes a container's last OOM kill from the audit log, or from the status if that has a later one. */

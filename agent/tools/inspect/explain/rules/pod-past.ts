@@ -1,6 +1,11 @@
 // Types for a pod's history, which comes from its status, its Events and the audit log. Times are RFC 3339.
 import type { ContainerPast, Disruption } from '#agent/model/pod-status.ts';
-import type { RecordedEviction, RecordedOomKill, RecordedStall } from '#agent/model/recorded-eviction.ts';
+import type {
+  RecordedEviction,
+  RecordedOomKill,
+  RecordedPodEnd,
+  RecordedStall,
+} from '#agent/model/recorded-eviction.ts';
 import type { Profile } from '#config/nodeqos/profile-names.ts';
 
 /** A Kubernetes Event about a pod. */
@@ -28,6 +33,8 @@ export interface RecordedPast {
   readonly evictions: readonly RecordedEviction[];
   readonly oomKills: readonly RecordedOomKill[];
   readonly stalls: readonly RecordedStall[];
+  /** The latest end of a pod that nodeqos had not tried to evict. */
+  readonly podEnd?: RecordedPodEnd;
 }
 
 /** The write that gave a cgroup file its latest value. */
