@@ -31,6 +31,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
   it(
     'stays up to date through an eviction and an agent restart, and works by keyboard alone',
     onCalmNode(async (on) => {
+      on.node.evictAsKubelet();
       const agent = await enforcing(on);
       const { page, faults } = await openTab(browser, await forwarded(on.node.path('page.sock')));
       on.kernel.use(FLOUR.leaf, 77);
@@ -128,6 +129,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
   it(
     'claims no eviction in dry-run, shows a pod that others terminate, and does not report a healthy node without readings or a connection',
     onCalmNode(async (on) => {
+      on.node.evictAsKubelet();
       const agent = await on.started(['--page', `unix:${on.node.path('page.sock')}`]);
       const { page } = await openTab(browser, await forwarded(on.node.path('page.sock')));
       const titled = (start: RegExp) => expect.poll(() => page.title(), { timeout: 120_000 }).toMatch(start);
@@ -172,6 +174,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       pods: [runningPod('encoder', '1Gi'), runningPod('store', '6Gi')],
       usage: { 'encoder/app': '4900Mi', 'store/app': '5Gi' },
       kubelet: { evictionHard: { 'memory.available': '400Mi' }, kubeReserved: { memory: '6Gi' } },
+      hasKubelet: true,
     });
     const { page, faults } = await openTab(browser, await viewed(node.root));
     await shows(page, '#next', /Under pressure.*default\/encoder/s);
@@ -208,6 +211,7 @@ describe.skipIf(isSkipped)('the web page in Chromium', { timeout: 400_000 }, () 
       usage: Object.fromEntries(names.map((name, index) => [`${name}/app`, `${900 - index}Mi`])),
       kubelet: { evictionHard: { 'memory.available': '15Gi' }, memoryThrottlingFactor: 0.9 },
     });
+    node.evictAsKubelet();
     const socket = node.scratch.path('page.sock');
     started('run', '--root', node.root, '--listen', 'none', '--page', `unix:${socket}`);
     const live = await forwarded(socket);
