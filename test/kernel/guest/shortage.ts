@@ -18,6 +18,9 @@ const GRACE_SECONDS = 10;
 /** How long it is watched that nothing more happens. */
 export const WATCH_MS = 3000;
 
+/** These machines have no kubelet. The cases that set a threshold by its figure need its rules too, which evict without a stall. */
+export const AS_KUBELET = { availability: 'kubelet', withinRequests: 'last' } as const;
+
 export interface ShortageOptions {
   /** The threshold is a soft one, of little patience, so that pods have a grace of their own. */
   readonly isSoft?: boolean;
@@ -53,7 +56,12 @@ export class Shortage {
       : { hard: amount };
     const patience = { pressureTransitionPeriod: '0s', maxPodGracePeriodSeconds: GRACE_SECONDS };
     if (wish.isKubelets === true) node.configureKubelet({ evictionHard: amount });
-    const eviction = { ...(wish.isKubelets === true ? {} : { thresholds }), ...patience, ...wish.eviction };
+    const eviction = {
+      ...AS_KUBELET,
+      ...(wish.isKubelets === true ? {} : { thresholds }),
+      ...patience,
+      ...wish.eviction,
+    };
     node.configure({ memoryQos: { enabled: false }, eviction, ...settings });
     const agent = await node.startAgentAs(wish.agent ?? {}, ...options);
     assert.equal(agent.records('evicting').length, 0, 'the threshold was crossed before the case began');

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { MIB } from '../guest/machine.ts';
 import { tickBeganMs } from '../guest/running-agent.ts';
+import { AS_KUBELET } from '../guest/shortage.ts';
 import type { Workload } from '../guest/workload.ts';
 import { systemctl } from './commands.ts';
 import { type Service, UNIT } from './service.ts';
@@ -17,7 +18,7 @@ const MOST_READINGS = 30;
 export async function nearThreshold(service: Service, settings: object): Promise<void> {
   const mib = Math.floor((await steadyAvailableMib(service)) - ROOM_MIB);
   const thresholds = { hard: { [SIGNAL]: `${mib}Mi` } };
-  const eviction = { enabled: true, thresholds, pressureTransitionPeriod: '0s' };
+  const eviction = { enabled: true, ...AS_KUBELET, thresholds, pressureTransitionPeriod: '0s' };
   service.configure({ ...settings, eviction });
   await systemctl('reload', UNIT);
   await service.state(

@@ -3,7 +3,7 @@ import { FULL_KERNEL } from '../kernels.ts';
 import { counter, fullStallUs, MIB, numberIn, sleep, until, writeCgroup } from '../machine.ts';
 import { reclaimIn } from '../reclaim.ts';
 import type { KernelCase, Notes } from '../result.ts';
-import { availableMib, populated, WATCH_MS } from '../shortage.ts';
+import { AS_KUBELET, availableMib, populated, WATCH_MS } from '../shortage.ts';
 import { meminfoBytes, withSwap } from '../swap.ts';
 import { onNode, type TestNode } from '../test-node.ts';
 import { deafHog, hog, readFileAgain, startReading } from '../workload.ts';
@@ -23,7 +23,8 @@ async function cacheThenLeak(node: TestNode, notes: Notes): Promise<void> {
   const leaker = node.add({ name: 'leaker', class: 'Burstable', request: '16Mi' });
   node.configure({
     memoryQos: { enabled: false },
-    eviction: { availability: 'honest', thresholds: { hard: { 'memory.available': `${THRESHOLD_MIB}Mi` } } },
+    // Without a kubelet, `availability: honest` is the default.
+    eviction: { thresholds: { hard: { 'memory.available': `${THRESHOLD_MIB}Mi` } } },
   });
   await hog(reader.container, 1);
   const leak = await deafHog(leaker.container, 1);
@@ -59,7 +60,11 @@ async function cacheThenLeak(node: TestNode, notes: Notes): Promise<void> {
 
 function configure(node: TestNode, thresholdMib: number, eviction: object, settings: object = {}): void {
   const thresholds = { hard: { 'memory.available': `${Math.round(thresholdMib)}Mi` } };
-  node.configure({ memoryQos: { enabled: false }, eviction: { thresholds, ...eviction }, ...settings });
+  node.configure({
+    memoryQos: { enabled: false },
+    eviction: { ...AS_KUBELET, thresholds, ...eviction },
+    ...settings,
+  });
 }
 
 async function leakIsEvictedEarly(node: TestNode, notes: Notes): Promise<void> {

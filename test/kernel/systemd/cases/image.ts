@@ -4,7 +4,7 @@ import { FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
 import { MIB, readCgroup, until } from '#test/kernel/guest/machine.ts';
 import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
 import type { AuditRecord } from '#test/kernel/guest/running-agent.ts';
-import { availableMib, populated } from '#test/kernel/guest/shortage.ts';
+import { AS_KUBELET, availableMib, populated } from '#test/kernel/guest/shortage.ts';
 import { run, succeed } from '../commands.ts';
 import { type ContainerNode, type ContainerPod, hasImage, onContainerd } from '../container-node.ts';
 import { PAUSE } from '../cri-node.ts';
@@ -120,7 +120,7 @@ async function evicts({ pods, cart, batch, agent }: Deployed): Promise<void> {
   assert.deepEqual(observed, ['memory.available', 'nodefs.available', 'nodefs.inodesFree', 'pid.available']);
   const mib = Math.floor(availableMib() - ROOM_MIB);
   const thresholds = { hard: { 'memory.available': `${mib}Mi` } };
-  const eviction = { thresholds, evictor: 'cgroup', pressureTransitionPeriod: '0s' };
+  const eviction = { ...AS_KUBELET, thresholds, evictor: 'cgroup', pressureTransitionPeriod: '0s' };
   configureImage('enforce', { pods, eviction });
   await until(() => records('reload').length > 0, 'the agent goes by the changed configuration');
   batch.container.order(Math.ceil(availableMib() - mib) + BELOW_MIB);

@@ -4,7 +4,7 @@ import { codeOf } from '#test/kernel/guest/error-code.ts';
 import { FASTEST, FULL_KERNEL } from '#test/kernel/guest/kernels.ts';
 import { HAS_PSI, MIB, readCgroup, sleep, unexpected } from '#test/kernel/guest/machine.ts';
 import type { KernelCase, Notes } from '#test/kernel/guest/result.ts';
-import { populated } from '#test/kernel/guest/shortage.ts';
+import { AS_KUBELET, populated } from '#test/kernel/guest/shortage.ts';
 import { hog } from '#test/kernel/guest/workload.ts';
 import { run, succeed, systemctl } from '../commands.ts';
 import { APPLY_UNIT, OWN_CGROUP, Service, UNIT, withService } from '../service.ts';
@@ -91,7 +91,7 @@ async function enforcesAsItsOwnUser(service: Service, notes: Notes): Promise<voi
 async function theJournalHasPriorities(service: Service): Promise<void> {
   service.add({ name: 'batch', class: 'BestEffort' });
   const thresholds = { hard: { 'memory.available': '99%' } };
-  service.configure({ eviction: { enabled: true, thresholds, unmeasured: 'evict' } });
+  service.configure({ eviction: { enabled: true, ...AS_KUBELET, thresholds, unmeasured: 'evict' } });
   await service.takeConfiguration();
   const expected = [
     ['configuration reloaded: ', PRIORITY.info],
