@@ -22,6 +22,7 @@ import {
 import { Failure } from '../exit.ts';
 import type { NodeObject, PublishedKubelet, PublishedMemory } from '../model/node.ts';
 import { humanBytes } from '../text/human.ts';
+import { kubeletEvidenceOf } from './kubelet-evidence.ts';
 import {
   type KubeletInputs,
   type KubeletSources,
@@ -66,7 +67,8 @@ export function effectiveKubelet(
 ): EffectiveKubelet {
   const { inputs, reading: usual } = readWithUsableFlags(sources, publishedFor(sources, node), mode);
   const mustContinue = usual.errors.length > 0 && hasNoFallback(sources, inputs);
-  const reading = mustContinue ? readKubeletInputs({ ...inputs, mustContinue }, mode) : usual;
+  const read = mustContinue ? readKubeletInputs({ ...inputs, mustContinue }, mode) : usual;
+  const reading = withUndetectedRelease(read, sources);
   const { settings } = reading;
   const unread = unreadFiles(inputs);
   // The Node shows only the sum of reservations and threshold. Splitting it needs the memory.max of kubepods, or the kubelet's
@@ -82,6 +84,15 @@ export function effectiveKubelet(
   const isOutdated = ({ path }: Diagnostic): boolean => corrected !== settings && path === 'evictionHard';
   const warnings = reading.warnings.filter((diagnostic) => !isOutdated(diagnostic));
   return { ...reading, settings: corrected, warnings, inputs, nodeCheck };
+}
+
+/** Marks the settings of a node that has a kubelet, if nothing shows its release. */
+function withUndetectedRelease(reading: KubeletReading, sources: KubeletSources): KubeletReading {
+  const { settings } = reading;
+  const hasKubelet = sources.root !== undefined && kubeletEvidenceOf(sources) !== undefined;
+  return settings !== undefined && settings.version === undefined && hasKubelet
+    ? { ...reading, settings: { ...settings, isReleaseUndetected: true } }
+    : reading;
 }
 
 /** Whether the kubelet's defaults are used because no configuration was found, and `nodeCheck` has no warning that already says so. */

@@ -20,7 +20,7 @@ const NO_FACTOR: ExplainedLimit = { limit: 'max', reason: 'memoryThrottlingFacto
 const IGNORED_FACTOR: ExplainedLimit = {
   limit: 'max',
   reason:
-    "under protection: safe, the kubelet's memoryThrottlingFactor does not count while its MemoryQoS gate is off",
+    "under protection: safe, the kubelet's memoryThrottlingFactor does not count while its MemoryQoS gate is off, or may be off",
 };
 const GUARANTEED: ExplainedLimit = { limit: 'max', reason: 'a Guaranteed pod is not throttled' };
 const NO_POD_LEVEL: ExplainedLimit = { limit: 'max', reason: 'the pod has no pod-level resources' };

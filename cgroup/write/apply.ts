@@ -98,12 +98,13 @@ export async function applyWrites<W extends LimitWrite>(
 }
 
 /**
- * Journals each file's current value along with the writer, which a restore must use too, unless the journal has all that already. A
- * write journalled as direct is pinned to that route.
+ * Journals each file's current value along with the writer, which a restore must use too, unless the journal has all that already
+ * and `recordsAll` is not set. A write journalled as direct is pinned to that route.
  */
 export async function prepareWrites<W extends LimitWrite>(
   writes: readonly W[],
   ports: Pick<ApplyPorts, 'files' | 'journal'>,
+  { recordsAll = false } = {},
 ): Promise<Preparation<W>> {
   const prepared: Prepared<W>[] = [];
   const records: JournalRecord[] = [];
@@ -128,7 +129,7 @@ export async function prepareWrites<W extends LimitWrite>(
         afterResize: write.afterResize,
       };
       if (!isRecorded(record, ports.journal.journal)) unrecorded.add(write);
-      if (addsToJournal(record, ports.journal.journal)) records.push(record);
+      if (recordsAll || addsToJournal(record, ports.journal.journal)) records.push(record);
       const text = `${desired}\n`;
       prepared.push({
         kind: 'ready',

@@ -10,7 +10,8 @@ import { memoryMaxOf } from './resizes.ts';
 
 /**
  * Whether the file's last record is of this same write, so that `reset` can undo it without a new one. A record of a write through
- * systemd also covers a direct write, but a record of a temporary value covers none.
+ * systemd also covers a direct write, but a record of a temporary value covers none. Nor does a throttle's: relief raises it without
+ * waiting for the disk, and a repair would then undo that raise.
  */
 export function isRecorded(write: JournalRecord, journal: Journal | undefined): boolean {
   const last = journal?.records.get(targetKey(write));
@@ -18,7 +19,7 @@ export function isRecorded(write: JournalRecord, journal: Journal | undefined): 
     last?.inode === write.inode &&
     last.written === write.written &&
     last.memoryMax === write.memoryMax &&
-    last.restoreTo === undefined &&
+    isRepeatable(last) &&
     (write.writer === undefined || write.writer === last.writer)
   );
 }
@@ -47,7 +48,13 @@ export function recordedRepairs(
   return differing.flatMap((entry): readonly PlanEntry[] => {
     const { file, current, desired } = entry;
     const last = journal?.records.get(entryKey(entry));
-    if (last === undefined || current === last.written || !isOfPresentCgroup(last, tree)) return [];
+    if (
+      last === undefined ||
+      current === last.written ||
+      !isRepeatable(last) ||
+      !isOfPresentCgroup(last, tree)
+    )
+      return [];
     if (desired === last.written) return [entry];
     const isLowered = file === 'memory.low' && isBelow(current, last.written) && isBelow(current, desired);
     const reason = 'the last value in the journal, since the planned one cannot be recorded';
@@ -55,10 +62,10 @@ export function recordedRepairs(
   });
 }
 
-function isOfPresentCgroup(
-  { cgroup, inode, isService, memoryMax, restoreTo }: JournalRecord,
-  tree: FileTree,
-): boolean {
-  const hasSameSize = isService === true || memoryMax === memoryMaxOf(cgroup, tree);
-  return restoreTo === undefined && tree.inodeOf(cgroup) === inode && hasSameSize;
+function isRepeatable({ file, written, restoreTo }: JournalRecord): boolean {
+  return restoreTo === undefined && (file !== 'memory.high' || written === 'max');
+}
+
+function isOfPresentCgroup({ cgroup, inode, isService, memoryMax }: JournalRecord, tree: FileTree): boolean {
+  return tree.inodeOf(cgroup) === inode && (isService === true || memoryMax === memoryMaxOf(cgroup, tree));
 }

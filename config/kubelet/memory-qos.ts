@@ -15,13 +15,12 @@ export function isMemoryQosOn(kubelet: GateSettings): boolean {
 }
 
 /**
- * Whether the kubelet itself throttles with its factor, if it has one. The 0.9 in a /configz of unknown release is taken for an
- * older kubelet's default, and such a kubelet needs the gate turned on.
+ * Whether the kubelet itself throttles with its factor, if it has one. A node's kubelet of unknown release is taken for an older one,
+ * which needs the gate turned on, and so is one whose /configz shows the older default of 0.9.
  */
 export function usesItsFactor(kubelet: KubeletSettings): boolean {
-  return kubelet.memoryThrottlingFactorMayBeDefault === true
-    ? kubelet.isMemoryQosExplicitlyOn === true
-    : isMemoryQosOn(kubelet);
+  const mayBeOlder = kubelet.memoryThrottlingFactorMayBeDefault ?? kubelet.isReleaseUndetected ?? false;
+  return mayBeOlder ? kubelet.isMemoryQosExplicitlyOn === true : isMemoryQosOn(kubelet);
 }
 
 /** The factor that the configuration is known to set; null if it sets none, or if the value may be a default. */

@@ -26,6 +26,8 @@ export interface KubeletSettings {
   readonly memoryThrottlingFactor: number | null;
   /** The factor is 0.9 in the /configz of a kubelet that may be older than 1.37, which shows that value even if none is set. */
   readonly memoryThrottlingFactorMayBeDefault?: true;
+  /** The node has a kubelet whose release cannot be found out, as while it is stopped. */
+  readonly isReleaseUndetected?: true;
   readonly memoryReservationPolicy: MemoryReservationPolicy;
   /** The files whose rule nodeqos does not model; absent if none. If `protection` is listed, memoryReservationPolicy is None. */
   readonly unmodelled?: readonly UnmodelledFiles[];

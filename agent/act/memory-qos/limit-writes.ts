@@ -73,6 +73,7 @@ export class LimitWrites {
   readonly #started = new Set<string>();
   #batch: Promise<void> | undefined;
   #isEnding = false;
+  #hasJournalFailed = false;
   #results: WriteResult<RequestedWrite>[] = [];
   #notBegun: RequestedWrite[] = [];
   #journal: FinishedWrites['journal'];
@@ -149,14 +150,17 @@ export class LimitWrites {
   }
 
   async #run(writes: readonly RequestedWrite[]): Promise<void> {
-    const preparation = await prepareWrites(writes, this.#ports);
+    // After a failure, even a repair tries the journal, since there may be no other write to show that it works again.
+    const preparation = await prepareWrites(writes, this.#ports, { recordsAll: this.#hasJournalFailed });
     if (preparation.kind === 'not-journalled') {
       const { code, message } = preparation;
       this.#journal = { code, message };
+      this.#hasJournalFailed = true;
       const recorded = new Set(preparation.writes.map(writeOf));
       for (const write of writes) if (!recorded.has(write)) this.#abandon(write);
     } else if (preparation.hasNewRecords) {
       this.#journal = 'kept';
+      this.#hasJournalFailed = false;
     }
     await this.#writeAll(preparation.writes);
   }

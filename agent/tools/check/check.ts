@@ -220,7 +220,8 @@ async function checkFiles(
   const nodeqos = withPodsFromApi(nodeqosReading.settings ?? defaultSettings(), root, context.env);
   const params = await withOwnNode(asked, { root, nodeqos: withBriefDeadline(nodeqos) }, context);
   const nodeObject = nodeObjectOf(params.machine, root?.captured);
-  const kubelet = effectiveKubelet({ files: params.files, root, nodeqos }, nodeObject, 'strict');
+  const seen = withSeenKubelet(root, nodeqos.stateDir);
+  const kubelet = effectiveKubelet({ files: params.files, root: seen, nodeqos }, nodeObject, 'strict');
   const { inputs } = kubelet;
   const texts = { kubelet: inputs, nodeqos: own };
   const missingFileDiagnostics = missingFiles({ nodeqos, texts, root }, params).map(
@@ -229,7 +230,7 @@ async function checkFiles(
   const lacksKubeletConfiguration = missingFileDiagnostics.length === 0 && assumesDefaults(kubelet);
   const cgroupRoot = kubelet.settings?.cgroupRoot ?? '/';
   const driver = root && detectDriver(root.cgroups, cgroupRoot);
-  const node = unlessWorkstation(withSeenKubelet(root, nodeqos.stateDir), driver !== undefined);
+  const node = unlessWorkstation(seen, driver !== undefined);
   const missing = missingCgroups(kubelet.settings, driver, node);
   const sources = {
     root: node,

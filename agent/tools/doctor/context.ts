@@ -78,6 +78,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     fallback: () => salvagedOwnSettings(asked, root),
   });
   const nodeqos = withPodsFromApi(own.settings, root, env);
+  const seen = withSeenKubelet(root, nodeqos.stateDir);
   const params = await withOwnNode(asked, { root, nodeqos: withBriefDeadline(nodeqos) }, io);
   const {
     settings: kubelet,
@@ -85,7 +86,7 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
     reading,
   } = readOrFallBack(
     () => {
-      const effective = effectiveKubelet({ files: params.files, root, nodeqos }, nodeObject, 'lenient');
+      const effective = effectiveKubelet({ files: params.files, root: seen, nodeqos }, nodeObject, 'lenient');
       const { main, dropIns, flags } = effective.inputs;
       return { ...effective, file: (main ?? dropIns[0] ?? flags)?.file };
     },
@@ -104,7 +105,6 @@ export async function loadContext(asked: OnNodeParams, io: LoadContext): Promise
   const { flags, paths } = reading?.inputs ?? {};
   const movedDirectories = readMovedDirectories(root.files, flags, paths?.dropInDir);
   const user = readOwnUser(diskTree('/'));
-  const seen = withSeenKubelet(root, nodeqos.stateDir);
   const evidence = kubeletEvidenceOf({ root: seen, nodeqos, nodeObject, namedSource: params.pods.source });
   return {
     params,

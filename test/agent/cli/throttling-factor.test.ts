@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { startFakeKubelet, stopFakeKubelet } from '#agent/tools/demo/fake-kubelet.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { container } from '#test/fakes/cluster/pods.ts';
 import { BuiltNode, MI, runningPod } from '#test/fakes/node/built-node.ts';
@@ -64,6 +65,22 @@ describe.each([SAFE, PROTECT])('the throttling factor under %s', (settings) => {
     const writes = (await node.tick(...options)).filter(({ file }) => file === 'memory.high');
     expect({
       agent: writes.length > 0,
+      plan: (await json('plan')).policy.memoryThrottlingFactor,
+      check: (await json('check')).effective.memoryThrottlingFactor,
+      doctor: (await doctorSays())['works'] !== 'no',
+    }).toEqual({ agent: factor !== null, plan: factor, check: factor, doctor: factor !== null });
+  });
+
+  it.each([
+    ['does not count', FACTOR, null],
+    ['counts with the gate turned on', { ...FACTOR, ...gate(true) }, 0.5],
+  ])('%s while a stopped kubelet leaves its release unknown', async (_, kubelet, factor) => {
+    const { node, json, doctorSays } = await nodeWith(settings, kubelet, undefined);
+    startFakeKubelet(node.root);
+    await node.tick();
+    stopFakeKubelet(node.root);
+    expect({
+      agent: (await node.tick()).some(({ file }) => file === 'memory.high'),
       plan: (await json('plan')).policy.memoryThrottlingFactor,
       check: (await json('check')).effective.memoryThrottlingFactor,
       doctor: (await doctorSays())['works'] !== 'no',

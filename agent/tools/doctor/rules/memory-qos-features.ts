@@ -93,7 +93,7 @@ function throttlingFeature({ own, kernel }: DoctorFacts, writes: DoctorFeature):
   if (own.policy.ignoresKubeletFactor === true) {
     return no(
       THROTTLING,
-      "it is optional, and off because the kubelet's factor does not count while its MemoryQoS gate is off",
+      "it is optional, and off because the kubelet's factor does not count while its MemoryQoS gate is off, or may be off",
     );
   }
   if (!own.policy.throttles)

@@ -47,7 +47,7 @@ describe('on a full disk', () => {
     expect(lows()).toEqual([40960, 8192, 0]);
   });
 
-  it('every later reset is repaired at once, while the journal is retried only now and then, and stays reported', async () => {
+  it('every later reset is repaired at once, and the failure stays reported', async () => {
     plan({ [ROOT]: 40960n, [POD]: 8192n, [NEW_POD]: 4096n });
     for (let second = 1; second <= 50; second += 1) {
       reset(ROOT, POD);
@@ -55,8 +55,27 @@ describe('on a full disk', () => {
       expect(lows()).toEqual([40960, 8192, 0]);
       expect(failures()).toContainEqual(expect.stringContaining('no space left'));
     }
-    // The first plan, and then after 0, 5, 15 and 35 s.
-    expect(journalled()).toBe(5);
+  });
+
+  it('a repair ends the failure once there is space, even if no new value is wanted any more', async () => {
+    plan({ [ROOT]: 40960n, [POD]: 8192n, [NEW_POD]: 4096n });
+    await scene.turn(1000);
+    plan({ [ROOT]: 40960n, [POD]: 8192n });
+    scene.journal.failure = undefined;
+    reset(ROOT);
+    await scene.turn(2000);
+    expect([lows(), failures()]).toEqual([[40960, 8192, 0], []]);
+  });
+
+  it('a memory.high that relief has raised without a record stays raised', async () => {
+    scene.journal.failure = undefined;
+    scene.wanted = [want(POD, 'memory.high', 8192n)];
+    scene.use({});
+    await scene.turn(1000);
+    scene.journal.failure = FULL;
+    scene.files.put(POD, { 'memory.high': '16384\n' });
+    for (const atMs of [2000, 3000, 9000]) await scene.turn(atMs);
+    expect(scene.files.contents()[`${POD}/memory.high`]).toBe('16384\n');
   });
 
   it.each([53248n, 20480n])(
@@ -74,7 +93,7 @@ describe('on a full disk', () => {
       );
       expect(lows()).toEqual([40960, 8192, 0]);
       scene.journal.failure = undefined;
-      await scene.turn(7000);
+      await scene.turn(13_000);
       expect([lows(), failures()]).toEqual([[Number(bytes), 8192, 0], []]);
       expect(scene.journal.journal.records.get(`${ROOT}/memory.low`)?.before).toBe('0\n');
     },
