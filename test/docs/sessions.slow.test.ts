@@ -55,7 +55,7 @@ it('the recipe for a tree made by hand gives a complete tree, its values and a r
 
 it("on a node that is too small for the README's pods, the daemon kills only the first in the ranking", () => {
   const session = `
-$ nodeqos fake-tree --dir /dev/shm/node --memory-capacity 2900Mi --pods examples/eviction/pods.yaml --usage examples/eviction/usage.yaml
+$ nodeqos fake-tree --dir /dev/shm/node --memory-capacity 2900Mi --kubelet-config examples/kubelet.yaml --pods examples/eviction/pods.yaml --usage examples/eviction/usage.yaml
 $ nodeqos run --once --enforce --root /dev/shm/node | grep -o 'evicting [^:]*'
 evicting default/batch
 $ cat /dev/shm/node/sys/fs/cgroup/*/*/*pod*/cgroup.kill | grep -o 1 | wc -l

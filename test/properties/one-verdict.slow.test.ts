@@ -32,7 +32,7 @@ function short(...pods: Partial<RandomPod>[]): RandomNode {
     soft: undefined,
     enforcesAllocatable: false,
     profile: 'kubelet',
-    eviction: {},
+    eviction: { availability: 'kubelet', withinRequests: 'last' },
   };
 }
 

@@ -53,6 +53,7 @@ async function besideAgent(
 describe('a running agent', () => {
   it('evicts once memory is taken away', async () => {
     const node = await built();
+    node.evictAsKubelet();
     await besideAgent(node, [], async (log) => {
       setMeminfo(node, 'MemTotal', 6 * GI);
       await expect.poll(log, PATIENT).toMatch(/would evict default\/db.* memory.available is/);

@@ -45,6 +45,7 @@ describe('a pod list from another node', () => {
       pods: [WEB, DB],
       kubelet: { evictionHard: { 'memory.available': '15Gi' } },
     });
+    node.evictAsKubelet();
     const io = new RecordingIo();
     const agent = runProgram(['run', '--root', node.root, '--listen', 'none', '--pods', node.list(pods)], io);
     try {
@@ -90,6 +91,7 @@ describe('an incomplete pod list', () => {
 
   it('is the reason why rank names no victim', async () => {
     const node = await protectedNode();
+    node.evictAsKubelet();
     expect((await node.run('rank')).stdout).not.toContain('incomplete');
     expect((await node.run('rank', '--pods', node.list([WEB]))).stdout).toContain(
       'no pod would be evicted: the pod list is incomplete',

@@ -11,7 +11,7 @@ const SOFT_THRESHOLD =
 /** The kubelet's settings, those of nodeqos, further options, and words from the warning that the node is there to provoke. */
 const NODES: readonly (readonly [string, string, readonly string[], string])[] = [
   [TIERED, '', [], 'own Memory QoS is on'],
-  [TIERED, 'profile: protect', [], 'profile protect throttles'],
+  [TIERED, 'profile: protect', ['--kubelet-version', '1.37'], 'profile protect throttles'],
   [`${TIERED}\nfeatureGates: {MemoryQoS: true}`, '', ['--kubelet-version', '1.36'], 'for the newest rules'],
   [TIERED, '', [], 'would stall'],
   [TIERED, '', [], 'system services would lose their page cache'],

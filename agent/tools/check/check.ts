@@ -240,13 +240,8 @@ async function checkFiles(
     nodeObject,
   };
   const facts = readNodeFacts(sources);
-  const inForce = settingsOnNode(nodeqos, nodeqosReading.withoutKubelet, facts.hasKubelet);
-  const ofNode = nodeDiagnostics(
-    { ...sources, nodeqos: inForce, texts },
-    kubelet.settings,
-    params.files,
-    facts,
-  );
+  const checked = { ...sources, texts, withoutKubelet: nodeqosReading.withoutKubelet };
+  const ofNode = nodeDiagnostics(checked, kubelet.settings, params.files, facts);
   const report = configReport(
     {
       ...kubelet,

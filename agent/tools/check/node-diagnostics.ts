@@ -7,9 +7,13 @@ import type { Diagnostic } from '#config/diagnostic.ts';
 import { withinCapacity } from '#config/eviction/capacity.ts';
 import type { NodeFacts } from '#config/eviction/derived.ts';
 import type { KubeletSettings } from '#config/kubelet/settings.ts';
+import { settingsOnNode } from '#config/nodeqos/profile.ts';
 import { memoryQosPolicy } from '#config/policy.ts';
 
-type CheckedNode = Pick<NodeSetup, 'nodeqos' | 'texts' | 'root' | 'layout' | 'machine' | 'nodeObject'>;
+type CheckedNode = Pick<
+  NodeSetup,
+  'nodeqos' | 'withoutKubelet' | 'texts' | 'root' | 'layout' | 'machine' | 'nodeObject'
+>;
 
 /**
  * Checks the settings against the node's capacity. A file named on the command line may be meant for another machine, so an amount
@@ -25,7 +29,8 @@ export function nodeDiagnostics(
   const mayBeOtherNode = node.root?.kind === 'host' && namesFiles(files);
   const hasNode = node.nodeObject?.memoryCapacityBytes !== undefined;
   const capacities = readCapacities(mayBeOtherNode && hasNode ? { ...node, root: undefined } : node);
-  const possible = withinCapacity({ kubelet, nodeqos: node.nodeqos }, capacities);
+  const nodeqos = settingsOnNode(node.nodeqos, node.withoutKubelet, facts.hasKubelet);
+  const possible = withinCapacity({ kubelet, nodeqos }, capacities);
   const impossible = possible.impossible.map((problem) => locatedProblem(problem, node.texts));
   // Assume that a kubelet may be running, unless this is the live node, which alone can show that it has none.
   const context = { capacities, facts, mayHaveKubelet: node.root?.kind !== 'host' };

@@ -146,9 +146,9 @@ const SCENES: readonly Scene[] = [
   {
     title: 'Rank the pods for eviction',
     intro:
-      "In the kubelet's order, pods over their request come first: lowest priority, then largest excess.",
+      "In the kubelet's order, pods over their request come first: lowest priority, then largest excess. nodeqos spares the others.",
     argv: ['rank'],
-    shown: /^(?:EVICT | +[1-4]\. | +\d+\. +shop\/(?:postgres|recommender)).*/gm,
+    shown: /^(?:EVICT | +[1-4]\. | +no +shop\/(?:postgres|recommender)).*/gm,
     play: playCommand,
   },
   {

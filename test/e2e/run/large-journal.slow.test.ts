@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { appendFileSync, readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { journalPath } from '#cgroup/disk/journal-file.ts';
@@ -38,9 +38,16 @@ it('starts on a journal of 100,000 former pods, and keeps the records of the liv
   const former = Array.from({ length: FORMER_PODS }, (_, pod) =>
     ofPod.join('').replaceAll('-pod', `-pod${pod}`),
   );
-  appendFileSync(path, former.join(''));
+  // The journal is compacted when it takes a new record, so leave one out.
+  const lines = live.split(/(?<=\n)/);
+  const others = lines.filter((line) => !line.includes('"kubepods.slice","file":"memory.low"'));
+  writeFileSync(path, [...others, ...former].join(''));
   folder.write('node/sys/fs/cgroup/kubepods.slice/memory.low', '0\n');
 
   await nodeqos('run', '--once', '--enforce', '--root', root, '--listen', 'none');
-  expect(readFileSync(path, 'utf8')).toBe(live);
+  expect(
+    readFileSync(path, 'utf8')
+      .split(/(?<=\n)/, 100)
+      .toSorted(),
+  ).toEqual(lines.toSorted());
 });

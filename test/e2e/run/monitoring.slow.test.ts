@@ -22,6 +22,7 @@ it(
   'stale and unreadable statistics are each logged once when they begin and end, and not for every sample',
   onCalmNode(async (on) => {
     on.configure(HARD_ONLY);
+    on.node.evictAsKubelet();
     on.kernel.use(FLOUR.leaf, 290);
     // Samples are good for three intervals; ticks come sooner when pods change, and in a shortage.
     const agent = await on.started([...writeSummary(on, 3_600_000), '--interval', '20s']);

@@ -43,6 +43,7 @@ describe('run --once', () => {
   it('--enforce evicts one pod and writes every value, whatever maxWritesPerTick says', async () => {
     on.configure(
       'memoryQos: {throttlingFactor: 0.9, reservationPolicy: TieredReservation, maxWritesPerTick: 1}',
+      'eviction: {availability: kubelet, withinRequests: last}',
     );
     expectCommandGolden('run-once-enforce.txt', await transcript('--enforce'));
     expectCommandGolden('run-once-enforce.jsonl', audit());

@@ -4,7 +4,7 @@ import { FLOUR, onCalmNode } from '../support/agent-on-node.ts';
 
 const SETTINGS = [
   'memoryQos: {enabled: false}',
-  'eviction: {thresholds: {hard: {memory.available: 380Mi}}}',
+  'eviction: {availability: kubelet, thresholds: {hard: {memory.available: 380Mi}}}',
   'reclaim: {throttle: enforce, maxDuration: 30s}',
 ];
 

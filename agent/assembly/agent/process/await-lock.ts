@@ -8,14 +8,14 @@ const POLL_MS = 100;
 /**
  * Waits a little until no other process holds the lock. When a node passes from one DaemonSet to another, the new agent can start
  * before the old one has even been told to stop. If it exited, the kubelet's restart backoff would leave the node without an agent
- * for longer. Resolves with whether it had to wait.
+ * for longer. Resolves with whether it has waited, which `--once` never does.
  */
 export async function awaitFreeLock(
   stateDirectory: string,
-  { clock, io }: Pick<AgentEnvironment, 'clock' | 'io'>,
+  { clock, io, params }: Pick<AgentEnvironment, 'clock' | 'io' | 'params'>,
 ): Promise<boolean> {
   const lock = readLockStatus(stateDirectory);
-  if (lock.kind !== 'taken') return false;
+  if (lock.kind !== 'taken' || params.once) return false;
   io.warn(
     `nodeqos ${lock.command} (PID ${lock.pid}) holds the lock; waiting up to ${WAIT_MS / 1000} s for it to end`,
   );

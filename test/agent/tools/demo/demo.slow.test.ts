@@ -49,7 +49,7 @@ describe('the demo', () => {
     expect(page?.memory.length).toBeGreaterThan(20);
     expect(page?.overview.next).toMatchObject({
       pod: 'shop/recommender-0',
-      when: 'now: memory.available is below its hard threshold of 400Mi',
+      when: 'now: allocatableMemory.available is below its hard threshold of 400Mi',
     });
   });
 
