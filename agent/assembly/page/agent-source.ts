@@ -69,7 +69,7 @@ export function agentRoutes(
     report: async (key) => {
       if (agent.last === undefined) return undefined;
       const { evictions, podEnds } = await recorded(agent.last);
-      const last = recordedEviction(evictions.find((one) => reportKey(one) === key)?.record);
+      const last = recordedEviction(evictions.find((one) => reportKey(one, evictions) === key)?.record);
       if (last === undefined) return undefined;
       const podEnd = podEnds.findLast((end) => isEndAfter(last, end));
       const eviction = await withEarlierRecords(last, auditFile);
@@ -116,7 +116,7 @@ function decisions(
 ): readonly PageDecision[] {
   const ofEvictions = evictions.map((recorded) => {
     const eviction = observation === undefined ? recorded : withProgress(recorded, state, observation);
-    if (eviction.record !== undefined) return evictionDecision(eviction, reportKey(eviction));
+    if (eviction.record !== undefined) return evictionDecision(eviction, reportKey(recorded, evictions));
     // If pending.json was lost, nothing will ever record the outcome.
     const isAbandoned = eviction.outcome === 'evicting' && !pending.some((one) => isOfPod(eviction, one));
     return evictionDecision({ ...eviction, isAbandoned });
@@ -135,8 +135,11 @@ function isOfPod(
   return eviction.pod === podName(pod) && eviction.uid === (pod.uid ?? null);
 }
 
-function reportKey({ uid, pod, atMs }: OverviewEviction): string {
-  return `${uid ?? pod}@${atMs}`;
+/** The pod's UID, or its name if it has none. A time is added if this run has evicted the pod before. */
+function reportKey(eviction: KeptEviction, evictions: readonly KeptEviction[]): string {
+  const { uid, pod, atMs } = eviction;
+  const first = evictions.findLast((one) => one.record !== undefined && one.pod === pod && one.uid === uid);
+  return eviction === first ? (uid ?? pod) : `${uid ?? pod}@${atMs}`;
 }
 
 function plan({ agent, access }: Daemon): PageSnapshot['plan'] {

@@ -171,10 +171,11 @@ describe('nodeqos run --page', () => {
     const node = await builtNode('15Gi');
     const get = await serving(node, 'run', '--root', node.root, '--listen', 'none', '--page');
     const { decisions, memory, overview } = JSON.parse(await get('/snapshot')) as PageSnapshot;
-    const evictions = decisions.flatMap(({ eviction }) => eviction ?? []);
-    expect(evictions).toMatchObject([{ pod: 'default/hog', cause: 'allocatableMemory.available' }]);
+    expect(decisions.flatMap(({ eviction }) => eviction ?? [])).toEqual([
+      { pod: 'default/hog', cause: 'allocatableMemory.available', report: 'hog' },
+    ]);
     expect(memory.at(-1)?.availableBytes).toBe(overview.signals[0]?.available);
-    expect(await get(`/report.txt?pod=${evictions[0]?.report}`)).toContain('default/hog');
+    expect(await get('/report.txt?pod=hog')).toContain('default/hog');
   });
 
   it('keeps the agent running if the page cannot listen', async () => {
