@@ -2,7 +2,7 @@
 // stop its growth for a while if the node has no headroom. It must never stall a container on a node that has headroom.
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { fitsUnder, type ThrottleFacts, wouldStall } from '#cgroup/memory-qos/stall.ts';
-import { compareLimits, floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
+import { compareLimits, floorToPage, isThrottle, type Limit } from '#cgroup/tree/memory-files.ts';
 import { type CgroupOwner, ownerField } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
@@ -137,19 +137,19 @@ export function decideStuck(
 export function plannedThrottles(
   values: readonly DesiredValue[],
 ): readonly Pick<ThrottleSample, 'owner' | 'cgroup'>[] {
-  return values.filter(isThrottle).flatMap(({ cgroup, ...value }) => {
-    const { owner } = ownerField(value);
-    return cgroup === null || owner === undefined ? [] : [{ owner, cgroup }];
-  });
+  return values
+    .filter(({ file, desired }) => isThrottle(file, desired))
+    .flatMap(({ cgroup, ...value }) => {
+      const { owner } = ownerField(value);
+      return cgroup === null || owner === undefined ? [] : [{ owner, cgroup }];
+    });
 }
 
 /** Whether the cgroup is throttled at its planned memory.high. */
 export function isAsPlanned({ cgroup, high }: ThrottleSample, values: readonly DesiredValue[]): boolean {
-  return values.some((value) => value.cgroup === cgroup && isThrottle(value) && value.desired === high);
-}
-
-function isThrottle({ file, desired }: DesiredValue): boolean {
-  return file === 'memory.high' && desired !== 'max';
+  return values.some(
+    (value) => value.cgroup === cgroup && isThrottle(value.file, value.desired) && value.desired === high,
+  );
 }
 
 /** Whether the node has enough headroom for the smallest raise. */

@@ -1,4 +1,4 @@
-import { closeSync, constants, existsSync, fsyncSync, openSync } from 'node:fs';
+import { closeSync, constants, existsSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeDirectories } from './directories.ts';
@@ -47,6 +47,18 @@ export function stateFailure(path: string, act: () => void): StateFailure | unde
 
 const CREATE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
 const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW;
+
+/** Writes a file in place, with mode 0600, without waiting for the disk. */
+export function overwriteFile(path: string, text: string): StateFailure | undefined {
+  return stateFailure(path, () => {
+    const fd = openSync(path, CREATE_FLAGS, 0o600);
+    try {
+      writeFileSync(fd, text);
+    } finally {
+      closeSync(fd);
+    }
+  });
+}
 
 /**
  * Replaces a file by writing a new one, with mode 0600, and renaming it. Does not block the event loop. Rejects with the system

@@ -24,6 +24,11 @@ export const PROTECTION_FILES = ['memory.min', 'memory.low'] as const;
 /** The content of a limit file: bytes (0 or 1 in memory.oom.group), or no limit. There is no -1 and no 0 that means unset. */
 export type Limit = bigint | 'max';
 
+/** Whether this is a memory.high other than `max`. */
+export function isThrottle(file: MemoryFile, value: bigint | string): boolean {
+  return file === 'memory.high' && value !== 'max';
+}
+
 const LONG_MAX = 9223372036854775807n;
 const LINE_FEED = 10;
 const DIGIT_ZERO = 48;

@@ -153,7 +153,10 @@ function nextDelay(earlier: Delay | undefined, nowMs: number): Delay {
   return { untilMs: nowMs + forMs, forMs };
 }
 
-/** How many writes may start now, apart from repairs during a failure of the journal: none while blocked, one as a probe once the backoff expires, otherwise `budget`. */
+/**
+ * How many writes may start now, apart from repairs during a failure of the journal: none while blocked, one as a probe once the
+ * backoff expires, otherwise `budget`.
+ */
 export function allowance({ blocker }: WriteBackoff, budget: number, nowMs: number): number {
   if (blocker === undefined) return budget;
   return blocker.untilMs > nowMs ? 0 : Math.min(budget, 1);

@@ -3,7 +3,7 @@
 import { entryKey, type PlanEntry } from '../plan/diff.ts';
 import type { FileTree } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { isBelow, WRITABLE_FILES } from '../tree/memory-files.ts';
+import { isBelow, isThrottle, WRITABLE_FILES } from '../tree/memory-files.ts';
 import { type Journal, printRecords, recordWrites } from './journal.ts';
 import type { JournalRecord } from './journal-record.ts';
 import { memoryMaxOf } from './resizes.ts';
@@ -63,7 +63,7 @@ export function recordedRepairs(
 }
 
 function isRepeatable({ file, written, restoreTo }: JournalRecord): boolean {
-  return restoreTo === undefined && (file !== 'memory.high' || written === 'max');
+  return restoreTo === undefined && !isThrottle(file, written);
 }
 
 function isOfPresentCgroup({ cgroup, inode, isService, memoryMax }: JournalRecord, tree: FileTree): boolean {

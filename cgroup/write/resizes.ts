@@ -5,7 +5,7 @@ import type { DesiredValue } from '../memory-qos/model.ts';
 import { entryKey, isWrite, type PlanEntry } from '../plan/diff.ts';
 import { type FileTree, textOf } from '../tree/file-tree.ts';
 import { targetKey } from '../tree/limit-port.ts';
-import { formatLimit, limitText } from '../tree/memory-files.ts';
+import { formatLimit, isThrottle, limitText } from '../tree/memory-files.ts';
 import type { Journal } from './journal.ts';
 import type { JournalRecord } from './journal-record.ts';
 import { isAbove, isOutgrown } from './originals.ts';
@@ -36,7 +36,7 @@ export function isOutdatedThrottle(
   journal: Journal | undefined,
   tree: Files,
 ): boolean {
-  if (!isThrottle(entry)) return false;
+  if (!isDueThrottle(entry)) return false;
   const { cgroup, current, desired } = entry;
   const key = entryKey(entry);
   const record = journal?.records.get(key);
@@ -66,9 +66,9 @@ function isGrowing({ isRaisePending, limitBytes }: PlannedSize, newMax: string |
   return isRaisePending || (newMax !== 'max' && isAbove(newMax, `${limitBytes}`));
 }
 
-function isThrottle(entry: PlanEntry): entry is LocatedEntry {
+function isDueThrottle(entry: PlanEntry): entry is LocatedEntry {
   const { cgroup, file, current, desired } = entry;
-  return cgroup !== null && file === 'memory.high' && desired !== 'max' && desired !== current;
+  return cgroup !== null && isThrottle(file, desired) && desired !== current;
 }
 
 /** A cgroup's memory.max without the newline; undefined if it cannot be read. */

@@ -1,10 +1,10 @@
 import type { RequestListener } from 'node:http';
-import { isEndAfter } from '#agent/decide/explain/eviction-outcome.ts';
+import { isEndAfter, isOfPod } from '#agent/decide/explain/eviction-outcome.ts';
 import { evictionReport } from '#agent/decide/explain/eviction-report.ts';
 import { withProgress } from '#agent/decide/overview/eviction-progress.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
-import type { NodeOverview, OverviewEviction } from '#agent/model/overview.ts';
+import type { NodeOverview } from '#agent/model/overview.ts';
 import type {
   MemorySample,
   PageDecision,
@@ -126,13 +126,6 @@ function decisions(
     return podEndDecision(podName(end), end, Date.parse(end.time), eviction?.unconfirmed);
   });
   return [...ofPodEnds, ...ofEvictions, ...others.toReversed()].sort(newestFirst);
-}
-
-function isOfPod(
-  eviction: OverviewEviction,
-  pod: { readonly namespace: string; readonly name: string; readonly uid?: string | null },
-): boolean {
-  return eviction.pod === podName(pod) && eviction.uid === (pod.uid ?? null);
 }
 
 /** The pod's UID, or its name if it has none. A time is added if this run has evicted the pod before. */

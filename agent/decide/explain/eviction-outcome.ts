@@ -90,6 +90,13 @@ export function withOutcomeOf(earlier: RecordedEviction, end: RecordedEviction):
   return { ...earlier, ...EVICTION_END.parse(end), why, handedOver, unconfirmed };
 }
 
+export function isOfPod(
+  eviction: OverviewEviction,
+  pod: { readonly namespace: string; readonly name: string; readonly uid?: string | null },
+): boolean {
+  return eviction.pod === podName(pod) && eviction.uid === (pod.uid ?? null);
+}
+
 /** Whether `end` is the end of the pod that has outlived this eviction. */
 export function isEndAfter(eviction: RecordedEviction, end: RecordedPodEnd): boolean {
   const isSamePod = podName(eviction) === podName(end) && eviction.uid === end.uid;

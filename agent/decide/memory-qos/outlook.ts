@@ -9,7 +9,7 @@ import {
 } from '#cgroup/memory-qos/stall.ts';
 import { entryKey, isWrite, type PlanEntry } from '#cgroup/plan/diff.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
-import { formatLimit } from '#cgroup/tree/memory-files.ts';
+import { formatLimit, isThrottle } from '#cgroup/tree/memory-files.ts';
 import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { parseCounter } from '#cgroup/tree/parse.ts';
 import { raisedFromBytes } from '#cgroup/write/temporary.ts';
@@ -59,7 +59,7 @@ export function throttlingOutlook(entries: readonly PlanEntry[], inputs: PlanInp
   };
   const isStopped = stoppedContainerTest(pods);
   const cgroups = entries
-    .filter(({ file, desired }) => file === 'memory.high' && desired !== 'max')
+    .filter(({ file, desired }) => isThrottle(file, desired))
     .filter((entry) => !isStopped(entry))
     .map((entry): ThrottledCgroup => {
       const { namespace, pod, uid, container, cgroup } = entry;

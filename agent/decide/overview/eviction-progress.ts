@@ -7,6 +7,7 @@ import { type EvictionRecord, isUnderWay } from '../eviction/state/record.ts';
 import type { EvictionState } from '../eviction/state/state.ts';
 import type { SkipReason } from '../eviction/verdict/reasons.ts';
 import type { EvictionVerdict } from '../eviction/verdict/verdict.ts';
+import { isOfPod } from '../explain/eviction-outcome.ts';
 import { isFinished, podName } from '../pods/pod.ts';
 
 /** Recording and starting an eviction takes many turns of the event loop, which need about this long. */
@@ -73,9 +74,7 @@ export function withProgress<Eviction extends OverviewEviction>(
   const { pod: name, uid, outcome } = eviction;
   if (outcome === 'gone' || outcome === 'dry-run') return eviction;
   const record = outcome === 'evicting' ? evictions.get(uid ?? name) : undefined;
-  const isRunning = pods.some(
-    (pod) => podName(pod) === name && (pod.uid ?? null) === uid && !isFinished(pod),
-  );
+  const isRunning = pods.some((pod) => isOfPod(eviction, pod) && !isFinished(pod));
   return {
     ...eviction,
     ...(record !== undefined && { unconfirmed: !isTakingEffect(record) }),

@@ -1,32 +1,22 @@
 // kubelet-seen.json, which records that an agent has seen a kubelet in this boot. While that kubelet is stopped, the file may be the only
 // thing that tells a restarted agent, or a command, that the pods belong to a kubelet.
 
-import { closeSync, constants, openSync, writeFileSync } from 'node:fs';
 import * as z from 'zod';
 import { readTextFile } from '#cgroup/disk/bounded-read.ts';
-import { type StateFailure, stateFailure } from '#cgroup/disk/state-files.ts';
+import { overwriteFile, type StateFailure, stateFailure } from '#cgroup/disk/state-files.ts';
 import { parseAs } from '#config/text/json-schemas.ts';
 
 const SCHEMA_VERSION = 1;
 const CONTENT = z.object({ bootId: z.string().nullable() });
-const WRITE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
 
 function pathIn(stateDirectory: string): string {
   return `${stateDirectory}/kubelet-seen.json`;
 }
 
-/** Writes the file in place. It is of no use after a reboot, so the write does not wait for the disk. */
+/** The file is of no use after a reboot, so the write does not wait for the disk. */
 export function recordSeenKubelet(stateDirectory: string, bootId: string | null): StateFailure | undefined {
-  const path = pathIn(stateDirectory);
   const text = `${JSON.stringify({ schemaVersion: SCHEMA_VERSION, bootId })}\n`;
-  return stateFailure(path, () => {
-    const fd = openSync(path, WRITE_FLAGS, 0o600);
-    try {
-      writeFileSync(fd, text);
-    } finally {
-      closeSync(fd);
-    }
-  });
+  return overwriteFile(pathIn(stateDirectory), text);
 }
 
 /** Whether the file is there, and not from another boot. One that a full disk has left empty counts, since a kubelet was seen. */

@@ -4,6 +4,7 @@ import { type AgentEvent, isRoutine, type LimitOwner } from '#agent/model/agent-
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { isThrottle } from '#cgroup/tree/memory-files.ts';
 import type { WriteResult } from '#cgroup/write/apply.ts';
 import type { Drift } from '#cgroup/write/drift.ts';
 import { ownerField } from '#cgroup/write/journal-record.ts';
@@ -78,7 +79,7 @@ export function requestedWrite(
             sizes.ofKubelet?.get(targetKey(entry)),
             sizes.resizing?.has(entry.cgroup) === true,
           ),
-          memoryMax: file === 'memory.high' && desired !== 'max' ? memoryMaxOf(cgroup, tree) : undefined,
+          memoryMax: isThrottle(file, desired) ? memoryMaxOf(cgroup, tree) : undefined,
         },
       ];
 }
