@@ -57,6 +57,8 @@ export interface Observed {
   readonly highEvents: number;
   /** Pages of files and of swap that were reclaimed and read again. */
   readonly refaults: number;
+  /** The same for its sidecar; absent without one. */
+  readonly sidecarRefaults?: number;
   /** PSI's `some`. The three are null on a kernel without PSI. */
   readonly stallMs: number | null;
   /** The longest stretch for at least half of which it was stalled. */
@@ -80,6 +82,8 @@ export interface Work {
   readonly failedProbesInRow?: number;
   /** Until a database answered nearly as fast as it does with all of its cache. */
   readonly recoveryMs?: number;
+  /** The longest that it took to read or allocate 4Mi. */
+  readonly longestPauseMs?: number;
   /** The pace at which it really grew, or read. */
   readonly mibPerSecond?: number;
 }

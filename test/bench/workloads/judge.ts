@@ -141,6 +141,16 @@ function storyList(stories: readonly StoryName[]): string {
   return stories.map((story) => `\`${story}\``).join(', ');
 }
 
+function keepsShare(percent: number, only: readonly StoryName[]): Clause {
+  return {
+    text: `A database keeps ${percent}% of its page cache in ${storyList(only)}`,
+    only,
+    under: ['recommended'],
+    isAbout: isProtected,
+    fault: keepsLessThan((percent * DATABASE_MIB) / 100),
+  };
+}
+
 function holdsAfter(only: readonly StoryName[]): Clause {
   return {
     text: `The agent's verdict on protection is \`holds\` after ${storyList(only)}`,
@@ -291,13 +301,15 @@ const CLAUSES: readonly Clause[] = [
     fault: readsAgainMoreThan((without) => Math.max(0.1 * without, 1000)),
   },
   {
-    text: 'Beside a flood of up to 2,000 MiB/s, on a busy CPU, and on a node with swap, a database keeps 95% of its page cache',
+    text: 'Beside a flood, on a busy CPU, and on a node with swap, a database keeps 95% of its page cache',
     only: [
       'flood-250',
       'flood-500',
       'flood-1000',
-      'flood-2000',
       'flood-busy-cpu',
+      'flood-starved',
+      'flood-sidecar',
+      'flood-sidecar-request',
       'flood-swap',
       'flood-110-pods',
       'flood-restarted',
@@ -306,6 +318,23 @@ const CLAUSES: readonly Clause[] = [
     under: ['recommended'],
     isAbout: isProtected,
     fault: keepsLessThan(0.95 * DATABASE_MIB),
+  },
+  keepsShare(100, ['flood-2000', 'flood-unpaced']),
+  keepsShare(85, ['flood-sudden-fast']),
+  keepsShare(70, ['flood-sudden-starved']),
+  {
+    text: 'A job that streams and then allocates finishes without a pause of over a second',
+    only: ['flood-and-allocation'],
+    isAbout: isUnprotected,
+    fault: ({ runs }) =>
+      inRuns(runs, ({ longestPauseMs = Infinity }) => longestPauseMs > 1000 && seconds(longestPauseMs)),
+  },
+  {
+    text: 'The sidecar of a flooding pod rereads nothing',
+    only: ['flood-sidecar', 'flood-sidecar-request'],
+    isAbout: isUnprotected,
+    fault: ({ runs }) =>
+      inRuns(runs, ({ sidecarRefaults }) => sidecarRefaults !== 0 && `${sidecarRefaults} pages`),
   },
   {
     text: 'While memory.low is reset again and again, a database keeps all of its page cache',
@@ -350,9 +379,8 @@ const CLAUSES: readonly Clause[] = [
       return own < without && `${own} a second against ${without}`;
     },
   },
-  holdsAfter(['flood-1000', 'flood-late-start', 'flood-full-request', 'db-small-request']),
+  holdsAfter(['flood-1000', 'flood-late-start', 'flood-full-request', 'flood-starved', 'db-small-request']),
   failsAfter(['flood-full-request', 'flood-agent-restart'], 'keep-none', 'not-in-force'),
-  failsAfter(['flood-starved'], 'recommended', 'waiting-for-cpu'),
   failsAfter(['db-leak'], 'recommended', 'no-unprotected-cache'),
   {
     text: 'Protection holds for a job that rereads its input after it has deleted its scratch files',

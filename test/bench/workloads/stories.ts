@@ -24,6 +24,8 @@ export interface PodPlan {
   readonly isService?: true;
   /** A pause container holds a little of the pod's memory, so the pod meets its limit before the container does. */
   readonly hasPause?: true;
+  /** It has a second container, with this request; 0 stands for none. */
+  readonly sidecarRequestMib?: number;
 }
 
 /**
@@ -165,6 +167,8 @@ function numbered(prefix: string, count: number, plan: Omit<PodPlan, 'name'>): r
   return Array.from({ length: count }, (_, index) => ({ name: `${prefix}-${index}`, ...plan }));
 }
 
+const busyCpu = flood({ name: 'spinner', isExtra: true });
+
 const fullRequest = withPod(flood(), { name: 'burstable', requestMib: 860, limitMib: 2048 });
 
 const smallRequest = { name: 'small-request', requestMib: 128, isBeyondRequest: true } as const;
@@ -297,6 +301,7 @@ const STORIES = {
     podBallast(1280),
   ),
   writer: squeezed('others', { name: 'writer', requestMib: 32, limitMib: 128 }),
+  'flood-0': flood(),
   'flood-250': flood(),
   'flood-500': flood(),
   'flood-1000': flood(),
@@ -304,8 +309,19 @@ const STORIES = {
   'flood-unpaced': flood(),
   'flood-bursts': flood(),
   'flood-allocation': flood(starter),
-  'flood-busy-cpu': flood({ name: 'spinner', isExtra: true }),
-  'flood-starved': flood({ name: 'spinner', isExtra: true }),
+  'flood-busy-cpu': busyCpu,
+  'flood-starved': busyCpu,
+  'flood-sudden-starved': busyCpu,
+  'flood-sudden-fast': busyCpu,
+  'flood-sudden-fast-starved': busyCpu,
+  'flood-and-allocation': flood({ name: 'job', isBeyondRequest: true }),
+  'flood-sidecar': withPod(flood(), { name: 'neighbour', sidecarRequestMib: 0, isBeyondRequest: true }),
+  'flood-sidecar-request': withPod(flood(), {
+    name: 'neighbour',
+    requestMib: 16,
+    sidecarRequestMib: 64,
+    isBeyondRequest: true,
+  }),
   'flood-swap': {
     ...flood({ name: 'idle', requestMib: 256, isBeyondRequest: true }),
     swapMib: 4096,

@@ -6,6 +6,8 @@ export interface TestPodOptions {
   readonly limit?: string;
   readonly priority?: number;
   readonly graceSeconds?: number;
+  /** A second container, with this request if it has one. */
+  readonly sidecar?: { readonly request?: string };
   /** More of its metadata. */
   readonly metadata?: object;
   /** More of its spec. */
@@ -19,6 +21,8 @@ export interface TestPod {
   /** Below the mount. */
   readonly cgroup: string;
   readonly container: string;
+  /** The cgroup that a second container has. */
+  readonly sidecar: string;
   /** The sandbox of the pod, whose ID nobody tells. */
   readonly sandbox: string;
   readonly manifest: object;
@@ -26,10 +30,11 @@ export interface TestPod {
 
 export type Driver = 'systemd' | 'cgroupfs';
 
-/** A pod with one container, its cgroups named as the kubelet and containerd name them under a driver. */
+/** A pod, with its cgroups named as the kubelet and containerd name them under a driver. */
 export function testPod(wish: TestPodOptions, driver: Driver, index: number): TestPod {
   const uid = `7a7a0000-0000-4000-8000-${String(index).padStart(12, '0')}`;
   const id = index.toString(16).padStart(64, 'c');
+  const sidecarId = index.toString(16).padStart(64, 'e');
   const cgroup = podCgroup(wish.class, uid, driver);
   const leaf = (name: string): string =>
     driver === 'systemd' ? `${cgroup}/cri-containerd-${name}.scope` : `${cgroup}/${name}`;
@@ -38,8 +43,9 @@ export function testPod(wish: TestPodOptions, driver: Driver, index: number): Te
     uid,
     cgroup,
     container: leaf(id),
+    sidecar: leaf(sidecarId),
     sandbox: leaf(index.toString(16).padStart(64, 'd')),
-    manifest: manifestOf(wish, uid, id),
+    manifest: manifestOf(wish, uid, id, sidecarId),
   };
 }
 
@@ -62,11 +68,17 @@ function podCgroup(qosClass: TestPodOptions['class'], uid: string, driver: Drive
   return `${above}/${slice}-pod${uid.replaceAll('-', '_')}.slice`;
 }
 
-function manifestOf(wish: TestPodOptions, uid: string, id: string): object {
-  const { name, request, limit, priority, graceSeconds, metadata, spec } = wish;
+function manifestOf(wish: TestPodOptions, uid: string, id: string, sidecarId: string): object {
+  const { name, request, limit, priority, graceSeconds, sidecar, metadata, spec } = wish;
   const isGuaranteed = wish.class === 'Guaranteed';
   const requests = { ...(request && { memory: request }), ...(isGuaranteed && { cpu: '100m' }) };
   const limits = { ...(limit && { memory: limit }), ...(isGuaranteed && { cpu: '100m' }) };
+  const containers = [
+    { name: 'app', id, resources: { requests, limits } },
+    ...(sidecar
+      ? [{ name: 'sidecar', id: sidecarId, resources: { requests: { memory: sidecar.request } } }]
+      : []),
+  ];
   return {
     apiVersion: 'v1',
     kind: 'Pod',
@@ -75,13 +87,17 @@ function manifestOf(wish: TestPodOptions, uid: string, id: string): object {
       nodeName: 'node',
       ...(priority !== undefined && { priority }),
       ...(graceSeconds !== undefined && { terminationGracePeriodSeconds: graceSeconds }),
-      containers: [{ name: 'app', image: 'app', resources: { requests, limits } }],
+      containers: containers.map((one) => ({ name: one.name, image: 'app', resources: one.resources })),
       ...spec,
     },
     status: {
       phase: 'Running',
       qosClass: wish.class,
-      containerStatuses: [{ name: 'app', containerID: `containerd://${id}`, state: { running: {} } }],
+      containerStatuses: containers.map((one) => ({
+        name: one.name,
+        containerID: `containerd://${one.id}`,
+        state: { running: {} },
+      })),
     },
   };
 }

@@ -73,10 +73,15 @@ export class Container {
     const request = requestMib === undefined ? {} : { request: `${requestMib}Mi` };
     const limit = limitMib === undefined ? {} : { limit: `${limitMib}Mi` };
     const priority = plan.isCritical ? { priority: NODE_CRITICAL } : {};
+    const { sidecarRequestMib } = plan;
+    const sidecar =
+      sidecarRequestMib === undefined
+        ? undefined
+        : { request: sidecarRequestMib > 0 ? `${sidecarRequestMib}Mi` : undefined };
     podCount += 1;
     this.plan = plan;
     this.pod = testPod(
-      { name, class: classOf(plan), ...request, ...limit, ...priority },
+      { name, class: classOf(plan), ...request, ...limit, ...priority, sidecar },
       'cgroupfs',
       podCount,
     );
@@ -108,6 +113,12 @@ export class Container {
     const cgroup = `${MOUNT}/${this.pod.cgroup}/pause`;
     mkdirSync(cgroup);
     spawnInImage('exec sleep infinity', `echo 0 >${cgroup}/cgroup.procs`);
+  }
+
+  /** Starts the second container of its manifest, which ends with the pod's cgroup. */
+  startSidecar(command: string): void {
+    mkdirSync(`${MOUNT}/${this.pod.sidecar}`);
+    spawnInImage(command, `echo 0 >${MOUNT}/${this.pod.sidecar}/cgroup.procs`);
   }
 
   /** Ends its program and replaces its cgroup. The page cache stays charged to the removed one. */
@@ -191,6 +202,10 @@ export class Container {
       highestMinMib: Math.round(this.#highestMinBytes / MIB),
       highEvents: counter(this.cgroup, 'memory.events', 'high'),
       refaults: stat('workingset_refault_file') + stat('workingset_refault_anon'),
+      sidecarRefaults:
+        this.plan.sidecarRequestMib === undefined
+          ? undefined
+          : counter(this.pod.sidecar, 'memory.stat', 'workingset_refault_file'),
       stallMs: longest(this.#samples.map(({ stallMs }) => stallMs)),
       longestStallMs: longest(this.#stalls.map(({ ms }) => ms)),
       longestThrottledMs: longest(this.throttledMs),

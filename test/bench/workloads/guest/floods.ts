@@ -135,14 +135,33 @@ export const allocation: Play = async (stage) => {
   await sleep(3000);
 };
 
-/** A busy loop runs beside the flood, and the agent only gets its share of the CPU. */
-export function onBusyCpu(share: AgentState): Play {
+/** A busy loop runs, and the agent only gets its share of the CPU. The flood begins after `quietSeconds`. */
+export function onBusyCpu(share: AgentState, mibPerSecond = 250, quietSeconds = 0): Play {
   return async (stage) => {
     void podOf(stage, 'spinner').start('exec python3 scripts/load.py spin');
     await stage.agent?.become(share);
-    await flood(250)(stage);
+    await sleep(quietSeconds * 1000);
+    await flood(mibPerSecond)(stage);
   };
 }
+
+/** Six times, a job reads 4,000Mi at 1,000 MiB/s, and then allocates and frees 200Mi. */
+export const streamingAndAllocating: Play = async (stage) => {
+  const job = podOf(stage, 'job');
+  const startMs = performance.now();
+  const longestPauseMs = Number(await job.exec(load('alternate 6 4000 1000 200')));
+  job.work = { jobMs: Math.round(performance.now() - startMs), longestPauseMs };
+};
+
+/** The neighbour's sidecar touches 24Mi of code every second. Then the neighbour reads 1,500 MiB/s. */
+export const floodBesideSidecar: Play = async (stage) => {
+  await setUpLargeNode(stage);
+  const neighbour = podOf(stage, 'neighbour');
+  neighbour.startSidecar(load('code 24 1'));
+  await sleep(3000);
+  await fillWithCache(neighbour);
+  await flood(1500)(stage);
+};
 
 /** A PostgreSQL with 150Mi of data answers queries as fast as it can. With `args`, a neighbour runs load.py on a full node. */
 export function largeDatabase(args?: string): Play {

@@ -7,6 +7,7 @@ load.py cycle FIRST_MIB MIB TIMES MIB_PER_SECOND
 load.py broker MIB MIB_PER_SECOND LAG_MIB
 load.py code | data MIB SECONDS
 load.py flood MIB_PER_SECOND SECONDS [FIRST_MIB]
+load.py alternate TIMES READ_MIB MIB_PER_SECOND ALLOCATED_MIB
 load.py database | random FIRST_MIB MIB READS_PER_SECOND KIB
 """
 import itertools
@@ -20,6 +21,7 @@ import time
 MIB = 1 << 20
 PART_MIB = 32
 SEGMENT_MIB = 128
+POPULATED = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
 
 
 def read(parts, times):
@@ -71,6 +73,26 @@ def flood(mib_per_second, seconds, first_mib=0):
             break
         os.sendfile(sink, archive, (first_mib + mib) % 40_000 * MIB, 4 * MIB)
     print(round(mib / (time.monotonic() - start)))
+
+
+def alternate(times, read_mib, mib_per_second, allocated_mib):
+    """Streams, and then allocates and frees memory. Prints the longest time that 4 MiB took, in milliseconds."""
+    archive, sink = os.open("archive", os.O_RDONLY), os.open(os.devnull, os.O_WRONLY)
+    longest = 0
+
+    def timed(step, *args):
+        nonlocal longest
+        start = time.monotonic()
+        result = step(*args)
+        longest = max(longest, time.monotonic() - start)
+        return result
+
+    for first_mib in range(0, times * read_mib, read_mib):
+        for mib in paced(read_mib, mib_per_second):
+            timed(os.sendfile, sink, archive, (first_mib + mib) * MIB, 4 * MIB)
+        held = [timed(mmap.mmap, -1, 4 * MIB, POPULATED) for _ in range(0, allocated_mib, 4)]
+        held.clear()
+    print(round(1000 * longest))
 
 
 def database(first_mib, size_mib, reads_per_second, kib):
@@ -127,8 +149,7 @@ def keep_mapped(name, protection, size_mib, seconds):
 
 def take(goal_mib, mib_per_second):
     """One call for many pages, since a fault for each is ten times as slow in this machine."""
-    flags = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
-    return [mmap.mmap(-1, 4 * MIB, flags) for _ in paced(goal_mib, mib_per_second)]
+    return [mmap.mmap(-1, 4 * MIB, POPULATED) for _ in paced(goal_mib, mib_per_second)]
 
 
 def grow(goal_mib, mib_per_second):
@@ -154,7 +175,7 @@ def saw(mib, more_mib):
 def spike(mib):
     """Rests, holds so much for two seconds, and rests again."""
     time.sleep(5)
-    with mmap.mmap(-1, mib * MIB, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE):
+    with mmap.mmap(-1, mib * MIB, POPULATED):
         time.sleep(2)
     time.sleep(5)
 
@@ -180,6 +201,8 @@ match sys.argv[1:]:
         read_in_bursts(int(mib), int(rate), int(pause))
     case ["flood", *numbers]:
         flood(*map(int, numbers))
+    case ["alternate", *numbers]:
+        alternate(*map(int, numbers))
     case ["database", first, mib, rate, kib]:
         database(int(first), int(mib), int(rate), int(kib))
     case ["random", first, mib, rate, kib]:
