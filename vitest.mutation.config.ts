@@ -10,7 +10,8 @@ const TESTS: Readonly<Record<string, readonly string[]>> = {
   decide: [
     'test/agent/decide/**/*.test.ts',
     'test/agent/tools/**/rules/**/*.test.ts',
-    'test/agent/mitigation/*.test.ts',
+    'test/agent/run/eviction/reclaim-step.test.ts',
+    'test/agent/run/memory-qos/{relief,kubelet-throttles}.test.ts',
     'test/properties/**/*.test.ts',
     'test/scenarios/**/*.test.ts',
   ],

@@ -18,6 +18,7 @@ import type { FreeMemoryKeeper } from './memory-qos/free-memory-keeper.ts';
 import type { ProtectionStep } from './memory-qos/protection-step.ts';
 import type { MemoryQosReconciler } from './memory-qos/reconciler.ts';
 import { MemoryQosStep } from './memory-qos/step.ts';
+import type { ThrottleStep } from './memory-qos/throttle-step.ts';
 import { UnlistedCheck } from './unlisted-check.ts';
 import { type PerInput, Visibility } from './visibility.ts';
 
@@ -61,6 +62,7 @@ export interface AgentDependencies {
   readonly clock: Clock;
   readonly reporter: EventReporter;
   readonly evictions: EvictionStep;
+  readonly throttles?: ThrottleStep;
   processStatus(): ProcessStatus;
   /**
    * Updates the memory readings of the containers, and returns whether any has changed. `isFarFromThresholds` means that the node is far from
@@ -104,6 +106,7 @@ export class Agent {
 
   async tick(): Promise<TickRecord> {
     const observed = await this.#observe();
+    this.#deps.throttles?.beginTick(observed.atMs);
     const decision = await this.#evict(observed);
     await this.#reconcile(observed);
     const forecasts = await this.#remember(observed, decision);
@@ -162,8 +165,11 @@ export class Agent {
   }
 
   async #evict(observed: Observed): Promise<EvictionDecision> {
-    const { evictions, reporter } = this.#deps;
-    const decision = await evictions.run(observed, this.#config.reader, this.#config.eviction);
+    const { evictions, throttles, reporter } = this.#deps;
+    const { reader, eviction } = this.#config;
+    const decision = await evictions.run(observed, reader, eviction);
+    if (evictions.observation !== undefined)
+      throttles?.run(evictions.observation, eviction.policy.thresholds);
     // Record OOM kills after the eviction step, so that an eviction does not wait for their records to reach the disk.
     await reporter.events(observed.oomKills.map((kill) => ({ kind: 'oom-kill', ...kill })));
     return decision;

@@ -1,13 +1,13 @@
 import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
+import { TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import { liftsAfterKill, liftsAtExit } from '#agent/decide/node/throttle-ending.ts';
-import { type MitigationRules, Mitigations } from '#agent/mitigation/mitigations.ts';
-import { MitigationReader } from '#agent/mitigation/reader.ts';
-import { WriteQueue } from '#agent/mitigation/write-queue.ts';
+import { ThrottleReader } from '#agent/observe/memory-qos/throttle-reader.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
-import type { MemoryQosRules } from '#agent/run/memory-qos/rules.ts';
+import type { MemoryQosRules, MitigationRules } from '#agent/run/memory-qos/rules.ts';
+import { ThrottleStep } from '#agent/run/memory-qos/throttle-step.ts';
 import type { FileTree } from '#cgroup/tree/file-tree.ts';
 import { isMemoryFile } from '#cgroup/tree/limit-port.ts';
 import { MIB } from '#config/numbers/bytes.ts';
@@ -44,10 +44,10 @@ export class SimulatedMemoryQos {
   readonly #parts: MemoryQosParts;
   readonly #tree: FileTree;
   readonly #lift: LiftCheck;
-  readonly #lifts = new WriteQueue();
-  readonly #mitigations: Mitigations;
+  readonly #temporary: TemporaryLimits;
+  readonly #throttles: ThrottleStep;
   #settings: SimSettings;
-  /** The settings that `#mitigations` has. */
+  /** The settings that `#throttles` has. */
   #applied: SimSettings;
 
   constructor(parts: MemoryQosParts, loop: SimLoop, first: SimSettings) {
@@ -66,16 +66,15 @@ export class SimulatedMemoryQos {
     this.#lift = new LiftCheck({ ...parts, limits: limitGuarantees });
     const lifting = new SimLimits({ ...parts, state, observer: this.#lift });
     const forLifting = { files: lifting, journal: lifting.journal };
-    this.#mitigations = new Mitigations(
+    this.#temporary = new TemporaryLimits({ clock, reporter, limits: () => forLifting });
+    this.#throttles = new ThrottleStep(
       {
         clock,
         reporter,
-        reader: new MitigationReader(this.#tree, () => node.layout),
+        reader: new ThrottleReader(this.#tree, () => node.layout),
         pageSizeBytes: MACHINE.pageSizeBytes,
-        queue: this.#lifts,
-        limits: () => forLifting,
+        temporary: this.#temporary,
         plannedValues: () => this.reconciler.plannedValues,
-        reclaim: () => Promise.reject(new Error('the simulation has no reclaim before an eviction')),
       },
       mitigationRules(first),
     );
@@ -92,16 +91,16 @@ export class SimulatedMemoryQos {
   async betweenTicks(): Promise<void> {
     const [before, settings] = [this.#applied, this.#settings];
     this.#applied = settings;
-    this.#mitigations.use(mitigationRules(settings));
+    this.#throttles.use(mitigationRules(settings));
     if (!mustLift(before) || settings.mode !== 'dry-run') return;
-    await this.#lifts.idle();
+    await this.#temporary.queue.idle();
     this.#lift.judge('a reload to dry-run');
   }
 
   async stop(): Promise<void> {
     this.reconciler.halt();
     const isDue = mustLift(this.#applied);
-    await this.#mitigations.stop();
+    await this.#throttles.stop();
     if (isDue) this.#lift.judge('an orderly stop');
   }
 

@@ -84,11 +84,11 @@ async function refreshCapacity(daemon: Daemon): Promise<void> {
     await daemon.useCapacities(readCapacities(node));
 }
 
-/** Returns the step before each tick that gives `mitigations` the settings in force. */
+/** Returns the step before each tick that gives relief and reclaim before eviction the settings in force. */
 export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
   let seen: AgentInputs | undefined;
   return async () => {
-    const { inputs, env, reporter, mitigations } = daemon;
+    const { inputs, env, reporter, reclaim, throttles } = daemon;
     if (inputs === seen) return;
     const before = seen && mitigationRules(seen, env);
     const mayHaveThrottles = before === undefined || (before.mode === 'enforce' && !before.liftsThrottles);
@@ -97,7 +97,9 @@ export function mitigationUpdate(daemon: Daemon): () => Promise<void> {
     const lacksStatsForReclaim =
       hasPreEvictionReclaim(inputs.settings.reclaim) && inputs.node.stats.kind !== 'cgroup';
     await reporter.reportFailure('reclaim', lacksStatsForReclaim ? NEEDS_CGROUP_STATS : undefined);
-    mitigations.use(mitigationRules(inputs, env));
+    const rules = mitigationRules(inputs, env);
+    reclaim.use(rules);
+    throttles.use(rules);
   };
 }
 

@@ -35,9 +35,10 @@ export async function drain(daemon: Daemon): Promise<void> {
     () =>
       resetsOnStop(daemon) ||
       clock.nowMs() < extendedDeadlineMs ||
-      (isDraining && daemon.mitigations.isLifting),
+      (isDraining && daemon.throttles.isLifting),
   );
-  const finished = Promise.all([daemon.agent.idle(), daemon.mitigations.stop()]).then(async () => {
+  daemon.reclaim.cancel();
+  const finished = Promise.all([daemon.agent.idle(), daemon.throttles.stop()]).then(async () => {
     // Make sure that the journal is on disk for a later `reset`. A reset during this shutdown uses the copy in memory.
     if (!resetsOnStop(daemon)) await daemon.access.secureJournal();
   });

@@ -174,7 +174,7 @@ export class NodeWriteAccess {
   }
 
   /**
-   * Describes the effect of having no lock. Relief goes on with the journal that it already has (mitigation/temporary-limits.ts),
+   * Describes the effect of having no lock. Relief goes on with the journal that it already has (`TemporaryLimits`),
    * since a stalled container cannot wait for the lock.
    */
   #withoutLock(): string {

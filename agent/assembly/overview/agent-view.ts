@@ -75,7 +75,7 @@ export async function measuredInputs(
   return {
     observation: {
       ...observation,
-      usage: daemon.evictions.markStuck(usage),
+      usage: daemon.throttles.relief.markStuck(usage),
       unlistedPods: reader.unlistedPods?.(pods) ?? 0,
     },
     policy: config.eviction.policy,

@@ -3,7 +3,6 @@ import { oomText } from '#agent/decide/explain/oom-figures.ts';
 import { noticeText } from '#agent/decide/forecast/describe.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { taintText } from '#agent/decide/taints/taint.ts';
-import { preEvictionReclaimLine, reclaimLine, stuckLine } from '#agent/mitigation/log-lines.ts';
 import {
   type AgentComponent,
   type AgentEvent,
@@ -24,6 +23,7 @@ import { IMAGES_FIRST } from '#agent/text/verdict.ts';
 import { visible } from '#agent/text/visible.ts';
 import { evictionModeText } from './eviction-mode-text.ts';
 import { orderText } from './eviction-text.ts';
+import { preEvictionReclaimLine, reclaimLine, stuckLine } from './mitigation-lines.ts';
 
 /** The syslog levels that the agent uses. */
 type LineLevel = 'crit' | 'error' | 'warning' | 'notice' | 'info' | 'debug';

@@ -16,7 +16,7 @@ export function observationOf(
   input: TickInput,
   { reader, rules }: { readonly reader: NodeReader; readonly rules: EvictionRules },
   state: EvictionState,
-  markStuck: (usage: UsageByUid) => UsageByUid,
+  markStuck: (usage: UsageByUid) => UsageByUid = (usage) => usage,
 ): Observation {
   const { atMs, signals, pods } = input;
   const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);

@@ -4,6 +4,8 @@ import type { AgentMode } from '#agent/model/agent-event.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import type { DesiredValues } from '#cgroup/write/pipeline.ts';
+import type { MitigationSettings } from '#config/nodeqos/mitigation-settings.ts';
+import type { Threshold } from '#config/signal.ts';
 
 /** The desired values for a pod list, with the means to keep them up to date as usage changes. */
 export interface AgentPlan extends DesiredValues, Pick<TreeObstacles, 'ancestors'> {
@@ -27,4 +29,15 @@ export interface MemoryQosRules {
   desired(pods: readonly Pod[], atMs: number, left?: MemoryLeft, isListIncomplete?: boolean): AgentPlan;
   /** Describes the other program that probably writes this cgroup's limits. */
   likelyWriter(cgroup: string): string;
+}
+
+/** The mitigation settings in effect. A mitigation set to `enforce` only acts if the agent is in enforce mode too. */
+export interface MitigationRules extends MitigationSettings {
+  /** The thresholds of a kubelet that also evicts on this node. */
+  readonly kubeletThresholds: readonly Threshold[];
+  readonly mode: AgentMode;
+  /** Whether nodeqos' memory.high is lifted when the agent stops enforcing. */
+  readonly liftsThrottles: boolean;
+  /** `memoryQos.enabled` is false. */
+  readonly isMemoryQosOff?: boolean;
 }

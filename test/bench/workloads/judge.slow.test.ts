@@ -8,7 +8,6 @@ import { report } from './tables.ts';
 
 function expectedVerdict(story: StoryName, variant: VariantName): { verdict: string; failureCause?: string } {
   const causes: Partial<Record<StoryName, string>> = {
-    'flood-starved': 'waiting-for-cpu',
     'db-leak': 'no-unprotected-cache',
   };
   const failureCause = variant === 'keep-none' ? 'not-in-force' : causes[story];
@@ -49,6 +48,8 @@ function run(
     agent: hasAgent ? { ...AGENT, ...expectedVerdict(story, variant) } : null,
     pods: pods.map(({ name, limitMib = 0 }, index) => ({
       name,
+      longestPauseMs: 50,
+      sidecarRefaults: 0,
       endedBy: index === 0 && (aim === 'leaks' || aim === 'held') ? 'limit' : null,
       ...{
         jobMs: 10_000,
@@ -121,8 +122,8 @@ describe('the verdicts of the workload benchmark', () => {
       lru: 'multi-generational',
       agent: { ...AGENT, verdict: 'fails', failureCause: 'fast-reader' },
     };
-    expect(faults(run('flood-starved', 'recommended', {}, rest))).toEqual([
-      'flood-starved, guaranteed: fast-reader (1 of 1)',
+    expect(faults(run('db-leak', 'recommended', {}, rest))).toEqual([
+      'db-leak, guaranteed: fast-reader (1 of 1)',
     ]);
   });
 

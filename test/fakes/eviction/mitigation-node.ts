@@ -2,18 +2,20 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
+import { TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
 import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
-import { type MitigationRules, Mitigations } from '#agent/mitigation/mitigations.ts';
-import { MitigationReader } from '#agent/mitigation/reader.ts';
-import { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import type { AgentEvent, TimedEvent } from '#agent/model/agent-event.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import type { Pod } from '#agent/model/pod.ts';
+import { ThrottleReader } from '#agent/observe/memory-qos/throttle-reader.ts';
 import { readCgroupUsage } from '#agent/observe/node/cgroup-usage.ts';
 import type { Evictor, NodeReader } from '#agent/ports.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
+import { ReclaimStep } from '#agent/run/eviction/reclaim-step.ts';
 import type { EvictionStep } from '#agent/run/eviction/step.ts';
+import type { MitigationRules } from '#agent/run/memory-qos/rules.ts';
+import { ThrottleStep } from '#agent/run/memory-qos/throttle-step.ts';
 import { diskTree } from '#cgroup/disk/disk-tree.ts';
 import { openJournalFile } from '#cgroup/disk/journal-file.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
@@ -67,11 +69,14 @@ export class MitigationNode {
     'enforce',
   );
   readonly #pods: ReliefPod[] = [];
-  readonly #queue = new WriteQueue();
   readonly #written = new Map<string, string>();
-  #step: EvictionStep;
   limits = this.#openLimits();
-  mitigations: Mitigations;
+  #agent: {
+    temporary: TemporaryLimits;
+    throttles: ThrottleStep;
+    reclaim: ReclaimStep;
+    evictions: EvictionStep;
+  };
   hasPodList = true;
   plannedValues: readonly DesiredValue[] = [];
   /** Added to the reading of memory.available. */
@@ -83,8 +88,7 @@ export class MitigationNode {
   reclaimWrites = 0;
 
   constructor(sections: Parameters<typeof settingsOf>[0]) {
-    this.mitigations = this.#mitigations(settingsOf(sections));
-    this.#step = this.#evictionStep();
+    this.#agent = this.#newAgent(settingsOf(sections));
     onTestFinished(() => {
       rmSync(this.root, { recursive: true });
     });
@@ -117,25 +121,29 @@ export class MitigationNode {
   restart(): void {
     this.limits = this.#openLimits();
     this.plannedValues = [];
-    this.mitigations = this.#mitigations(settingsOf({}));
-    this.#step = this.#evictionStep();
+    this.#agent = this.#newAgent(settingsOf({}));
+  }
+
+  get throttles(): ThrottleStep {
+    return this.#agent.throttles;
+  }
+
+  use(settings: MitigationRules): void {
+    this.#agent.reclaim.use(settings);
+    this.throttles.use(settings);
+  }
+
+  stop(): Promise<void> {
+    this.#agent.reclaim.cancel();
+    return this.throttles.stop();
   }
 
   /** memory.events wakes the agent between two ticks, this long after the last tick or event. */
   async throttlingEvent(afterMs: number): Promise<void> {
     this.#publish();
-    this.mitigations.relief.noteThrottling();
+    this.throttles.relief.noteThrottling();
     await this.clock.advance(afterMs);
-    await this.#queue.idle();
-  }
-
-  #evictionStep(): EvictionStep {
-    return evictionStep({
-      clock: this.clock,
-      reporter: this.reporter,
-      mitigations: this.mitigations,
-      stopFile: () => this.stopFile,
-    });
+    await this.#agent.temporary.queue.idle();
   }
 
   /** Ticks that are `everyMs` apart. Each is followed by the end of its writes, unless the test answers them. */
@@ -153,8 +161,11 @@ export class MitigationNode {
       await this.clock.advance(everyMs);
       const atMs = this.clock.nowMs();
       const reader = this.#reader();
-      await this.#step.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
-      await (this.answer === undefined ? this.#queue.idle() : settled());
+      const { temporary, throttles, evictions } = this.#agent;
+      throttles.beginTick(atMs);
+      await evictions.run({ atMs, signals: reader.signals(atMs), pods: reader.pods(atMs) }, reader, rules);
+      if (evictions.observation) throttles.run(evictions.observation, this.policy.thresholds);
+      await (this.answer === undefined ? temporary.queue.idle() : settled());
     }
   }
 
@@ -248,16 +259,15 @@ export class MitigationNode {
     return { kind: inactive + active < mib ? 'partial' : 'reclaimed' };
   }
 
-  #mitigations(settings: MitigationRules): Mitigations {
-    return new Mitigations(
+  #newAgent(settings: MitigationRules) {
+    const { clock, reporter } = this;
+    const temporary = new TemporaryLimits({ clock, reporter, limits: () => this.limits });
+    const reader = new ThrottleReader(this.tree, () => LAYOUT);
+    const ports = { clock, reporter, reader, temporary, pageSizeBytes: 4096 };
+    const throttles = new ThrottleStep({ ...ports, plannedValues: () => this.plannedValues }, settings);
+    const reclaim = new ReclaimStep(
       {
-        clock: this.clock,
-        reporter: this.reporter,
-        reader: new MitigationReader(this.tree, () => LAYOUT),
-        pageSizeBytes: 4096,
-        queue: this.#queue,
-        limits: () => this.limits,
-        plannedValues: () => this.plannedValues,
+        ...ports,
         reclaim: async ({ cgroup }, bytes) => {
           this.reclaimWrites += 1;
           await settled();
@@ -266,6 +276,14 @@ export class MitigationNode {
       },
       settings,
     );
+    const evictions = evictionStep({
+      clock,
+      reporter,
+      reclaim,
+      markStuck: (usage) => throttles.relief.markStuck(usage),
+      stopFile: () => this.stopFile,
+    });
+    return { temporary, throttles, reclaim, evictions };
   }
 
   #openLimits() {

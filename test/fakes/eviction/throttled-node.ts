@@ -17,7 +17,7 @@ export function throttledNode(stuckContainers: object = {}) {
         tree: node.tree,
         limits: () => node.limits,
         reporter: node.reporter,
-        startsRelieved: (entry) => node.mitigations.relief.startsRelieved(entry),
+        startsRelieved: (entry) => node.throttles.relief.startsRelieved(entry),
       },
       {
         mode: 'enforce',

@@ -29,8 +29,8 @@ export class DrivenAgent {
     this.#node = node;
     this.#io = io;
     this.#clock = clock;
-    const stop = daemon.mitigations.stop.bind(daemon.mitigations);
-    daemon.mitigations.stop = () => (this.#lastWrites = stop());
+    const stop = daemon.throttles.stop.bind(daemon.throttles);
+    daemon.throttles.stop = () => (this.#lastWrites = stop());
   }
 
   /** Resolves after the first tick. Rejects with the Failure that would end `nodeqos run`. `reclaim` plays the kernel's part of memory.reclaim. */

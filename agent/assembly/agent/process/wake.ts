@@ -55,7 +55,7 @@ export async function startWakeSources(daemon: Daemon, hangups: WakeSource | und
  * any.
  */
 async function watchCgroups(daemon: Daemon): Promise<string | undefined> {
-  const { agent, mitigations, stopping } = daemon;
+  const { agent, throttles, stopping } = daemon;
   const { root, native, wakeup } = daemon.env;
   const mountPath = root.cgroupMountPath;
   if (mountPath === undefined) return undefined;
@@ -64,7 +64,7 @@ async function watchCgroups(daemon: Daemon): Promise<string | undefined> {
     wakeup.wakeSoon();
   };
   const onThrottled = (): void => {
-    mitigations.relief.noteThrottling();
+    throttles.relief.noteThrottling();
   };
   const inotify = isNative(native) ? native : undefined;
   let watched: { readonly kubepods: string; readonly stop: AbortController } | undefined;

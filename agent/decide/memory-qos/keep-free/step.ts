@@ -64,7 +64,7 @@ export interface KeepFreeRules {
   readonly exposedServices: ReadonlySet<string>;
   /**
    * Whether relief or reclaim before eviction is writing. Keeping memory free then pauses, because all three share one thread of
-   * the pool (mitigation/write-queue.ts).
+   * the pool (act/memory-qos/write-queue.ts).
    */
   readonly mustYield: boolean;
 }

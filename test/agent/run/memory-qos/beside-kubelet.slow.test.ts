@@ -2,12 +2,11 @@
 import { cpSync, readFileSync, renameSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { mountOf, openJournal, writablePaths } from '#agent/assembly/limits/write-session.ts';
 import { writingKubelet } from '#agent/decide/memory-qos/writing-kubelet.ts';
 import { loadRoot } from '#agent/inputs/root.ts';
-import { TemporaryLimits } from '#agent/mitigation/temporary-limits.ts';
-import { WriteQueue } from '#agent/mitigation/write-queue.ts';
 import { isRoutine } from '#agent/model/agent-event.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
@@ -154,11 +153,10 @@ describe('during a resize, memory.high is not set to the value for the old, smal
     const { tick, resize, get, ports } = await beside('default', OWN_FACTOR);
     await tick();
     resize(200, limitMib);
-    const queue = new WriteQueue();
-    const temporary = new TemporaryLimits({ ...ports, queue, clock: new FakeClock() });
+    const temporary = new TemporaryLimits({ ...ports, clock: new FakeClock() });
     temporary.tick(0);
     temporary.liftAll('stopping', 'outgrown');
-    await queue.idle();
+    await temporary.queue.idle();
     expect(get(HIGH)).toBe(highMib);
   });
 });

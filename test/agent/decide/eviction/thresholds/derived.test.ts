@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { headroomBytes } from '#agent/mitigation/margins.rules.ts';
+import { headroomBytes } from '#agent/decide/signals/margins.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { derivedThresholds, type NodeFacts } from '#config/eviction/derived.ts';
 import { amountIn } from '#config/numbers/percent.ts';

@@ -1,15 +1,3 @@
-import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
-import { PRE_EVICTION_RECLAIM_STEPS, type ReclaimSettings } from '#config/nodeqos/mitigation-settings.ts';
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
-import type { Signal } from '#config/signal.ts';
-import { podKey } from '../decide/eviction/state/state.ts';
-import { podName } from '../decide/pods/pod.ts';
-import { availableInForce } from '../decide/signals/own-pages.ts';
-import type { EvictionDecision } from '../model/eviction.ts';
-import type { PreEvictionReclaimOutcome, ReclaimEvent } from '../model/mitigation-events.ts';
-import type { Readings } from '../model/node.ts';
-import type { CgroupIdentity, NodeReader } from '../ports.ts';
-import { isForMemory } from './margins.rules.ts';
 import {
   BUDGET_WINDOW_MS,
   decidePreEvictionReclaim,
@@ -19,13 +7,25 @@ import {
   type PreEvictionReclaimProgress,
   throttledHigh,
   totalBytes,
-} from './pre-eviction-reclaim.rules.ts';
-import type { ReliefPorts } from './relief.ts';
+} from '#agent/decide/eviction/pre-eviction-reclaim.ts';
+import { podKey } from '#agent/decide/eviction/state/state.ts';
+import { podName } from '#agent/decide/pods/pod.ts';
+import { isForMemory } from '#agent/decide/signals/margins.ts';
+import { availableInForce } from '#agent/decide/signals/own-pages.ts';
+import type { EvictionDecision } from '#agent/model/eviction.ts';
+import type { PreEvictionReclaimOutcome, ReclaimEvent } from '#agent/model/mitigation-events.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { CgroupIdentity, NodeReader } from '#agent/ports.ts';
+import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
+import { PRE_EVICTION_RECLAIM_STEPS, type ReclaimSettings } from '#config/nodeqos/mitigation-settings.ts';
+import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import type { Signal } from '#config/signal.ts';
+import type { ReliefPorts } from '../memory-qos/relief.ts';
 
 /** The size of one write to memory.reclaim. A write cannot be interrupted, so up to this much is reclaimed after an attempt ends. */
 const CHUNK_BYTES = 16n * MIB;
 
-export interface PreEvictionReclaimPorts extends ReliefPorts {
+export interface ReclaimPorts extends Omit<ReliefPorts, 'plannedValues'> {
   /** One write to memory.reclaim. */
   reclaim(place: CgroupIdentity, bytes: bigint): Promise<ReclaimResult>;
 }
@@ -46,14 +46,14 @@ interface Attempt {
 type StepResult = Pick<ReclaimEvent, 'outcome' | 'requestedBytes' | 'error'>;
 
 /** Tries to avoid an eviction by reclaiming memory in the background, within `reclaim.maxBytes` and `reclaim.maxDuration`. */
-export class PreEvictionReclaim {
-  readonly #ports: PreEvictionReclaimPorts;
+export class ReclaimAttempts {
+  readonly #ports: ReclaimPorts;
   /** Kept until no memory threshold is met, so that further evictions in the same shortage do not wait. */
   #attempt: Attempt | undefined;
   #requests: { readonly atMs: number; readonly bytes: bigint }[] = [];
   #readings: Readings = new Map();
 
-  constructor(ports: PreEvictionReclaimPorts) {
+  constructor(ports: ReclaimPorts) {
     this.#ports = ports;
   }
 
@@ -78,7 +78,7 @@ export class PreEvictionReclaim {
       return false;
     }
     for (const action of decision.actions)
-      this.#ports.queue.add(() => this.#take(attempt, action, reader.placeOf(action.pod)));
+      this.#ports.temporary.queue.add(() => this.#take(attempt, action, reader.placeOf(action.pod)));
     return true;
   }
 
@@ -146,7 +146,7 @@ export class PreEvictionReclaim {
       elapsedMs: nowMs - attempt.startedAtMs,
       gainedBytes: this.#gainedBytes(attempt) ?? 0n,
       budgetBytes: maxBytes - totalBytes(this.#requests),
-      isWriting: this.#ports.queue.isBusy,
+      isWriting: this.#ports.temporary.queue.isBusy,
     };
   }
 

@@ -1,23 +1,25 @@
-import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
-import { highInPlaceOfPlanned, wouldStall } from '#cgroup/memory-qos/stall.ts';
-import type { PlanEntry } from '#cgroup/plan/diff.ts';
-import { parseLimit } from '#cgroup/tree/memory-files.ts';
-import { ownerField } from '#cgroup/write/journal-record.ts';
-import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
-import { ownerName, podName } from '../decide/pods/pod.ts';
-import type { Pod, UsageByUid } from '../model/pod.ts';
-import { humanLimit } from '../text/human.ts';
-import type { MitigationReader, Throttleable } from './reader.ts';
+import type { TemporaryLimit, TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
 import {
   canRaise,
   decideStuck,
   isAsPlanned,
   plannedThrottles,
   type StuckVerdict,
+  type Throttleable,
   type ThrottleHistory,
   type ThrottleSample,
-} from './relief.rules.ts';
-import type { TemporaryLimit, TemporaryLimits, WritePorts } from './temporary-limits.ts';
+} from '#agent/decide/memory-qos/relief.ts';
+import { ownerName, podName } from '#agent/decide/pods/pod.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
+import type { ThrottleReader } from '#agent/observe/memory-qos/throttle-reader.ts';
+import type { Clock, EventRecorder } from '#agent/ports.ts';
+import { humanLimit } from '#agent/text/human.ts';
+import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
+import { highInPlaceOfPlanned, wouldStall } from '#cgroup/memory-qos/stall.ts';
+import type { PlanEntry } from '#cgroup/plan/diff.ts';
+import { parseLimit } from '#cgroup/tree/memory-files.ts';
+import { ownerField } from '#cgroup/write/journal-record.ts';
+import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 
 /** The time between samples while a container is throttled. Most stalls show in the first sample, and thrashing in the second. */
 const SAMPLE_INTERVAL_MS = 200;
@@ -25,8 +27,10 @@ const SAMPLE_INTERVAL_MS = 200;
 const TICK_INTERVAL_MS = 900;
 
 /** The ports that relief uses. The agent's loop never waits for any of them. */
-export interface ReliefPorts extends WritePorts {
-  readonly reader: MitigationReader;
+export interface ReliefPorts {
+  readonly clock: Clock;
+  readonly reporter: EventRecorder;
+  readonly reader: ThrottleReader;
   readonly pageSizeBytes: number;
   readonly temporary: TemporaryLimits;
   /** The values of the latest Memory QoS plan; empty if there is none. */

@@ -195,7 +195,7 @@ describe('relief on a node without spare memory', () => {
 
   it("keeps a container throttled if a raise would cross the kubelet's threshold", async () => {
     const { node, high, plans, wants, actions } = throttledNode();
-    node.mitigations.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
+    node.use({ ...settingsOf({}), kubeletThresholds: [hard('memory.available', '1890Mi')] });
     await plans(100);
     await wants(150, 3);
     expect([high(), actions()]).toEqual([100, ['no-room']]);
@@ -205,7 +205,7 @@ describe('relief on a node without spare memory', () => {
 describe('a memory.high raised by relief', () => {
   it.each(['enforce', 'dry-run', 'disabled'])('survives a reload to %s', async (mode) => {
     const { node, high, plans, wants } = await relievedNode();
-    node.mitigations.use(settingsOf({ stuckContainers: { mode, step: '10%' } }));
+    node.use(settingsOf({ stuckContainers: { mode, step: '10%' } }));
     await wants(60, 3);
     await plans(100);
     expect(high()).toBe(200);
@@ -214,7 +214,7 @@ describe('a memory.high raised by relief', () => {
   it('survives a restart, is not reported as drift, and is restored by the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    await node.mitigations.stop();
+    await node.stop();
     node.restart();
     await plans(100);
     expect(high()).toBe(200);
@@ -291,8 +291,8 @@ describe('lifting memory.high when the agent stops', () => {
   it("resets the agent's value to max until the next run", async () => {
     const { node, high, plans } = throttledNode();
     await plans(100);
-    node.mitigations.use(PROTECT);
-    await node.mitigations.stop();
+    node.use(PROTECT);
+    await node.stop();
     expect(high()).toBe('max');
     node.restart();
     await plans(100);
@@ -301,9 +301,9 @@ describe('lifting memory.high when the agent stops', () => {
 
   it('also happens on a reload to dry-run', async () => {
     const { node, high, plans } = throttledNode();
-    node.mitigations.use(PROTECT);
+    node.use(PROTECT);
     await plans(100);
-    node.mitigations.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
+    node.use({ ...settingsOf({ stuckContainers: { mode: 'dry-run' } }), mode: 'dry-run' });
     await node.ticks(1);
     expect(high()).toBe('max');
   });
@@ -314,8 +314,8 @@ describe('lifting memory.high when the agent stops', () => {
   ])('does not bring the old value back if none is planned after %s', async (_end, isStopped) => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    node.mitigations.use(PROTECT);
-    if (isStopped) await node.mitigations.stop();
+    node.use(PROTECT);
+    if (isStopped) await node.stop();
     node.restart();
     await plans('max');
     await wants(60, 340);
@@ -327,15 +327,15 @@ describe('lifting memory.high when the agent stops', () => {
     ['behind a write that waits for it', true],
   ])('does not wait for a stalled disk, %s', async (_case, isBehind) => {
     const { node, high, plans } = throttledNode();
-    node.mitigations.use(PROTECT);
+    node.use(PROTECT);
     await plans(100);
     const other = node.add('other', { anon: 150 });
     await node.ticks(1);
     node.limits.journal.record = () => new Promise(() => undefined);
     const value = { ...want(other.container, 'memory.high', 1n), namespace: 'default', pod: 'other' };
     const entry = { ...value, current: 'max', desired: String(100 * MIB), action: 'write' } as const;
-    if (isBehind) expect(node.mitigations.relief.startsRelieved(entry)).toBe(true);
-    void node.mitigations.stop();
+    if (isBehind) expect(node.throttles.relief.startsRelieved(entry)).toBe(true);
+    void node.stop();
     const highLater = async () => {
       await node.clock.advance(200);
       return high();
@@ -355,8 +355,8 @@ describe('lifting memory.high when the agent stops', () => {
   it('keeps a relieved container relieved in the next run', async () => {
     const { node, high, plans, wants } = await relievedNode();
     await wants(60, 1);
-    node.mitigations.use(PROTECT);
-    await node.mitigations.stop();
+    node.use(PROTECT);
+    await node.stop();
     node.restart();
     await plans(100);
     expect(high()).toBe('max');
@@ -368,8 +368,8 @@ describe('lifting memory.high when the agent stops', () => {
     const { node, high, plans, anotherWriterSets } = throttledNode();
     await plans(100);
     anotherWriterSets(90);
-    node.mitigations.use(PROTECT);
-    await node.mitigations.stop();
+    node.use(PROTECT);
+    await node.stop();
     expect(high()).toBe(90);
   });
 });

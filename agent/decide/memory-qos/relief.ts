@@ -1,12 +1,13 @@
 // Decides when to raise a memory.high that stalls its container. memory.high may cost a container its idle page cache, and may
 // stop its growth for a while if the node has no headroom. It must never stall a container on a node that has headroom.
+
+import type { StallKind, StuckAction } from '#agent/model/mitigation-events.ts';
 import type { DesiredValue } from '#cgroup/memory-qos/model.ts';
 import { fitsUnder, type ThrottleFacts, wouldStall } from '#cgroup/memory-qos/stall.ts';
 import { compareLimits, floorToPage, isThrottle, type Limit } from '#cgroup/tree/memory-files.ts';
 import { type CgroupOwner, ownerField } from '#cgroup/write/journal-record.ts';
 import type { StuckSettings } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
-import type { StallKind, StuckAction } from '../model/mitigation-events.ts';
 
 /** The longest that a stalled container is kept throttled for lack of headroom. Then the eviction thresholds take over. */
 const MAX_THROTTLED_MS = 10_000;
@@ -41,6 +42,9 @@ export interface ThrottleSample extends ThrottleFacts {
   readonly refaultedPages: bigint;
   readonly stalledUs: bigint | undefined;
 }
+
+/** A cgroup that may have a memory.high. */
+export type Throttleable = Pick<ThrottleSample, 'owner' | 'cgroup'>;
 
 interface Stall {
   readonly cause: StallKind;

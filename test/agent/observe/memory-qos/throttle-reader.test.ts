@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { MitigationReader } from '#agent/mitigation/reader.ts';
+import { ThrottleReader } from '#agent/observe/memory-qos/throttle-reader.ts';
 import { cgroupLayout } from '#cgroup/tree/layout.ts';
 import { podOf } from '#test/fakes/cluster/pods.ts';
 import { LiteralTree } from '#test/fakes/files/literal-tree.ts';
@@ -24,7 +24,7 @@ it("finds another writer's throttle in crun's sub-cgroup, and the pod's limit ab
     spec: { containers: [{ name: 'app' }] },
     status: { containerStatuses: [{ name: 'app', containerID: 'containerd://c1' }] },
   });
-  const reader = new MitigationReader(tree, () => cgroupLayout('cgroupfs', '/'));
+  const reader = new ThrottleReader(tree, () => cgroupLayout('cgroupfs', '/'));
   expect(reader.throttled(() => reader.cgroupsOf([pod]), [])).toMatchObject([
     { owner: { container: 'app' }, cgroup: INNER, isThrottled: true, max: 8_192_000n },
   ]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
-import { decidePreEvictionReclaim } from '#agent/mitigation/pre-eviction-reclaim.rules.ts';
+import { decidePreEvictionReclaim } from '#agent/decide/eviction/pre-eviction-reclaim.ts';
 import type { SignalReading } from '#agent/model/node.ts';
 import { hard, readingsOf } from '#test/fakes/eviction/eviction.ts';
 import { MIB, MitigationNode, settingsOf } from '#test/fakes/eviction/mitigation-node.ts';
@@ -133,7 +133,7 @@ describe('reclaim before eviction', () => {
       await node.ticks(1);
       expect([node.evicted, outcomes(node)]).toEqual([['batch'], [outcome]]);
       unblock();
-      await node.mitigations.stop();
+      await node.stop();
       expect(node.reclaimWrites).toBe(1);
     },
   );
@@ -239,9 +239,9 @@ describe('the throttle step', () => {
     },
     'its time is over and no eviction is allowed': ({ node }) =>
       node.ticks(1, 2000, () => (node.stopFile = 'stop')),
-    'the agent stops': ({ node }) => node.mitigations.stop(),
+    'the agent stops': ({ node }) => node.stop(),
     'a reload disables it': async ({ node }) => {
-      node.mitigations.use(settingsOf({}));
+      node.use(settingsOf({}));
       await node.ticks(1);
     },
     'the agent was killed and starts without the ladder': async ({ node }) => {
@@ -289,7 +289,7 @@ describe('the throttle step', () => {
       },
     };
     await node.ticks(2);
-    await node.mitigations.stop();
+    await node.stop();
     expect(writers).toEqual([undefined, 'systemd']);
   });
 

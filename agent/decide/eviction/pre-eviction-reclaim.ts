@@ -1,3 +1,6 @@
+import type { PreEvictionReclaimOutcome } from '#agent/model/mitigation-events.ts';
+import type { Readings } from '#agent/model/node.ts';
+import type { Pod, QosClass } from '#agent/model/pod.ts';
 import { floorToPage, type Limit } from '#cgroup/tree/memory-files.ts';
 import {
   type MitigationMode,
@@ -7,16 +10,13 @@ import {
 } from '#config/nodeqos/mitigation-settings.ts';
 import { greatest, least, MIB } from '#config/numbers/bytes.ts';
 import type { Threshold } from '#config/signal.ts';
-import type { RankedCandidate } from '../decide/eviction/ranking/candidate.ts';
-import { podKey } from '../decide/eviction/state/state.ts';
-import { qosClassInForce } from '../decide/pods/qos-class.ts';
-import { correctedMemAvailableBytes } from '../decide/signals/kernel-availability.ts';
-import { type MemoryTrendSample, NOISE_BYTES } from '../decide/signals/memory-trend.ts';
-import { availableForThresholds } from '../decide/signals/own-pages.ts';
-import type { PreEvictionReclaimOutcome } from '../model/mitigation-events.ts';
-import type { Readings } from '../model/node.ts';
-import type { Pod, QosClass } from '../model/pod.ts';
-import { isForMemory, marginsBytes } from './margins.rules.ts';
+import { qosClassInForce } from '../pods/qos-class.ts';
+import { correctedMemAvailableBytes } from '../signals/kernel-availability.ts';
+import { isForMemory, marginsBytes } from '../signals/margins.ts';
+import { type MemoryTrendSample, NOISE_BYTES } from '../signals/memory-trend.ts';
+import { availableForThresholds } from '../signals/own-pages.ts';
+import type { RankedCandidate } from './ranking/candidate.ts';
+import { podKey } from './state/state.ts';
 
 /** The period of `reclaim.maxBytes`. */
 export const BUDGET_WINDOW_MS = 60_000;

@@ -1,6 +1,9 @@
 // Changes memory.high temporarily. The journal is the only persistent state: any later run can undo a record that has
 // `restoreTo`.
 
+import { finishesWithin } from '#agent/deadline.ts';
+import type { Throttleable } from '#agent/decide/memory-qos/relief.ts';
+import type { CgroupIdentity, Clock, EventRecorder } from '#agent/ports.ts';
 import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import type { StateFailure } from '#cgroup/disk/state-files.ts';
 import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
@@ -10,13 +13,10 @@ import type { Journal } from '#cgroup/write/journal.ts';
 import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
 import { isOutgrown } from '#cgroup/write/originals.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
-import { JOURNAL_WAIT_MS, type LiftScope, liftThrottles, namesOf } from '../act/memory-qos/lift-throttles.ts';
-import type { RequestedWrite } from '../act/memory-qos/limit-writes.ts';
-import { dryRunWriteEvent, writeEvent } from '../act/memory-qos/write-event.ts';
-import { finishesWithin } from '../deadline.ts';
-import type { CgroupIdentity, Clock, EventRecorder } from '../ports.ts';
-import type { Throttleable } from './reader.ts';
-import type { WriteQueue } from './write-queue.ts';
+import { JOURNAL_WAIT_MS, type LiftScope, liftThrottles, namesOf } from './lift-throttles.ts';
+import type { RequestedWrite } from './limit-writes.ts';
+import { dryRunWriteEvent, writeEvent } from './write-event.ts';
+import { WriteQueue } from './write-queue.ts';
 
 const RETRY_MS = 10_000;
 /** How long the writes that are queued may keep the throttles from being lifted. */
@@ -44,16 +44,16 @@ export interface TemporaryLimit extends CgroupIdentity {
   readonly reason: string;
 }
 
-export interface WritePorts {
+interface WritePorts {
   /** undefined while the lock, the mount or the journal is unavailable. */
   limits(): JournalledLimits | undefined;
   readonly clock: Clock;
   readonly reporter: EventRecorder;
-  readonly queue: WriteQueue;
 }
 
 /** A lowered value is always restored, by the next run if need be. A raised one lasts until it is released, across runs. */
 export class TemporaryLimits {
+  readonly queue = new WriteQueue();
   readonly #ports: WritePorts;
   /** The last files and journal that were available. Kept so that relief and restores still work after the lock has been lost. */
   #limits: JournalledLimits | undefined;
@@ -83,7 +83,7 @@ export class TemporaryLimits {
         if (raisedFromBytes(record) === undefined && !this.lowered.has(record.cgroup))
           this.release(record.cgroup, 'an earlier run left a temporary value');
     }
-    if (this.#ports.queue.isBusy || this.#pendingRestores.size === 0 || atMs < this.#retryAtMs) return;
+    if (this.queue.isBusy || this.#pendingRestores.size === 0 || atMs < this.#retryAtMs) return;
     this.#retryAtMs = atMs + RETRY_MS;
     this.retryRestores();
   }
@@ -107,7 +107,7 @@ export class TemporaryLimits {
   raise(limit: TemporaryLimit, isWanted: () => boolean = () => true): void {
     if (this.raising.has(limit.cgroup)) return;
     this.raising.add(limit.cgroup);
-    this.#ports.queue.add(async () => {
+    this.queue.add(async () => {
       await this.#write(limit, this.#limits, isWanted, 'raise');
       this.raising.delete(limit.cgroup);
     });
@@ -137,14 +137,14 @@ export class TemporaryLimits {
    * `outgrown`, it lifts only the values that were computed for a smaller memory limit.
    */
   liftAll(why: string, which: LiftScope = 'all'): void {
-    const { queue, clock, reporter } = this.#ports;
+    const { clock, reporter } = this.#ports;
     const turn = new AbortController();
     void clock.sleep(LIFT_WAIT_MS, turn.signal).then(() => {
       if (turn.signal.aborted) return;
       this.#isLiftOverdue = true;
       this.#stopWaiting?.();
     });
-    queue.add(async () => {
+    this.queue.add(async () => {
       turn.abort();
       this.#isLiftOverdue = false;
       // An agent that stops before it has observed the node has had no tick.
@@ -253,7 +253,7 @@ export class TemporaryLimits {
   }
 
   #restore(cgroup: string, reason: string): void {
-    this.#ports.queue.add(async () => {
+    this.queue.add(async () => {
       const limits = this.#limits;
       const record = highRecord(limits, cgroup);
       if (limits !== undefined && record !== undefined) {

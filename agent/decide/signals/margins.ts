@@ -1,9 +1,9 @@
+import type { Readings, SignalReading } from '#agent/model/node.ts';
 import { idleThreshold } from '#config/eviction/derived.ts';
 import { least, MIB } from '#config/numbers/bytes.ts';
 import { amountIn } from '#config/numbers/percent.ts';
 import { conditionOf, type Threshold } from '#config/signal.ts';
-import { availableForThresholds, bytesLeftBeforeOom } from '../decide/signals/own-pages.ts';
-import type { Readings, SignalReading } from '../model/node.ts';
+import { availableForThresholds, bytesLeftBeforeOom } from './own-pages.ts';
 
 /** Memory that never counts as headroom, whatever the thresholds are. It is the kubelet's default for memory.available. */
 const RESERVE_BYTES = 100n * MIB;

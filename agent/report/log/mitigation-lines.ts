@@ -5,8 +5,8 @@ import type {
   StallKind,
   StuckAction,
   StuckEvent,
-} from '../model/mitigation-events.ts';
-import { humanBytes, humanDuration, preciseBytes } from '../text/human.ts';
+} from '#agent/model/mitigation-events.ts';
+import { humanBytes, humanDuration, preciseBytes } from '#agent/text/human.ts';
 
 interface Line {
   readonly level: 'error' | 'warning' | 'notice' | 'info' | 'debug';

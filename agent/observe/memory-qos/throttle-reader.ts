@@ -1,3 +1,7 @@
+import type { Throttleable, ThrottleSample } from '#agent/decide/memory-qos/relief.ts';
+import { isFinished } from '#agent/decide/pods/pod.ts';
+import { qosClassInForce } from '#agent/decide/pods/qos-class.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { readThrottleFacts } from '#cgroup/memory-qos/stall.ts';
 import { type FileTree, textOf } from '#cgroup/tree/file-tree.ts';
 import type { CgroupLayout } from '#cgroup/tree/layout.ts';
@@ -5,16 +9,9 @@ import { type Limit, parseLimit } from '#cgroup/tree/memory-files.ts';
 import { readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { flatKeyedValue, parseCounter, parsePressure } from '#cgroup/tree/parse.ts';
 import { processCgroup } from '#cgroup/tree/placement.ts';
-import { isFinished } from '../decide/pods/pod.ts';
-import { qosClassInForce } from '../decide/pods/qos-class.ts';
-import type { Pod } from '../model/pod.ts';
-import type { ThrottleSample } from './relief.rules.ts';
-
-/** A cgroup that may have a memory.high. */
-export type Throttleable = Pick<ThrottleSample, 'owner' | 'cgroup'>;
 
 /** Reads the cgroup files that reclaim and relief need beyond a tick's signals. Unknown values are undefined; nothing throws. */
-export class MitigationReader {
+export class ThrottleReader {
   readonly #cgroups: FileTree;
   readonly #layout: () => CgroupLayout;
   readonly #hasLocalEvents: boolean;

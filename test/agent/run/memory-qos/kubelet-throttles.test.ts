@@ -59,7 +59,7 @@ describe("a kubelet's memory.high that equals the plan", () => {
 
   it('is reported, but not raised, by an agent in dry-run', async () => {
     const { node, high, wants, actions } = await throttledByKubelet();
-    node.mitigations.use({ ...settingsOf({}), mode: 'dry-run' });
+    node.use({ ...settingsOf({}), mode: 'dry-run' });
     await wants(160, 5);
     expect([high(), actions()]).toEqual([120, ['relax']]);
   });
@@ -69,9 +69,9 @@ describe("a kubelet's memory.high that equals the plan", () => {
     ['is lifted at a stop if it has been relieved', 160, 'max'],
   ])('%s', async (_, usedMib, highMib) => {
     const { node, high, wants } = await throttledByKubelet();
-    node.mitigations.use({ ...settingsOf({}), liftsThrottles: true });
+    node.use({ ...settingsOf({}), liftsThrottles: true });
     await wants(usedMib, 2);
-    await node.mitigations.stop();
+    await node.stop();
     expect(high()).toBe(highMib);
   });
 });
