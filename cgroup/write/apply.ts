@@ -16,6 +16,8 @@ export interface LimitWrite extends LimitTarget, ListedOriginal {
   readonly desired: string;
   readonly owner?: CgroupOwner;
   readonly isService?: true;
+  /** Set if `desired` is temporary: the value to put back. */
+  readonly restoreTo?: string;
   /** The file holds a memory.high of nodeqos whose record was lost, so its original is `max`. */
   readonly isAdoption?: true;
 }
@@ -124,6 +126,7 @@ export async function prepareWrites<W extends LimitWrite>(
         ...writerIf(writer, 'systemd'),
         ...ownerField(write.owner),
         ...(write.isService && { isService: true }),
+        restoreTo: write.restoreTo,
         memoryMax,
         ofKubelet: write.ofKubelet,
         afterResize: write.afterResize,

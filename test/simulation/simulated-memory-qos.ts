@@ -1,5 +1,5 @@
-import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
 import { TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
+import { liftThrottles } from '#agent/act/memory-qos/temporary-writes.ts';
 import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.ts';
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import { liftsAfterKill, liftsAtExit } from '#agent/decide/node/throttle-ending.ts';

@@ -1,5 +1,5 @@
-// Changes memory.high temporarily. The journal is the only persistent state: any later run can undo a record that has
-// `restoreTo`.
+// The owner of every temporary memory.high: relief and reclaim before eviction change the file only through it. The journal is the
+// only persistent state: any later run can undo a record that has `restoreTo`.
 
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Throttleable } from '#agent/decide/memory-qos/relief.ts';
@@ -7,14 +7,20 @@ import type { CgroupIdentity, Clock, EventRecorder } from '#agent/ports.ts';
 import type { JournalFile } from '#cgroup/disk/journal-file.ts';
 import type { StateFailure } from '#cgroup/disk/state-files.ts';
 import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
-import { formatLimit, type Limit, limitText } from '#cgroup/tree/memory-files.ts';
-import { prepareWrites, type WriteResult, writePrepared } from '#cgroup/write/apply.ts';
+import { formatLimit, type Limit } from '#cgroup/tree/memory-files.ts';
+import { type WriteResult, writePrepared } from '#cgroup/write/apply.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
-import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
-import { isOutgrown } from '#cgroup/write/originals.ts';
+import { type CgroupOwner, isOwnValue, type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
-import { JOURNAL_WAIT_MS, type LiftScope, liftThrottles, namesOf } from './lift-throttles.ts';
 import type { RequestedWrite } from './limit-writes.ts';
+import {
+  JOURNAL_WAIT_MS,
+  type LiftScope,
+  liftThrottles,
+  namesOf,
+  prepareTemporary,
+  restoreTemporary,
+} from './temporary-writes.ts';
 import { dryRunWriteEvent, writeEvent } from './write-event.ts';
 import { WriteQueue } from './write-queue.ts';
 
@@ -176,7 +182,7 @@ export class TemporaryLimits {
   /** Whether nodeqos wrote this memory.high. */
   isOwn({ cgroup, inode, high }: CgroupIdentity & { readonly high: Limit }): boolean {
     const record = highRecord(this.#limits, cgroup);
-    return record?.inode === inode && isOurs(formatLimit(high), record);
+    return record?.inode === inode && isOwnValue(record, formatLimit(high));
   }
 
   /** The cgroups that nodeqos has throttled. */
@@ -198,7 +204,7 @@ export class TemporaryLimits {
       if (originalBytes === undefined || this.#pendingRestores.has(cgroup) || this.lowered.has(cgroup))
         return [];
       const high = highOf(cgroup);
-      const isInForce = high !== undefined && high !== originalBytes && isOurs(formatLimit(high), record);
+      const isInForce = high !== undefined && high !== originalBytes && isOwnValue(record, formatLimit(high));
       if (isInForce || this.raising.has(cgroup)) return [{ ...throttleable(record), originalBytes }];
       if (mayWrite) this.release(cgroup, 'the temporary value is no longer in force');
       return [];
@@ -226,17 +232,15 @@ export class TemporaryLimits {
     const isKnown = earlier?.inode === limit.inode;
     const restoreTo =
       write.restoreTo ??
-      (isKnown && isOurs(write.from, earlier) ? earlier.restoreTo : undefined) ??
+      (isKnown && isOwnValue(earlier, write.from) ? earlier.restoreTo : undefined) ??
       write.from;
-    const record = async (records: readonly JournalRecord[]) => {
-      const recorded = limits.journal.record(records.map((one) => ({ ...one, restoreTo })));
+    const preparation = await prepareTemporary([{ ...write, restoreTo }], limits, async (recorded) => {
       if (direction === 'lower' || !isKnown) return await this.#awaitJournal(recorded);
       // The journal already has the original value for `reset`, so wait only briefly: a full or slow disk must not keep the
       // container stalled.
       await finishesWithin(this.#awaitJournal(recorded), JOURNAL_WAIT_MS, this.#ports.clock);
       return undefined;
-    };
-    const preparation = await prepareWrites([write], { files: limits.files, journal: { record } });
+    });
     if (preparation.kind === 'not-journalled')
       return this.#report({ write, outcome: 'failed', error: preparation.message });
     const [prepared] = preparation.writes;
@@ -275,35 +279,8 @@ export class TemporaryLimits {
   }
 }
 
-/** Undoes a temporary value, unless another writer has replaced it. If the limit has been raised meanwhile, it writes `max`. */
-async function restoreTemporary(
-  files: LimitFiles,
-  { restoreTo, ...record }: JournalRecord,
-  reason: string,
-): Promise<WriteResult<RequestedWrite> | undefined> {
-  if (restoreTo === undefined) return undefined;
-  const { cgroup, file, inode, owner, writer } = record;
-  const read = await files.read(record);
-  const from = read.kind === 'read' ? limitText(read.text) : null;
-  // systemd may have stored the value even if the file does not show it.
-  const needsWrite =
-    read.kind === 'failed' || (from === restoreTo ? writer !== undefined : isOurs(from, record));
-  const desired = isOutgrown(record, files.readMemoryMax?.(cgroup)) ? 'max' : restoreTo;
-  const write = { ...namesOf(owner), cgroup, file, from, desired, reason };
-  // Restore through the writer that set the value, since systemd would write its stored value again at its next reload.
-  const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
-  return needsWrite
-    ? await writePrepared({ kind: 'ready', write, target, text: `${desired}\n` }, files)
-    : undefined;
-}
-
 function highRecord(limits: JournalledLimits | undefined, cgroup: string): JournalRecord | undefined {
   return limits?.journal.journal.records.get(targetKey({ cgroup, file: 'memory.high' }));
-}
-
-/** Whether a file contains the last value in its journal record, or the previous one because the last was never written. */
-function isOurs(text: string | null, { written, previous }: JournalRecord): boolean {
-  return text === written || (previous !== undefined && text === limitText(previous));
 }
 
 /** Falls back to the cgroup's path as the owner, since journals of the first release name no owners. */

@@ -1,7 +1,7 @@
 // `reset --after-stop`: after an agent was killed, lifts the memory.high values that it would have lifted at a clean stop.
 
-import { liftThrottles, liftWrites } from '#agent/act/memory-qos/lift-throttles.ts';
 import type { RequestedWrite } from '#agent/act/memory-qos/limit-writes.ts';
+import { liftThrottles, liftWrites } from '#agent/act/memory-qos/temporary-writes.ts';
 import { isAnotherAgentRunning } from '#agent/assembly/limits/thaw.ts';
 import {
   mountOf,

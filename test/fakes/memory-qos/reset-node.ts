@@ -61,8 +61,9 @@ export class ResetNode {
       memoryQos: this.reconciler,
       reporter,
       stopping: this.stopping,
+      temporary: { queue: { isBusy: false } },
     };
-    this.keeper = freeMemoryKeeper(daemon, { isBusy: false });
+    this.keeper = freeMemoryKeeper(daemon);
   }
 
   add(leaf, mib) {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
 import { restoreJournal } from '#agent/act/memory-qos/restore.ts';
+import { liftThrottles } from '#agent/act/memory-qos/temporary-writes.ts';
 import { UnitLimits } from '#agent/act/systemd/unit-limits.ts';
 import type { LimitWriter, PinnedLimitTarget } from '#cgroup/tree/limit-port.ts';
 import { applyWrites } from '#cgroup/write/apply.ts';

@@ -234,7 +234,7 @@ export const PLAYS: Readonly<Record<StoryName, Play>> = {
   'flood-sudden-starved': onLargeNode(onBusyCpu('squeezed', 250, 35)),
   'flood-sudden-fast': onLargeNode(onBusyCpu('requesting-200m', 1500, 35)),
   'flood-sudden-fast-starved': onLargeNode(onBusyCpu('squeezed', 1500, 35)),
-  'flood-and-allocation': onLargeNode(streamingAndAllocating, undefined, 280),
+  'flood-and-allocation': onLargeNode(streamingAndAllocating, undefined, 400),
   'flood-sidecar': floodBesideSidecar,
   'flood-sidecar-request': floodBesideSidecar,
   'flood-swap': onLargeNode(flood(250)),

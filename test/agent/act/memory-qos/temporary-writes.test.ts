@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { liftThrottles } from '#agent/act/memory-qos/lift-throttles.ts';
+import { liftThrottles } from '#agent/act/memory-qos/temporary-writes.ts';
 import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { targetKey } from '#cgroup/tree/limit-port.ts';
 

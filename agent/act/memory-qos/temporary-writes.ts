@@ -1,11 +1,21 @@
+// The writes that set, restore and lift a temporary memory.high, for the agent and for `reset --after-stop`.
+
 import { finishesWithin } from '#agent/deadline.ts';
 import { ownerName } from '#agent/decide/pods/pod.ts';
 import type { Clock } from '#agent/ports.ts';
-import { targetKey } from '#cgroup/tree/limit-port.ts';
+import { type LimitFiles, targetKey } from '#cgroup/tree/limit-port.ts';
 import { limitText } from '#cgroup/tree/memory-files.ts';
-import { type Prepared, prepareWrites, type WriteResult, writeInOrder } from '#cgroup/write/apply.ts';
+import {
+  type JournalFailure,
+  type Preparation,
+  type Prepared,
+  prepareWrites,
+  type WriteResult,
+  writeInOrder,
+  writePrepared,
+} from '#cgroup/write/apply.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
-import type { CgroupOwner, JournalRecord } from '#cgroup/write/journal-record.ts';
+import { type CgroupOwner, isOwnValue, type JournalRecord } from '#cgroup/write/journal-record.ts';
 import { isOutgrown } from '#cgroup/write/originals.ts';
 import { isOwnThrottle } from '#cgroup/write/temporary.ts';
 import type { LimitWritePorts, RequestedWrite } from './limit-writes.ts';
@@ -27,6 +37,41 @@ interface LiftResult {
   readonly recorded?: Promise<unknown>;
 }
 
+type Recording = Promise<JournalFailure | undefined>;
+
+/** Gives each write a new record. `wait` decides how long the writes wait for the journal, and whether its failure stops them. */
+export async function prepareTemporary(
+  writes: readonly RequestedWrite[],
+  { files, journal }: LimitWritePorts,
+  wait: (recording: Recording) => Recording,
+): Promise<Preparation<RequestedWrite>> {
+  const record = (records: readonly JournalRecord[]): Recording => wait(journal.record(records));
+  return await prepareWrites(writes, { files, journal: { record } });
+}
+
+/** Undoes a temporary value, unless another writer has replaced it. If the limit has been raised meanwhile, it writes `max`. */
+export async function restoreTemporary(
+  files: LimitFiles,
+  { restoreTo, ...record }: JournalRecord,
+  reason: string,
+): Promise<WriteResult<RequestedWrite> | undefined> {
+  if (restoreTo === undefined) return undefined;
+  const { cgroup, file, inode, owner, writer } = record;
+  const read = await files.read(record);
+  const from = read.kind === 'read' ? limitText(read.text) : null;
+  // systemd may have stored the value even if the file does not show it.
+  const needsWrite =
+    read.kind === 'failed' ||
+    (from === restoreTo ? writer !== undefined : from !== null && isOwnValue(record, from));
+  const desired = isOutgrown(record, files.readMemoryMax?.(cgroup)) ? 'max' : restoreTo;
+  const write = { ...namesOf(owner), cgroup, file, from, desired, reason };
+  // Restore through the writer that set the value, since systemd would write its stored value again at its next reload.
+  const target = { cgroup, file, inode, writer: writer ?? 'cgroupfs' };
+  return needsWrite
+    ? await writePrepared({ kind: 'ready', write, target, text: `${desired}\n` }, files)
+    : undefined;
+}
+
 /**
  * Writes `max` in place of the memory.high values that nodeqos wrote. A relieved cgroup stays marked as relieved in the journal,
  * so that the next run does not throttle it again. The journal already has each file's original value, so the writes go ahead
@@ -42,13 +87,11 @@ export async function liftThrottles(
   const { records: earlier } = journal.journal;
   const writes = await liftWrites(journal.journal, files, reason, which);
   let recorded: Promise<unknown> | undefined;
-  const record = async (records: readonly JournalRecord[]): Promise<undefined> => {
-    recorded = journal.record(
-      records.map((one) => ({ ...one, restoreTo: earlier.get(targetKey(one))?.restoreTo })),
-    );
-    await finishesWithin(recorded, JOURNAL_WAIT_MS, clock);
-  };
-  const preparation = await prepareWrites(writes, { files, journal: { record } });
+  const preparation = await prepareTemporary(writes, limits, async (recording) => {
+    recorded = recording;
+    await finishesWithin(recording, JOURNAL_WAIT_MS, clock);
+    return undefined;
+  });
   const prepared = preparation.kind === 'prepared' ? preparation.writes : [];
   const routed = prepared.map((one) => withOriginalWriter(one, earlier));
   return { results: await writeInOrder(routed, { files, interrupted: () => false }), recorded };
@@ -63,14 +106,14 @@ export async function liftWrites(
 ): Promise<readonly RequestedWrite[]> {
   const writes: RequestedWrite[] = [];
   for (const record of records.values()) {
-    const { cgroup, file, inode, owner, written } = record;
+    const { cgroup, file, inode, owner, written, restoreTo } = record;
     if (file !== 'memory.high') continue;
     if (which === 'outgrown' && !isOutgrown(record, files.readMemoryMax?.(cgroup))) continue;
     const read = await files.read(record);
     const from = read.kind === 'read' ? limitText(read.text) : null;
     // Write even if the file reads `max`: the journalled value may still be in flight, or stored in systemd.
     if (from === 'max' ? written !== 'max' : isOwnThrottle(record, from))
-      writes.push({ ...namesOf(owner), owner, cgroup, file, inode, from, desired: 'max', reason });
+      writes.push({ ...namesOf(owner), owner, cgroup, file, inode, from, desired: 'max', restoreTo, reason });
   }
   return writes;
 }
