@@ -11,6 +11,7 @@ import type {
   WithheldEviction,
   WithheldForTaint,
 } from './eviction.ts';
+import type { FloodLimitEvent } from './flood-limit.ts';
 import type { ForecastNotice } from './forecast.ts';
 import type { ReportedMakeRoomTaint } from './make-room.ts';
 import type { MitigationEvent } from './mitigation-events.ts';
@@ -232,6 +233,7 @@ export type AgentEvent =
   | ({ readonly kind: 'no-eviction' } & (WithheldEviction | WithheldForTaint))
   | (ForecastNotice & { readonly kind: 'forecast' })
   | KeepFreeEvent
+  | FloodLimitEvent
   /** A container's protection has begun to fail. `uid` is its pod's, and `reason` is set if an obstacle is known. */
   | (ProtectionLoss & {
       readonly kind: 'protection-failed';

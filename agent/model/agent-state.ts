@@ -53,6 +53,17 @@ const reclaimedFrom = z.object({
   reason: openEnum(RECLAIM_REASONS),
 });
 
+/** A pod that floods the page cache, and has a memory.high at about its usage for that reason. */
+export type LimitedPod = z.output<typeof limitedPod>;
+const limitedPod = z.object({
+  /** `namespace/name`. */
+  pod: text,
+  cgroup: text,
+  highBytes: integer,
+  /** How long it has been limited without a break. */
+  forMs: z.number(),
+});
+
 /** Why the agent keeps less memory free than its settings ask for. */
 export const KEEP_FREE_LIMITS = ['little-cache', 'unreachable-cache', 'unprotected-pods'] as const;
 
@@ -65,6 +76,7 @@ const keepFree = z.object({
   /** The protected pods that may use only some of the NUMA nodes, as `namespace/name`; absent if there are none. */
   boundPods: listOf(text).optional(),
   reclaimedFrom: listOf(reclaimedFrom).optional(),
+  limitedPods: listOf(limitedPod).optional(),
 });
 
 export const AGENT_STATE = z.object({

@@ -1,6 +1,6 @@
 import type { ConfigurationSummary } from '#config/summary.ts';
 import type { AgentComponent, AgentMode } from './agent-event.ts';
-import type { KEEP_FREE_LIMITS, MemoryQosSetup, ReclaimedFrom } from './agent-state.ts';
+import type { KEEP_FREE_LIMITS, LimitedPod, MemoryQosSetup, ReclaimedFrom } from './agent-state.ts';
 import type { EvictionDecision, PendingEviction } from './eviction.ts';
 import type { Forecast } from './forecast.ts';
 import type { ReportedMakeRoomTaint } from './make-room.ts';
@@ -47,6 +47,8 @@ export interface KeepFreeStats {
   readonly reclaimedBytes: bigint;
   /** The recent reclaim targets, largest amount first. Absent if there were none. */
   readonly reclaimedFrom?: readonly ReclaimedFrom[];
+  /** The pods that have a flood limit. Absent if there are none. */
+  readonly limitedPods?: readonly LimitedPod[];
   /** The workloads that have been reading a lot while the agent was reclaiming, fastest first. */
   readonly fastestReaders?: readonly FastestReader[];
 }

@@ -3,6 +3,7 @@
 import type { KeepFreeState, MemoryQosSetup, MemoryQosSummary } from '../model/agent-state.ts';
 import type { PageMemoryQos } from '../model/page.ts';
 import type { KeepFreeLimit } from '../model/tick.ts';
+import { limitedPodsText } from './flood-limit.ts';
 import { humanBytes } from './human.ts';
 import { reclaimedFromText } from './reclaimed-from.ts';
 import { protectionText } from './rereads.ts';
@@ -28,6 +29,7 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
       `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
     'Kept free': keepFree && keptFreeText(keepFree),
     'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
+    'Flood limit': keepFree?.limitedPods && limitedPodsText(keepFree.limitedPods),
   };
   return Object.entries(texts).flatMap(([term, text]) => (text === undefined ? [] : { term, text }));
 }

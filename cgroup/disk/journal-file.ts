@@ -17,7 +17,7 @@ import { type JournalRecord } from '../write/journal-record.ts';
 import { recordedOriginal } from '../write/originals.ts';
 import { readLines } from './read-lines.ts';
 import {
-  appendDurably,
+  appendWhole,
   failureOf,
   makeStateDirectory,
   replaceDurably,
@@ -130,7 +130,9 @@ export function journalFile(
     lineCount += records.length;
     if (onDisk !== 'current' || lineCount > 2 * compactCount + SPARE_LINES)
       return await replace(journal, records);
-    const failure = await failureOf(path, () => appendDurably(path, printRecords(records)));
+    // A reboot clears a flood limit, so its record need not survive a power cut.
+    const syncs = records.some(({ isFloodLimit }) => isFloodLimit !== true);
+    const failure = await failureOf(path, () => appendWhole(path, printRecords(records), { syncs }));
     return settle(recordWrites(journal, records), failure);
   }
 
@@ -150,7 +152,7 @@ export function journalFile(
   async function endTemporary(key: string): Promise<StateFailure | undefined> {
     const open = journal.records.get(key);
     if (open?.restoreTo === undefined) return undefined;
-    const { restoreTo: written, ...rest } = open;
+    const { restoreTo: written, isFloodLimit, ...rest } = open;
     // Drop the record if the file is back at its original value, so that `reset` does not undo its owner's later changes.
     const isUntouched = rest.writer === undefined && recordedOriginal(rest).text.trimEnd() === written;
     return await (isUntouched ? forget(new Set([key])) : record([{ ...rest, written }]));

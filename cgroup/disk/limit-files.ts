@@ -85,7 +85,9 @@ export async function writeLimit(
   }
   return await withLimitFile<LimitWriteResult>(mount, target, constants.O_RDWR, async (fd) => {
     const bytes = Buffer.from(text, 'latin1');
-    await mount.calls.write(fd, bytes);
+    // Lifting a memory.high never reclaims, and must not wait for a thread of the pool.
+    if (target.file === 'memory.high' && text === 'max\n') mount.calls.writeNow(fd, bytes);
+    else await mount.calls.write(fd, bytes);
     if (!mount.isCgroup2) {
       // A regular file would keep the tail of its old content; kernfs files need no truncation.
       mount.calls.truncate(fd, bytes.length);

@@ -94,16 +94,16 @@ export async function replaceDurably(directory: string, path: string, text: stri
 }
 
 /**
- * Appends and fsyncs. A partial write on a full disk is truncated away, so the file stays valid. Rejects with the system
+ * Appends to a file. A partial write on a full disk is truncated away, so the file stays valid. Rejects with the system
  * error.
  */
-export async function appendDurably(path: string, text: string): Promise<void> {
+export async function appendWhole(path: string, text: string, { syncs = false } = {}): Promise<void> {
   const file = await open(path, APPEND_FLAGS);
   try {
     const { size } = await file.stat();
     try {
       await file.writeFile(text);
-      await file.sync();
+      if (syncs) await file.sync();
     } catch (error) {
       await file.truncate(size);
       throw error;

@@ -18,13 +18,14 @@ export interface LimitWrite extends LimitTarget, ListedOriginal {
   readonly isService?: true;
   /** Set if `desired` is temporary: the value to put back. */
   readonly restoreTo?: string;
+  readonly isFloodLimit?: true;
   /** The file holds a memory.high of nodeqos whose record was lost, so its original is `max`. */
   readonly isAdoption?: true;
 }
 
 /**
- * The route for a service's memory.low. Setting MemoryLow through systemd would replace the administrator's, and needs more
- * privilege.
+ * The route for a service's memory.low, and for a flood limit. Setting MemoryLow through systemd would replace the administrator's,
+ * and needs more privilege. A MemoryHigh would outlive the agent.
  */
 const DIRECT: WriteRoute = { writer: 'cgroupfs' };
 
@@ -118,7 +119,8 @@ export async function prepareWrites<W extends LimitWrite>(
     if (read.kind === 'read') {
       const { cgroup, file, desired } = write;
       const target = { cgroup, file, inode: read.inode };
-      const { writer, ...why } = write.isService ? DIRECT : ((await ports.files.routeOf?.(target)) ?? {});
+      const isDirect = write.isService ?? write.isFloodLimit;
+      const { writer, ...why } = isDirect ? DIRECT : ((await ports.files.routeOf?.(target)) ?? {});
       const record: JournalRecord = {
         ...target,
         before: write.isAdoption ? 'max\n' : read.text,
@@ -127,6 +129,7 @@ export async function prepareWrites<W extends LimitWrite>(
         ...ownerField(write.owner),
         ...(write.isService && { isService: true }),
         restoreTo: write.restoreTo,
+        isFloodLimit: write.isFloodLimit,
         memoryMax,
         ofKubelet: write.ofKubelet,
         afterResize: write.afterResize,

@@ -35,6 +35,8 @@ export const RECORD = z.object({
   owner: lenient(OWNER),
   /** Set while `written` is temporary: the limit to put back. A later record without this field ends the temporary value. */
   restoreTo: lenient(z.string()),
+  /** `written` is the first value of a flood limit. The later ones have no record, so any value in the file counts as that limit. */
+  isFloodLimit: lenient(z.literal(true)),
   /** The memory.low of system services. Its `before` is the last value that someone else left there. */
   isService: lenient(z.literal(true)),
   /** The cgroup's memory.max at the last write, for detecting a resize. */
@@ -56,8 +58,8 @@ export function ownerField(
 }
 
 /** Whether a file with this content holds a value of nodeqos. That is `previous` if the last write never happened. */
-export function isOwnValue({ written, previous }: JournalRecord, text: string): boolean {
-  return [written, previous?.trimEnd()].includes(text.trimEnd());
+export function isOwnValue({ written, previous, isFloodLimit }: JournalRecord, text: string): boolean {
+  return isFloodLimit === true || [written, previous?.trimEnd()].includes(text.trimEnd());
 }
 
 /** Whether a file with this value, in canonical form, is as it was before the record's last write. */

@@ -72,7 +72,8 @@ function markStoredAlong(records: Map<string, JournalRecord>, { cgroup, inode }:
   for (const file of MEMORY_FILES) {
     const key = targetKey({ cgroup, file });
     const other = records.get(key);
-    if (other?.inode === inode && other.writer === undefined && other.isService !== true)
+    const isNeverStored = other?.isService === true || other?.isFloodLimit === true;
+    if (other?.inode === inode && other.writer === undefined && !isNeverStored)
       records.set(key, { ...other, writer: 'systemd' });
   }
 }

@@ -12,11 +12,17 @@ export function temporaryRecords(journal: Journal): readonly JournalRecord[] {
   return [...journal.records.values()].filter(({ restoreTo }) => restoreTo !== undefined);
 }
 
-/** The records of each memory.high that throttles, or that temporarily replaces a value that does. */
+/** The record of a pod that has a flood limit, or had one recently. */
+export function floodLimitRecord(journal: Journal | undefined, cgroup: string): JournalRecord | undefined {
+  const record = journal?.records.get(targetKey({ cgroup, file: 'memory.high' }));
+  return record?.isFloodLimit === true ? record : undefined;
+}
+
+/** The records of each memory.high that throttles, or that temporarily replaces a value that does. A flood limit is neither. */
 export function throttleRecords(journal: Journal): readonly JournalRecord[] {
   return [...journal.records.values()].filter(
-    ({ file, written, restoreTo }) =>
-      file === 'memory.high' && (written !== 'max' || restoreTo !== undefined),
+    ({ file, written, restoreTo, isFloodLimit }) =>
+      file === 'memory.high' && isFloodLimit !== true && (written !== 'max' || restoreTo !== undefined),
   );
 }
 
@@ -49,6 +55,10 @@ export function keepTemporaryValue(
 ): PlanEntry {
   const record = journal !== undefined && isWrite(entry) ? temporaryRecord(entry, journal, tree) : undefined;
   if (record === undefined) return entry;
+  if (record.isFloodLimit === true) {
+    const reason = 'limited: the pod floods the page cache, so the agent keeps it at about its present usage';
+    return { ...entry, desired: entry.current ?? entry.desired, action: 'keep', reason };
+  }
   const plannedBytes = entry.current === record.written ? raisedFromBytes(record) : undefined;
   if (plannedBytes === undefined)
     return { ...entry, action: 'keep', reason: `${entry.reason}; the agent is about to rewrite it` };

@@ -91,6 +91,9 @@ kind: NodeQosConfiguration
 #  # How much memory safe keeps free under the multi-generational LRU, so that the kernel honours memory.low. Give an amount
 #  # or a percentage. The default is 3%, but at least 64Mi and at most 1Gi. 0 turns this off.
 #  # keepFree: 256Mi
+#  # While memory is kept free, whether a pod that floods the page cache gets a temporary memory.high at about its usage, so
+#  # that it does its own reclaim.
+#  limitFloods: true
 #  # If set, every container gets the memory.swap.max that the kubelet would compute for NoSwap or LimitedSwap.
 #  # swap: LimitedSwap
 #  # cgroupfs writes values directly to their files. systemd sets them as runtime properties of units, which survive a daemon-reload.

@@ -4,6 +4,7 @@ import { desiredLimits } from '#agent/assembly/agent/memory-qos/desired-limits.t
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import { liftsAfterKill, liftsAtExit } from '#agent/decide/node/throttle-ending.ts';
 import { ThrottleReader } from '#agent/observe/memory-qos/throttle-reader.ts';
+import { FloodLimiter } from '#agent/run/memory-qos/flood-limiter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import type { MemoryQosRules, MitigationRules } from '#agent/run/memory-qos/rules.ts';
@@ -154,6 +155,8 @@ export class SimulatedMemoryQos {
         invalidate: () => undefined,
       },
       workloads: { workloads: () => [], memoryOf: () => undefined },
+      // This node has no workloads to limit; floods/ simulates those.
+      limiter: new FloodLimiter({ clock }),
       hasResetBelow: (parent) => this.reconciler.planned.hasResetBelow(parent),
       reclaim: ({ bytes }) =>
         lifeline.later('reclaiming', () => {

@@ -1,5 +1,5 @@
-// The owner of every temporary memory.high: relief and reclaim before eviction change the file only through it. The journal is the
-// only persistent state: any later run can undo a record that has `restoreTo`.
+// The owner of every temporary memory.high: relief, reclaim before eviction and the flood limit change the file only through it. The
+// journal is the only persistent state: any later run can undo a record that has `restoreTo`.
 
 import { finishesWithin } from '#agent/deadline.ts';
 import type { Throttleable } from '#agent/decide/memory-qos/relief.ts';
@@ -11,12 +11,19 @@ import { formatLimit, type Limit } from '#cgroup/tree/memory-files.ts';
 import { type WriteResult, writePrepared } from '#cgroup/write/apply.ts';
 import type { Journal } from '#cgroup/write/journal.ts';
 import { type CgroupOwner, isOwnValue, type JournalRecord } from '#cgroup/write/journal-record.ts';
-import { raisedFromBytes, temporaryRecords, throttleRecords } from '#cgroup/write/temporary.ts';
+import {
+  floodLimitRecord,
+  raisedFromBytes,
+  temporaryRecords,
+  throttleRecords,
+} from '#cgroup/write/temporary.ts';
+import { FloodLimitWrites } from './flood-limit-writes.ts';
 import type { RequestedWrite } from './limit-writes.ts';
 import {
   JOURNAL_WAIT_MS,
   type LiftScope,
   liftThrottles,
+  NO_JOURNAL,
   namesOf,
   prepareTemporary,
   restoreTemporary,
@@ -31,7 +38,6 @@ const STALLED_DISK: StateFailure = {
   code: 'ETIMEDOUT',
   message: 'the disk that holds the journal is not responding',
 };
-const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
 
 export interface JournalledLimits {
   readonly files: LimitFiles;
@@ -60,6 +66,7 @@ interface WritePorts {
 /** A lowered value is always restored, by the next run if need be. A raised one lasts until it is released, across runs. */
 export class TemporaryLimits {
   readonly queue = new WriteQueue();
+  readonly floods: FloodLimitWrites;
   readonly #ports: WritePorts;
   /** The last files and journal that were available. Kept so that relief and restores still work after the lock has been lost. */
   #limits: JournalledLimits | undefined;
@@ -78,6 +85,21 @@ export class TemporaryLimits {
 
   constructor(ports: WritePorts) {
     this.#ports = ports;
+    this.floods = new FloodLimitWrites({
+      ...ports,
+      isTaken: (cgroup) => this.lowered.has(cgroup) || this.#pendingRestores.has(cgroup),
+    });
+  }
+
+  /** Whether the cgroup's memory.high may be a flood limit. That holds from before an episode's first write until after its last. */
+  isFloodLimited(cgroup: string): boolean {
+    return floodLimitRecord(this.#limits?.journal.journal, cgroup) !== undefined;
+  }
+
+  /** Resolves when all writes have finished. */
+  async idle(): Promise<void> {
+    await this.floods.idle();
+    await this.queue.idle();
   }
 
   /** Call on every tick: restores what an earlier run left lowered, and retries what failed. */
@@ -100,6 +122,7 @@ export class TemporaryLimits {
    */
   async lower(limit: TemporaryLimit, isWanted: () => boolean): Promise<boolean> {
     const { cgroup, from, to } = limit;
+    await this.floods.lift(cgroup);
     const restoreTo = this.raisedFromBytes(cgroup);
     const reason = 'restored: reclaim has ended, and it was relieved before';
     this.lowered.set(

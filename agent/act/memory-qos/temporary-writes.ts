@@ -23,6 +23,8 @@ import type { LimitWritePorts, RequestedWrite } from './limit-writes.ts';
 /** The longest that the writes wait for the journal to reach the disk, since a container may be stalled meanwhile. */
 export const JOURNAL_WAIT_MS = 200;
 
+export const NO_JOURNAL = 'the lock or the journal is unavailable, so the value could not be restored later';
+
 /** Which memory.high values to lift: all that nodeqos wrote, or only those computed for a limit that has since been raised. */
 export type LiftScope = 'all' | 'outgrown';
 

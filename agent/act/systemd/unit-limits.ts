@@ -44,6 +44,8 @@ export interface UnitLimitsOptions {
    * under `auto`.
    */
   readonly writer: () => LimitWriter | 'auto';
+  /** Whether the cgroup's memory.high may be a flood limit. */
+  readonly isFloodLimited?: (cgroup: string) => boolean;
   /** Called with the reason when systemd becomes unavailable or denies a unit, and with undefined when it works again. */
   readonly onAvailability?: (whyUnavailable: string | undefined) => void;
 }
@@ -216,7 +218,9 @@ export class UnitLimits implements LimitFiles {
       const current = this.#options.tree.readFile(`${cgroup}/${file}`);
       return current.kind === 'read' ? [[file, current.text] as const] : [];
     });
-    return Object.fromEntries(read);
+    // systemd must not store a flood limit, which would then outlive the agent. Leaving it out makes the write lift it.
+    const lifted = this.#options.isFloodLimited?.(cgroup) === true ? { 'memory.high': 'max' } : {};
+    return { ...Object.fromEntries(read), ...lifted };
   }
 
   #isRecreated({ cgroup, inode }: PinnedLimitTarget): boolean {

@@ -64,9 +64,8 @@ export async function readChangedFiles(daemon: Daemon): Promise<void> {
     if (settings.taints.evict) taints.read(clock.nowMs());
     return node.stats.kind === 'cgroup' ? undefined : agent.config.reader.signals(clock.nowMs()).readings;
   };
-  // Thaw frozen pods if the read is slow: no timer can fire meanwhile, and a signal would end the agent without cleaning up.
   const readings = await interruptibly(io, read, () => {
-    daemon.evictions.thaw();
+    daemon.releasePods();
   });
   // Update the capacities from the summary: it may cover a disk that the agent cannot see, and the first summary may arrive late.
   if (readings !== undefined) await daemon.useCapacities(withReadings(daemon.capacities, readings));

@@ -252,7 +252,13 @@ export class NodeWriteAccess {
         whyUnavailable === undefined ? undefined : `${whyUnavailable}; ${how}`,
       );
     };
-    return nodeLimits({ root, mount, writer: limitWriter, onAvailability });
+    return nodeLimits({
+      root,
+      mount,
+      writer: limitWriter,
+      journal: () => this.#journal?.journal,
+      onAvailability,
+    });
   }
 }
 

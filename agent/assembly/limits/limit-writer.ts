@@ -4,7 +4,9 @@ import { systemClock } from '#agent/observe/node/system-clock.ts';
 import { limitFiles } from '#cgroup/disk/limit-files.ts';
 import type { CgroupMount } from '#cgroup/disk/mount.ts';
 import type { LimitFiles, LimitWriter } from '#cgroup/tree/limit-port.ts';
+import type { Journal } from '#cgroup/write/journal.ts';
 import { unitNameOf } from '#cgroup/write/systemd-unit.ts';
+import { floodLimitRecord } from '#cgroup/write/temporary.ts';
 
 /** `memoryQos.writer`. */
 export type WriterSetting = LimitWriter | 'auto';
@@ -21,13 +23,20 @@ export interface NodeLimitsOptions {
   readonly mount: CgroupMount;
   /** The setting that is in force now. */
   readonly writer: () => WriterSetting;
+  /** The journal at this moment. */
+  readonly journal: () => Journal | undefined;
   /** Called with the reason when systemd becomes unavailable, and with undefined when it recovers. */
   readonly onAvailability?: (whyUnavailable: string | undefined) => void;
 }
 const CGROUP_MOUNT = '/sys/fs/cgroup';
 
 /** Only this machine's limits can be set through systemd; a directory, a fake node or another mount is written directly. */
-export async function nodeLimits({ root, mount, ...options }: NodeLimitsOptions): Promise<NodeLimits> {
+export async function nodeLimits({
+  root,
+  mount,
+  journal,
+  ...options
+}: NodeLimitsOptions): Promise<NodeLimits> {
   const direct = limitFiles(mount);
   if (!hasSystemd(root)) return { files: direct, close: () => undefined };
   const { systemUnits, UnitLimits } = await import('./systemd-writer.ts');
@@ -36,6 +45,7 @@ export async function nodeLimits({ root, mount, ...options }: NodeLimitsOptions)
   return {
     files: new UnitLimits({
       ...options,
+      isFloodLimited: (cgroup) => floodLimitRecord(journal(), cgroup) !== undefined,
       direct,
       units,
       tree: root.cgroups,

@@ -9,7 +9,7 @@ import { acquireLock, type Lock } from '#cgroup/disk/lock-file.ts';
 import { type CgroupMount, closeMount, openMount } from '#cgroup/disk/mount.ts';
 import { isFullOrReadOnly, isPermission } from '#cgroup/disk/system-error.ts';
 import type { LimitFiles } from '#cgroup/tree/limit-port.ts';
-import { nodeLimits, type WriterSetting } from './limit-writer.ts';
+import { type NodeLimits, nodeLimits, type WriterSetting } from './limit-writer.ts';
 
 /** The cgroup mount and the state directory of a writable root. */
 export interface WritablePaths {
@@ -93,15 +93,18 @@ export async function withWriteSession<T>(
   process.once('exit', release);
   try {
     const mount = mountOf(root, paths);
-    const { files, close } = await nodeLimits({ root, mount, writer: () => writer.limitWriter });
+    let limits: NodeLimits | undefined;
     try {
-      return await act({
-        files,
-        journal: openJournal(root, paths),
-        interrupted: () => writer.io.signal.aborted,
+      const journal = openJournal(root, paths);
+      limits = await nodeLimits({
+        root,
+        mount,
+        writer: () => writer.limitWriter,
+        journal: () => journal.journal,
       });
+      return await act({ files: limits.files, journal, interrupted: () => writer.io.signal.aborted });
     } finally {
-      close();
+      limits?.close();
       closeMount(mount);
     }
   } finally {

@@ -8,7 +8,7 @@ import { type MemoryStat, readMemoryStat } from '#cgroup/tree/memory-stat.ts';
 import { flatKeyedValue, parseCounter } from '#cgroup/tree/parse.ts';
 import { childCgroups } from '#cgroup/tree/placement.ts';
 import { greatest, MIB, magnitude, sumOf } from '#config/numbers/bytes.ts';
-import { readLimitHits, readPodEvents, totalEvents } from '../sizing/read-sample.ts';
+import { readLimitHits, readPodEvents, type SampledNode, totalEvents } from '../sizing/read-sample.ts';
 
 /** If a cgroup's counters have changed by less than this, its descendants are not read again. */
 const NOISE_BYTES = MIB;
@@ -43,11 +43,13 @@ const NO_READS = { reclaimedBytes: 0n, swappedOutBytes: 0n, refaultBytes: 0n, li
 export class WorkloadReader {
   readonly #tree: FileTree;
   readonly #node: () => WorkloadNode;
+  readonly #isFloodLimited: SampledNode['isFloodLimited'];
   #branches: ReadonlyMap<string, Branch> = new Map();
   /** Candidates that turned out to be gone. They force a new read of their parents, whose counters do not change on a removal. */
   readonly #removed = new Set<string>();
 
-  constructor(tree: FileTree, node: () => WorkloadNode) {
+  constructor(tree: FileTree, node: () => WorkloadNode, isFloodLimited?: SampledNode['isFloodLimited']) {
+    this.#isFloodLimited = isFloodLimited;
     this.#tree = tree;
     this.#node = node;
   }
@@ -71,22 +73,14 @@ export class WorkloadReader {
       return undefined;
     }
     const isTopLevel = !cgroup.includes('/');
-    const own = this.#usageAndProtection(cgroup);
-    const parent = isTopLevel ? undefined : this.#usageAndProtection(parentPath(cgroup));
+    const own = readUsageAndProtection(this.#tree, cgroup);
+    const parent = isTopLevel ? undefined : readUsageAndProtection(this.#tree, parentPath(cgroup));
     if (own === undefined || (parent === undefined && !isTopLevel)) return undefined;
     const cleanCacheBytes =
       leftoverIn === undefined
         ? counters.cleanBytes
         : leftoverBytesIn(counters, this.#countersOf(childCgroups(this.#tree, cgroup)));
     return { ...own, cleanCacheBytes, parent };
-  }
-
-  #usageAndProtection(cgroup: string): CandidateMemory['parent'] {
-    const text = (file: string): string => textOf(this.#tree, `${cgroup}/memory.${file}`);
-    const [min, low] = [parseLimit(text('min')), parseLimit(text('low'))];
-    const usageBytes = parseCounter(text('current'));
-    if (usageBytes === undefined || min === undefined || low === undefined) return undefined;
-    return { usageBytes, protectionBytes: min === 'max' || low === 'max' ? usageBytes : greatest(min, low) };
   }
 
   #updatedBranches(
@@ -135,7 +129,7 @@ export class WorkloadReader {
 
   #workloadSample(cgroup: string, counters: Counters): WorkloadSample {
     const { cacheBytes, reclaimedBytes, refaultBytes, anonRefaultBytes } = counters;
-    const node = { tree: this.#tree };
+    const node = { tree: this.#tree, isFloodLimited: this.#isFloodLimited };
     const swapBytes = parseCounter(textOf(this.#tree, `${cgroup}/memory.swap.current`)) ?? 0n;
     return {
       cgroup,
@@ -158,6 +152,15 @@ export class WorkloadReader {
     }
     return counters;
   }
+}
+
+/** A cgroup's usage, and the greater of its memory.min and memory.low; undefined if one of them cannot be read. */
+export function readUsageAndProtection(tree: FileTree, cgroup: string): CandidateMemory['parent'] {
+  const text = (file: string): string => textOf(tree, `${cgroup}/memory.${file}`);
+  const usageBytes = parseCounter(text('current'));
+  const [min, low] = [parseLimit(text('min')), parseLimit(text('low'))];
+  if (usageBytes === undefined || min === undefined || low === undefined) return undefined;
+  return { usageBytes, protectionBytes: min === 'max' || low === 'max' ? usageBytes : greatest(min, low) };
 }
 
 function countersIn(stat: MemoryStat, pageSizeBytes: bigint): Counters {

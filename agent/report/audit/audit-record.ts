@@ -31,6 +31,7 @@ function fieldsOf(event: AgentEvent): object {
     case 'oom-kill':
       return oomFields(event);
     case 'keep-free':
+    case 'flood-limit':
     case 'protection-failed':
     case 'reclaim':
     case 'ladder':

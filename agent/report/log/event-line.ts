@@ -13,6 +13,7 @@ import {
 } from '#agent/model/agent-event.ts';
 import type { EvictionOrder, FreezeReport, Kill, Unconfirmed } from '#agent/model/eviction.ts';
 import { summaryLines } from '#agent/text/configuration-summary.ts';
+import { floodLimitEventText } from '#agent/text/flood-limit.ts';
 import { humanBytes, humanDuration } from '#agent/text/human.ts';
 import { limitChangeText, limitValueText, otherValueText } from '#agent/text/limit-change.ts';
 import { makeRoomTaintText } from '#agent/text/make-room-taint.ts';
@@ -73,6 +74,8 @@ function lineOf(event: AgentEvent, mode: AgentMode): Line {
       return { level: 'warning', text: oomText(event) };
     case 'keep-free':
       return keepFreeLine(event, mode);
+    case 'flood-limit':
+      return { level: 'info', text: floodLimitEventText(event) };
     case 'protection-failed':
       return protectionLine(event);
     case 'reclaim':

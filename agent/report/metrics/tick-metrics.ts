@@ -192,6 +192,15 @@ const OF_LAST_TICK: Readonly<Record<string, Reader & { readonly help: string }>>
     help: 'Unprotected page cache that was reclaimed to keep memory free, in bytes.',
     ...single(({ keepFree }) => keepFree?.reclaimedBytes),
   },
+  nodeqos_flood_limit_bytes: {
+    help: 'The memory.high of a pod that is limited because it floods the page cache, in bytes. Absent for all other pods.',
+    labels: ['namespace', 'pod'],
+    read: ({ keepFree }) =>
+      (keepFree?.limitedPods ?? []).map(({ pod: name, highBytes }) => {
+        const [namespace = '', pod = ''] = name.split('/');
+        return [{ namespace, pod }, highBytes];
+      }),
+  },
   nodeqos_memory_pressure_stall_seconds_total: {
     help: "Time during which some or all of the node's tasks were waiting for memory, in seconds (PSI).",
     labels: ['kind'],

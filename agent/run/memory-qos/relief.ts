@@ -147,7 +147,7 @@ export class Relief {
     const watched = [...this.#histories.values()].map(({ baseline }) => baseline);
     const samples = reader
       .throttled(() => this.#candidates(node.pods), distinct([...watched, ...raised]))
-      .filter(({ cgroup }) => !temporary.lowered.has(cgroup))
+      .filter(({ cgroup }) => !temporary.lowered.has(cgroup) && !temporary.isFloodLimited(cgroup))
       .filter((sample) => this.#mayRaise(sample));
     const relieved = new Map(raised.map(({ cgroup, originalBytes }) => [cgroup, originalBytes]));
     const observation = { atMs, samples, relieved, headroomBytes: node.headroomBytes, pageSizeBytes };

@@ -1,3 +1,4 @@
+import type { PodPlan } from '#agent/decide/memory-qos/planner.ts';
 import type { MemoryLeft } from '#agent/decide/memory-qos/spare.ts';
 import type { TreeObstacles } from '#agent/decide/rereads/obstacle.ts';
 import type { AgentMode } from '#agent/model/agent-event.ts';
@@ -13,6 +14,8 @@ export interface AgentPlan extends DesiredValues, Pick<TreeObstacles, 'ancestors
   readonly warnings?: readonly string[];
   /** Returns all desired values if one that depends on pod usage has changed since the last call; otherwise undefined. */
   readonly updateForUsage?: (atMs: number, left?: MemoryLeft) => readonly DesiredValue[] | undefined;
+  /** The plans of the single pods. */
+  readonly podPlans?: readonly PodPlan[];
   /** Whether the parents' memory.low is capped right now, because the pods' requests do not fit. */
   readonly isCapped?: () => boolean;
   /** Whether memory.min now pins more page cache than the node can spare. */

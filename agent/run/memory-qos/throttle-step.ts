@@ -66,7 +66,7 @@ export class ThrottleStep {
       temporary.liftAll('nodeqos is stopping, and nothing else would relieve a stalled container');
     else if (this.#settings.mode === 'enforce')
       temporary.liftAll('nodeqos is stopping, and the value is for a smaller limit', 'outgrown');
-    await temporary.queue.idle();
+    await temporary.idle();
     this.isLifting = false;
   }
 }

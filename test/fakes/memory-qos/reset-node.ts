@@ -1,7 +1,7 @@
 // A full node whose memory.low values another program resets, with the agent's real reconciler and its real keeper of free memory,
 // wired as in the daemon. All amounts are in Mi.
 
-import { freeMemoryKeeper } from '#agent/assembly/agent/memory-qos/keep-free.ts';
+import { keepFreeParts } from '#agent/assembly/agent/memory-qos/keep-free.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
 import { MemoryQosReconciler } from '#agent/run/memory-qos/reconciler.ts';
 import { withParents } from '#agent/text/paths.ts';
@@ -61,9 +61,9 @@ export class ResetNode {
       memoryQos: this.reconciler,
       reporter,
       stopping: this.stopping,
-      temporary: { queue: { isBusy: false } },
+      temporary: { queue: { isBusy: false }, isFloodLimited: () => false },
     };
-    this.keeper = freeMemoryKeeper(daemon);
+    this.keeper = keepFreeParts(daemon).keeper;
   }
 
   add(leaf, mib) {

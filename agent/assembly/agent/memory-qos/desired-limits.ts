@@ -92,6 +92,7 @@ class DesiredLimits {
     const unknown = this.#plan.values.filter(({ needsRequest }) => needsRequest === true);
     return {
       values: toWrite(),
+      podPlans: plans,
       sizeOf: planned.sizeOf,
       left: unknown,
       notLowered: sumsWithUnknownRequests(unknown, this.#configured),

@@ -161,7 +161,16 @@ function withCurrentSamples(
   { atMs, unprotected }: ReclaimNeed,
   read: WorkloadReadings,
 ): TargetSelection {
-  if (before !== undefined && !isSampleDue(before, atMs, unprotected)) return before;
+  return before === undefined || isSampleDue(before, atMs, unprotected)
+    ? withNewSamples(before, atMs, read)
+    : before;
+}
+
+export function withNewSamples(
+  before: TargetSelection | undefined,
+  atMs: number,
+  read: WorkloadReadings,
+): TargetSelection {
   return {
     activity: updateReadActivity(before?.activity, read.workloads(), atMs),
     requestedSinceSampleBytes: 0n,

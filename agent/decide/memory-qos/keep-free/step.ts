@@ -2,10 +2,11 @@
 // honours it on a write to memory.reclaim. So the agent reclaims unprotected page cache before kswapd has a reason to run.
 //
 // The work is done in steps. Each step takes one reading, and returns either the next reclaim request or the time until the next
-// poll. reclaim-target.ts chooses the cgroup that a request goes to.
+// poll. reclaim-target.ts chooses the cgroup that a request goes to, and costly-flood.ts says when its pod should be limited.
 
 import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
-import { greatest, least, MIB } from '#config/numbers/bytes.ts';
+import { greatest, least } from '#config/numbers/bytes.ts';
+import { type CostlyFlood, costlyFlood, type RequestCosts, withRequestCost } from './costly-flood.ts';
 import { MIN_POLL_INTERVAL_MS, type PollHistory, pollIntervalMs, withPoll } from './poll-interval.ts';
 import {
   chooseReclaimTarget,
@@ -13,6 +14,7 @@ import {
   type ReclaimTarget,
   type TargetSelection,
   type WorkloadReadings,
+  withNewSamples,
 } from './reclaim-target.ts';
 import { type ReclaimEpisodes, withReclaimed } from './reclaimed-from.ts';
 import {
@@ -21,16 +23,22 @@ import {
   isMeasurementCurrent,
   type KeepFreeGoal,
   keepFreeGoal,
+  MAX_REQUEST_BYTES,
   MIN_REQUEST_BYTES,
   measureUnprotectedMemory,
   type UnprotectedMemory,
 } from './unprotected-memory.ts';
 
-/** A write to memory.reclaim cannot be interrupted, so each request is kept small. */
-const MAX_REQUEST_BYTES = 16n * MIB;
 /** Small requests cost as much CPU as large ones, so reclaim only once an eighth of the goal, or one full request, is missing. */
 const LACK_DIVISOR = 8n;
 const BACKOFF_MS = 1000;
+/** After a pause this long, the first requests go ahead with the old measurement, for at most `forMs`. */
+const OLD_MEASUREMENT = { afterMs: 5000, forMs: 2000 } as const;
+/**
+ * While less than four times the goal is free, the workloads are sampled this often even without a request. The first sample after
+ * a flood has begun then shows who is reading.
+ */
+const BASELINE = { everyMs: 4000, goalFactor: 4n } as const;
 
 /** One write to a cgroup's memory.reclaim. A request for 0 bytes only tests whether the kernel accepts the write. */
 export interface ReclaimRequest extends ReclaimTarget {
@@ -73,9 +81,14 @@ export interface KeepFreeRules {
 export interface KeepFreeStepState {
   readonly polls?: PollHistory;
   readonly unprotected?: UnprotectedMemory;
+  /** Set while a new measurement is put off. */
+  readonly measureAtMs?: number;
   readonly goal?: KeepFreeGoal;
   readonly selection?: TargetSelection;
+  /** The time of the last step, and the free memory then. */
+  readonly atMs?: number;
   readonly freeBytes?: bigint;
+  readonly costs: RequestCosts;
   /** The sum of the requests that the kernel has met in full. */
   readonly reclaimedBytes: bigint;
   readonly episodes: ReclaimEpisodes;
@@ -85,12 +98,22 @@ export interface KeepFreeStepState {
 
 export const INITIAL_KEEP_FREE_STATE: KeepFreeStepState = {
   reclaimedBytes: 0n,
+  costs: new Map(),
   episodes: new Map(),
   backoffs: new Map(),
 };
 
+interface RequestStep {
+  readonly state: KeepFreeStepState;
+  readonly request: ReclaimRequest;
+  /** Set if the target's pod should be limited. */
+  readonly flood?: CostlyFlood;
+}
+
+type DueStep = RequestStep | { readonly state: KeepFreeStepState; readonly request?: undefined };
+
 export type KeepFreeStep =
-  | { readonly state: KeepFreeStepState; readonly request: ReclaimRequest }
+  | RequestStep
   | { readonly state: KeepFreeStepState; readonly request?: undefined; readonly nextPollInMs: number };
 
 export function nextStep(
@@ -104,6 +127,9 @@ export function nextStep(
   const polls =
     (answer && before.polls) ??
     withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes });
+  const polled = { ...past, polls, atMs, freeBytes };
+  const early = rules.mustYield ? undefined : stepBeforeMeasuring(polled, reading, rules);
+  if (early?.request?.reason !== undefined) return { ...early, request: early.request };
   const unprotected = isLacking(rules.keepFreeBytes, freeBytes)
     ? currentMeasurement(before.unprotected, reading)
     : undefined;
@@ -112,19 +138,71 @@ export function nextStep(
       ? { bytes: rules.keepFreeBytes }
       : keepFreeGoal(unprotected, rules.keepFreeBytes);
   const state: KeepFreeStepState = {
-    ...past,
-    polls,
+    ...polled,
+    selection: early?.state.selection ?? polled.selection,
+    measureAtMs: unprotected === undefined ? polled.measureAtMs : undefined,
     unprotected: unprotected ?? before.unprotected,
     goal,
-    freeBytes,
   };
   // Pause if the last reclaim left free memory unchanged, so that we do not spin.
   const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
   if (isFutile && isLacking(goal.bytes, freeBytes)) return { state, nextPollInMs: MIN_POLL_INTERVAL_MS };
-  const due = rules.mustYield ? { state } : dueRequest(state, reading, rules);
-  return due.request === undefined
-    ? { state: due.state, nextPollInMs: pollIntervalMs(polls, freeBytes) }
-    : { state: due.state, request: due.request };
+  const due = rules.mustYield ? undefined : dueStep(state, reading, rules);
+  if (due?.request !== undefined) return due;
+  return {
+    state: withBaseline(due?.state ?? state, reading),
+    nextPollInMs: pollIntervalMs(polls, freeBytes),
+  };
+}
+
+/**
+ * After a pause, measuring the node means reading the whole cgroup tree. That takes an agent with little CPU time longer than a flood
+ * needs to use up the free memory. A request to a workload is bounded by a fresh reading of its own, so it can go ahead without that.
+ */
+function stepBeforeMeasuring(
+  state: KeepFreeStepState,
+  reading: KeepFreeReading,
+  rules: KeepFreeRules,
+): DueStep | undefined {
+  const { atMs, answer } = reading;
+  const { unprotected, goal, measureAtMs = atMs + OLD_MEASUREMENT.forMs } = state;
+  const isAfterPause = unprotected !== undefined && atMs - unprotected.atMs >= OLD_MEASUREMENT.afterMs;
+  const hasFallenShort = answer !== undefined && answer.result.kind !== 'reclaimed';
+  if (!isAfterPause || atMs >= measureAtMs || hasFallenShort || goal?.bytes !== rules.keepFreeBytes)
+    return undefined;
+  return dueStep({ ...state, measureAtMs }, reading, rules);
+}
+
+function withBaseline(state: KeepFreeStepState, reading: KeepFreeReading): KeepFreeStepState {
+  const { atMs, memory } = reading;
+  const { goal, selection } = state;
+  const isNearlyFull =
+    goal !== undefined && goal.bytes > 0n && memory.freeBytes < BASELINE.goalFactor * goal.bytes;
+  if (!isNearlyFull || atMs - (selection?.activity.atMs ?? -Infinity) < BASELINE.everyMs) return state;
+  // Catch up on a measurement that was put off, or take the first, so that there is an old one when the next flood begins.
+  const isDue = state.unprotected === undefined || state.measureAtMs !== undefined;
+  const unprotected = isDue ? currentMeasurement(state.unprotected, reading) : state.unprotected;
+  return {
+    ...state,
+    unprotected,
+    measureAtMs: undefined,
+    selection: withNewSamples(selection, atMs, reading),
+  };
+}
+
+function dueStep(before: KeepFreeStepState, reading: KeepFreeReading, rules: KeepFreeRules): DueStep {
+  const { state, request } = dueRequest(before, reading, rules);
+  if (request === undefined) return { state };
+  const { goal, selection, costs } = state;
+  const { atMs, memory } = reading;
+  const effort = {
+    atMs,
+    freeBytes: memory.freeBytes,
+    goalBytes: goal?.bytes ?? 0n,
+    activity: selection?.activity,
+    costs,
+  };
+  return { state, request, flood: costlyFlood(request, effort) };
 }
 
 function currentMeasurement(
@@ -167,7 +245,8 @@ function withAnswer(
     reason === undefined || gotBytes === 0n
       ? before.episodes
       : withReclaimed(before.episodes, { ...request, reason }, atMs);
-  return { ...before, backoffs, episodes, reclaimedBytes: before.reclaimedBytes + gotBytes };
+  const costs = withRequestCost(before.costs, request.cgroup, atMs - (before.atMs ?? atMs), atMs);
+  return { ...before, backoffs, costs, episodes, reclaimedBytes: before.reclaimedBytes + gotBytes };
 }
 
 function dueRequest(

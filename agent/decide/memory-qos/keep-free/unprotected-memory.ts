@@ -7,6 +7,8 @@ import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 /** Memory that is kept free cannot be used as cache, so keep at most a quarter of the unprotected memory free. */
 export const MAX_FREE_DIVISOR = 4n;
 export const MIN_REQUEST_BYTES = MIB;
+/** A write to memory.reclaim cannot be interrupted, so each request is kept small. */
+export const MAX_REQUEST_BYTES = 16n * MIB;
 /** A measurement stays valid for a second, or until a quarter of the unprotected cache has been replaced. */
 const MEASUREMENT = { ttlMs: 1000, divisor: 4n, noiseBytes: 4n * MIB } as const;
 

@@ -16,7 +16,7 @@ import { starvedResource } from '#agent/decide/signals/usage.ts';
 import { withTolerationWarnings } from '#agent/decide/taints/toleration-warnings.ts';
 import { EXIT, Failure } from '#agent/exit.ts';
 import type { LoadContext, NodeParams } from '#agent/inputs/params.ts';
-import type { ReclaimedFrom, ReportedAgentState } from '#agent/model/agent-state.ts';
+import type { LimitedPod, ReclaimedFrom, ReportedAgentState } from '#agent/model/agent-state.ts';
 import type { Pod } from '#agent/model/pod.ts';
 import type { VerdictEntry } from '#agent/model/verdict.ts';
 import { nearNames } from '#agent/text/near-names.ts';
@@ -36,7 +36,7 @@ import type { Warning } from '#cgroup/warning.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import type { Signal } from '#config/signal.ts';
 import { type PodHistory, podHistory, readPodPast, recordedPast } from './pod-past.ts';
-import { reclaimedFromPod, reclaimSections } from './pod-reclaim.ts';
+import { floodLimitOf, reclaimedFromPod, reclaimSections } from './pod-reclaim.ts';
 import { readPodRereads } from './pod-rereads.ts';
 import {
   belongsTo,
@@ -83,6 +83,7 @@ interface PodExplanation extends PodFacts {
   readonly rereads?: readonly ContainerRereads[];
   /** Absent unless the agent has reclaimed page cache from a container within the last minute. */
   readonly reclaimedFrom?: readonly ReclaimedFrom[];
+  readonly floodLimit?: LimitedPod;
   readonly outsideContainers?: UsageOutsideContainers;
   readonly sections: readonly Section[];
   readonly warnings: readonly Warning[];
@@ -184,6 +185,7 @@ async function explainActive(
   const isHypothetical = await areEvictionsHypothetical(node, policy);
   const agent = await answeringAgent(node);
   const reclaimedFrom = reclaimedFromPod(pod, agent?.state);
+  const floodLimit = floodLimitOf(pod, agent?.state);
   const { rereads, agentMode } = await readPodRereads(pod, happened.strain, agent?.address, context.signal);
   const present = {
     pod,
@@ -209,11 +211,12 @@ async function explainActive(
     happened,
     rereads: rereads.length === 0 ? undefined : rereads,
     reclaimedFrom,
+    floodLimit,
     outsideContainers,
     sections: [
       past,
       ...rereadSections(rereads, present),
-      ...reclaimSections(reclaimedFrom),
+      ...reclaimSections(reclaimedFrom, floodLimit),
       ...(hidden === undefined ? [] : [hidden]),
       ...resizeSections(pod, node.podSnapshot?.pods),
       ...explanationSections({ ...facts, isHypothetical }, positions, node.machine.kernelRelease),

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { keepFreeOn } from '#agent/decide/memory-qos/lru-leak.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { EventReporter } from '#agent/run/event-reporter.ts';
+import { FloodLimiter } from '#agent/run/memory-qos/flood-limiter.ts';
 import { FreeMemoryKeeper } from '#agent/run/memory-qos/free-memory-keeper.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
 import { FakeTree } from '#test/fakes/files/tree.ts';
@@ -71,6 +72,7 @@ class Node {
     })),
     workloads: { workloads: () => [], memoryOf: () => undefined },
     hasResetBelow: () => false,
+    limiter: new FloodLimiter({ clock: this.clock }),
     reclaim: async (request) => {
       this.requests.push(request);
       this.#writing += 1;

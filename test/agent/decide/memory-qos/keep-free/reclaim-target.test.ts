@@ -266,10 +266,10 @@ describe('the cache that removed cgroups have left', () => {
 });
 
 describe('the cost of choosing a reclaim target', () => {
-  it('is no samples on an idle node, and two samples a second in a steady flood', () => {
+  it('is a sample every four seconds on an idle node, and two samples a second in a steady flood', () => {
     const node = usualNode();
     node.play(10, {});
-    expect(node.sampleCount).toBe(0);
+    expect(node.sampleCount).toBe(3);
     node.play(5, { reads: { [BACKUP]: 1000 } });
     node.sampleCount = 0;
     node.play(10, { reads: { [BACKUP]: 1000 } });

@@ -270,10 +270,13 @@ describe('the next poll of free memory', () => {
 });
 
 describe('the top-level cgroups', () => {
-  it('are not read while enough is free', () => {
-    const node = Node.with({ free: 100 });
-    for (let looks = 0; looks < 30; looks += 1) node.lookAfter(100);
-    expect(node.cgroupReadings).toBe(0);
+  it.each([
+    ['are not read while four times the goal is free', 1000, 0],
+    ['are read only once while the goal is met', 100, 1],
+  ])('%s', (_, free, readings) => {
+    const node = Node.with({ free });
+    for (let looks = 0; looks < 300; looks += 1) node.lookAfter(100);
+    expect(node.cgroupReadings).toBe(readings);
   });
 
   it('are read once a second on an idle node that can keep less free than is configured', () => {
