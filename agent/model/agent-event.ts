@@ -107,6 +107,8 @@ export interface KeepFreeEvent {
   readonly state: 'started' | 'wanted' | 'stopped';
   /** The most memory that the agent keeps free; absent once it has stopped. */
   readonly bytes?: bigint;
+  /** Set if the agent may limit a pod that floods the page cache. */
+  readonly limitsFloods?: true;
   /** Why it has stopped. */
   readonly because?: string;
 }

@@ -123,13 +123,17 @@ function protectionLine(event: EventOf<'protection-failed'>): Line {
   return { level: 'warning', text: `protection ${text}` };
 }
 
-function keepFreeLine({ state, bytes = 0n, because = '' }: EventOf<'keep-free'>, mode: AgentMode): Line {
+function keepFreeLine(
+  { state, bytes = 0n, because = '', limitsFloods }: EventOf<'keep-free'>,
+  mode: AgentMode,
+): Line {
   if (state === 'stopped')
     return {
       level: 'notice',
       text: `memory ${mode === 'enforce' ? 'is no longer' : 'would not be'} kept free, because ${because}`,
     };
-  const what = `up to ${humanBytes(bytes)} of memory free by reclaiming unprotected page cache, so that memory.low holds under the multi-generational LRU`;
+  const how = `reclaiming unprotected page cache${limitsFloods === true ? ' and limiting pods that flood it' : ''}`;
+  const what = `up to ${humanBytes(bytes)} of memory free by ${how}, so that memory.low holds under the multi-generational LRU`;
   return { level: 'info', text: `${state === 'wanted' ? 'would keep' : 'keeping'} ${what}` };
 }
 

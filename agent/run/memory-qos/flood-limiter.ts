@@ -124,7 +124,7 @@ export class FloodLimiter {
     // A rise that is due is left to the timer, since it would only undo this lowering.
     const { limit, freedBytes } = loweredLimit(episode.limit, checked.pod, bytes, checked.now.atMs);
     return this.#change(episode, limit).then(() => ({
-      kind: freedBytes === bytes ? 'reclaimed' : 'partial',
+      kind: freedBytes >= bytes ? 'reclaimed' : 'partial',
     }));
   }
 

@@ -168,6 +168,7 @@ function numbered(prefix: string, count: number, plan: Omit<PodPlan, 'name'>): r
 }
 
 const busyCpu = flood({ name: 'spinner', isExtra: true });
+const sudden = flood({ name: 'spinner', isExtra: true }, { name: 'cache', isExtra: true });
 
 const fullRequest = withPod(flood(), { name: 'burstable', requestMib: 860, limitMib: 2048 });
 
@@ -311,9 +312,9 @@ const STORIES = {
   'flood-allocation': flood(starter),
   'flood-busy-cpu': busyCpu,
   'flood-starved': busyCpu,
-  'flood-sudden-starved': busyCpu,
-  'flood-sudden-fast': busyCpu,
-  'flood-sudden-fast-starved': busyCpu,
+  'flood-sudden-starved': sudden,
+  'flood-sudden-fast': sudden,
+  'flood-sudden-fast-starved': sudden,
   'flood-and-allocation': flood({ name: 'job', isBeyondRequest: true }),
   'flood-sidecar': withPod(flood(), { name: 'neighbour', sidecarRequestMib: 0, isBeyondRequest: true }),
   'flood-sidecar-request': withPod(flood(), {

@@ -15,6 +15,7 @@ import { emptyJournal, recordWrites, removeRecords } from '#cgroup/write/journal
 import { FakeClock } from '../clocks/fake-clock.ts';
 import { settingsOf } from '../eviction/mitigation-node.ts';
 import { FakeTree } from '../files/tree.ts';
+import { keptLimit } from '../kernel/kept-limit.ts';
 import { MACHINE, planInputs, podOf, policyWith } from './planning.ts';
 
 const MIB = 2 ** 20;
@@ -368,7 +369,7 @@ export class FloodedNode {
           const own = this.#cgroups.get(cgroup);
           if (own === undefined) return gone;
           if (this.writesFail) return { kind: 'failed', code: 'EIO', error: 'I/O error' };
-          own.files[file.replace('memory.', '')] = text.trim();
+          own.files[file.replace('memory.', '')] = keptLimit(text).trim();
           if (file === 'memory.high') {
             const record = this.journal.records.get(`${cgroup}/${file}`);
             this.highs.push({ cgroup, text: text.trim(), writer, isRecorded: record !== undefined });

@@ -6,6 +6,7 @@ import { DOCTOR_CASES } from './cases/doctor.ts';
 import { DISTURBED_EVICTION_CASES, EVICTION_CASES } from './cases/eviction.ts';
 import { EVICTION_GUARANTEE_CASES } from './cases/eviction-guarantees.ts';
 import { FAKE_TREE_CASES } from './cases/fake-tree.ts';
+import { FLOOD_LIMIT_CASES } from './cases/flood-limit.ts';
 import { GUARANTEE_CASES } from './cases/guarantees.ts';
 import { HONEST_CASES } from './cases/honest-availability.ts';
 import { LAYOUT_CASES } from './cases/layout.ts';
@@ -34,6 +35,7 @@ function on(kernels: readonly KernelName[], cases: readonly KernelCase[]): reado
 /** The cases of the busybox machine, roughly the longest first. None depends on another. */
 export const KERNEL_CASES: readonly KernelCase[] = [
   ...PAGE_CACHE_CASES,
+  ...FLOOD_LIMIT_CASES,
   ...GUARANTEE_CASES,
   ...CPU_LIST_CASES,
   ...PRESSURE_CASES,

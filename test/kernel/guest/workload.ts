@@ -164,6 +164,12 @@ export async function floodCache(
     throw new Error(`the flood failed (${flood.endedBy ?? flood.child.exitCode})`);
 }
 
+/** A process that reads new data as fast as it can, until it is killed. */
+export function startStream(cgroup: string): Workload {
+  const fileMib = 1_000_000;
+  return new Workload(cgroup, ['perl', '-e', FLOOD, sparseFile(fileMib), String(fileMib), '1', '0']);
+}
+
 /** Maps a file as a program's code (mmap with PROT_READ | PROT_EXEC and MAP_PRIVATE), and reads a byte of each page every second. */
 const CODE = `$| = 1; ($path, $size) = @ARGV; open(FILE, "<", $path);
 $code = syscall(9, 0, $size + 0, 5, 2, fileno(FILE), 0); $code != -1 or die "mmap: $!";

@@ -154,10 +154,9 @@ export function loweredLimit(
   const asked = { ...limit, askedAtMs: atMs, risesSinceRequest: 0 };
   // Start from the usage if that is lower, since a lowering above it frees nothing.
   const fromBytes = least(limit.highBytes, pod.usageBytes);
-  const freedBytes = least(
-    requestedBytes,
-    roomBytes({ ...limit, highBytes: fromBytes }, pod) - ROOM.keptBytes,
-  );
+  const spareBytes = roomBytes({ ...limit, highBytes: fromBytes }, pod) - ROOM.keptBytes;
+  // Use whole Mi, so that the limit stays a multiple of the page size, as the kernel keeps it.
+  const freedBytes = (least(requestedBytes + MIB - 1n, spareBytes) / MIB) * MIB;
   return freedBytes < MIN_REQUEST_BYTES
     ? { limit: asked, freedBytes: 0n }
     : { limit: { ...asked, highBytes: fromBytes - freedBytes }, freedBytes };

@@ -82,6 +82,17 @@ describe('a pod that floods the page cache', () => {
     expect(node.at('database', 'postgres').cache).toBe(800);
   });
 
+  it('stays limited after a request for an amount that is no multiple of the page size', async () => {
+    const node = await limitedNode();
+    node.highs = [];
+
+    node.configure({ keepFree: 60 });
+    node.take(KEPT_FREE - 60);
+    await node.play(3, FLOOD, () => node.take(0.301));
+
+    expect(node.highs.map(({ text }) => text)).not.toContain('max');
+  });
+
   it('keeps 32Mi of room beyond its request', async () => {
     const node = await limitedNode({ main: { request: 600, cache: 1000 } });
 

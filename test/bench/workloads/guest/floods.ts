@@ -145,6 +145,15 @@ export function onBusyCpu(share: AgentState, mibPerSecond = 250, quietSeconds = 
   };
 }
 
+/** Another pod has filled the node with idle cache, so the agent has never seen the neighbour read. Its flood follows a quiet 35 s. */
+export function suddenFlood(share: AgentState, mibPerSecond: number): Play {
+  return async (stage) => {
+    await setUpLargeNode(stage);
+    await fillWithCache(podOf(stage, 'cache'));
+    await onBusyCpu(share, mibPerSecond, 35)(stage);
+  };
+}
+
 /** Six times, a job reads 4,000Mi at 1,000 MiB/s, and then allocates and frees 200Mi. */
 export const streamingAndAllocating: Play = async (stage) => {
   const job = podOf(stage, 'job');
