@@ -200,9 +200,9 @@ export class FloodedNode {
   async stop() {
     const { daemon, throttles } = this.agent;
     daemon.stopping.abort();
-    const stopped = throttles.stop();
-    await this.clock.advance(2 * (this.highWriteMs + this.journalMs));
-    await stopped;
+    const progress = { hasStopped: false };
+    void throttles.stop().then(() => (progress.hasStopped = true));
+    while (!progress.hasStopped) await this.clock.advance(STEP_MS);
     this.kill();
   }
 

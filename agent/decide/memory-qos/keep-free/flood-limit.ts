@@ -167,7 +167,9 @@ function roomBytes({ container, highBytes }: FloodLimit, pod: FloodingPod): bigi
   const own = pod.containers.find(({ cgroup }) => cgroup === container);
   if (own === undefined) return 0n;
   const unprotected = [own, pod].map(({ usageBytes, protectionBytes }) => usageBytes - protectionBytes);
-  return least(own.cleanCacheBytes, ...unprotected) + highBytes - pod.usageBytes;
+  // A rise gives no room before it has reached the file.
+  const inForceBytes = pod.high === 'max' ? highBytes : least(pod.high, highBytes);
+  return least(own.cleanCacheBytes, ...unprotected) + inForceBytes - pod.usageBytes;
 }
 
 function whyHarmful(limit: FloodLimit, pod: FloodingPod, now: LimitCircumstances): FloodLimitEnd | undefined {
