@@ -13,7 +13,6 @@ const MET = [
   'writing',
   'swap',
   'other-containers',
-  'reset',
 ];
 
 it('no pod has a flood limit against the rules, and none is left when the agent has ended', {
