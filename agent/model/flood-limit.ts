@@ -12,6 +12,7 @@ export type FloodLimitEnd =
   | 'pod-changed'
   | 'plan'
   | 'reset'
+  | 'shortage'
   | 'evicting'
   | 'unreadable'
   | 'write-failed'

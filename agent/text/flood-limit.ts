@@ -15,6 +15,7 @@ const ENDS: Readonly<Record<FloodLimitEnd, string>> = {
   'pod-changed': 'one of its containers had started, ended or been resized',
   plan: "the pod's planned values no longer allowed it",
   reset: 'its memory.high was overwritten',
+  shortage: 'available memory was below an eviction threshold',
   evicting: 'the pod was about to be evicted',
   unreadable: 'the pod had ended, or could not be read',
   'write-failed': 'the limit could not be recorded or written',

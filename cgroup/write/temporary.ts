@@ -55,10 +55,12 @@ export function keepTemporaryValue(
 ): PlanEntry {
   const record = journal !== undefined && isWrite(entry) ? temporaryRecord(entry, journal, tree) : undefined;
   if (record === undefined) return entry;
-  if (record.isFloodLimit === true) {
-    const reason = 'limited: the pod floods the page cache, so the agent keeps it at about its present usage';
-    return { ...entry, desired: entry.current ?? entry.desired, action: 'keep', reason };
-  }
+  if (record.isFloodLimit === true)
+    return {
+      ...entry,
+      action: 'keep',
+      reason: 'limited: it has a flood limit, which an enforcing agent adjusts and lifts',
+    };
   const plannedBytes = entry.current === record.written ? raisedFromBytes(record) : undefined;
   if (plannedBytes === undefined)
     return { ...entry, action: 'keep', reason: `${entry.reason}; the agent is about to rewrite it` };

@@ -91,6 +91,7 @@ class FloodingJob {
       return status.phase === 'Running' ? undefined : status.phase;
     });
     expect(phase).toBe('Succeeded');
+    await node.api.send('DELETE', `${PODS}/${this.#name}?gracePeriodSeconds=0`);
   }
 }
 

@@ -44,7 +44,7 @@ export class FloodLimitWrites {
     const [limits, write] = [this.#ports.limits(), requestedWrite(pod, `${highBytes}`)];
     if (limits === undefined) return this.#hasSucceeded({ write, outcome: 'failed', error: NO_JOURNAL });
     if (this.#ports.isTaken(pod.cgroup)) return false;
-    const preparation = await this.#track(prepareTemporary([write], limits, (recording) => recording));
+    const preparation = await this.track(prepareTemporary([write], limits, (recording) => recording));
     return preparation.kind === 'prepared'
       ? this.isRecorded(pod)
       : this.#hasSucceeded({ write, outcome: 'failed', error: preparation.message });
@@ -60,7 +60,7 @@ export class FloodLimitWrites {
       if (!this.#inForce.has(pod.cgroup)) await this.#writeMax(limits, pod);
       return isWritten;
     });
-    return await this.#track(written);
+    return await this.track(written);
   }
 
   /** The file has `max` when this returns, unless the write fails. Resolves with whether it did not. */
@@ -68,6 +68,12 @@ export class FloodLimitWrites {
     const inForce = this.#inForce.get(cgroup);
     this.#inForce.delete(cgroup);
     return inForce === undefined || (await this.#writeMax(inForce.limits, inForce.pod));
+  }
+
+  /** Makes `idle` wait for this work. */
+  track<T>(work: Promise<T>): Promise<T> {
+    this.#running.add(work);
+    return work.finally(() => this.#running.delete(work));
   }
 
   /** Resolves when the records and writes that have begun are finished. */
@@ -88,11 +94,6 @@ export class FloodLimitWrites {
     return this.#hasSucceeded(
       await writePrepared({ kind: 'ready', write, target, text: `${value}\n` }, files),
     );
-  }
-
-  #track<T>(work: Promise<T>): Promise<T> {
-    this.#running.add(work);
-    return work.finally(() => this.#running.delete(work));
   }
 
   #hasSucceeded(result: WriteResult<RequestedWrite>): boolean {

@@ -98,8 +98,10 @@ export class TemporaryLimits {
 
   /** Resolves when all writes have finished. */
   async idle(): Promise<void> {
+    // The end of a flood limit's write can add a task to the queue, and that task can end its record.
     await this.floods.idle();
     await this.queue.idle();
+    await this.floods.idle();
   }
 
   /** Call on every tick: restores what an earlier run left lowered, and retries what failed. */
@@ -283,15 +285,21 @@ export class TemporaryLimits {
     this.queue.add(async () => {
       const limits = this.#limits;
       const record = highRecord(limits, cgroup);
+      const settle = (): void => {
+        if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#pendingRestores.delete(cgroup);
+      };
       if (limits !== undefined && record !== undefined) {
         const result = await restoreTemporary(limits.files, record, `restored: ${reason}`);
         // Restore the file before updating the journal, so that a full disk leaves no pod throttled. If either write fails, the
         // record keeps its `restoreTo`.
-        if (result?.outcome !== 'failed')
-          await this.#awaitJournal(limits.journal.endTemporary(targetKey(record)));
+        const ending =
+          result?.outcome === 'failed' ? undefined : limits.journal.endTemporary(targetKey(record));
+        // No memory is kept free while the queue waits, and a flood's disk may be very slow.
+        if (record.isFloodLimit === true) void this.floods.track(Promise.resolve(ending).then(settle));
+        else if (ending !== undefined) await this.#awaitJournal(ending);
         if (result !== undefined) this.#report(result);
       }
-      if (highRecord(limits, cgroup)?.restoreTo === undefined) this.#pendingRestores.delete(cgroup);
+      settle();
     });
   }
 

@@ -108,14 +108,26 @@ export async function liftWrites(
 ): Promise<readonly RequestedWrite[]> {
   const writes: RequestedWrite[] = [];
   for (const record of records.values()) {
-    const { cgroup, file, inode, owner, written, restoreTo } = record;
+    const { cgroup, file, inode, owner, written, restoreTo, isFloodLimit } = record;
     if (file !== 'memory.high') continue;
     if (which === 'outgrown' && !isOutgrown(record, files.readMemoryMax?.(cgroup))) continue;
     const read = await files.read(record);
     const from = read.kind === 'read' ? limitText(read.text) : null;
     // Write even if the file reads `max`: the journalled value may still be in flight, or stored in systemd.
-    if (from === 'max' ? written !== 'max' : isOwnThrottle(record, from))
-      writes.push({ ...namesOf(owner), owner, cgroup, file, inode, from, desired: 'max', restoreTo, reason });
+    // Neither is true of a flood limit, whose record outlasts it.
+    if (from === 'max' ? written !== 'max' && isFloodLimit !== true : isOwnThrottle(record, from))
+      writes.push({
+        ...namesOf(owner),
+        owner,
+        cgroup,
+        file,
+        inode,
+        from,
+        desired: 'max',
+        restoreTo,
+        isFloodLimit,
+        reason,
+      });
   }
   return writes;
 }

@@ -33,6 +33,8 @@ export interface LimiterDependencies {
   /** The plan of the pod that has this cgroup. */
   planOf(cgroup: string): PodPlan | undefined;
   isBeingEvicted(pod: PodPlan['pod']): boolean;
+  /** Whether a stall of the node could lead to an eviction now. */
+  isShortOfMemory(): boolean;
   inodeOf(cgroup: string): bigint | undefined;
   memory(atMs: number): FreeMemory | undefined;
   readPod(cgroup: string, hasSwap: boolean): FloodingPod | undefined;
@@ -128,11 +130,11 @@ export class FloodLimiter {
     }));
   }
 
-  /** Lifts a pod's limit at once, if it has one. */
+  /** Lifts a pod's limit at once, or keeps the one that is being recorded from being set. */
   lift(cgroup: string, because: FloodLimitEnd): void {
     const { clock, temporary } = this.#deps;
     const episode = this.#episodes.get(cgroup);
-    if (episode?.limit === undefined) return;
+    if (episode === undefined || (episode.limit === undefined && !episode.isWriting)) return;
     episode.limit = undefined;
     this.#pause(episode, because, clock.nowMs());
     const lifted = temporary.floods.lift(cgroup).then((isLifted) => {
@@ -182,11 +184,12 @@ export class FloodLimiter {
   /** Records a limit, and then decides on it again, since the pod has grown meanwhile. */
   async #record(episode: Episode, flood: CostlyFlood, first: FloodLimit): Promise<FloodLimit | undefined> {
     const { clock, temporary } = this.#deps;
+    const { lastLift } = episode;
     const isRecorded = await this.#whileWriting(
       episode,
       temporary.floods.record(episode.pod, first.highBytes),
     );
-    if (this.#episodes.get(episode.pod.cgroup) !== episode) return undefined;
+    if (episode.lastLift !== lastLift) return undefined;
     if (!isRecorded) this.#pause(episode, 'write-failed', clock.nowMs());
     return isRecorded ? this.#firstLimit(flood) : undefined;
   }
@@ -233,7 +236,13 @@ export class FloodLimiter {
     const surplusBytes = memory.freeBytes - this.#goalBytes;
     return {
       pod,
-      now: { atMs, surplusBytes, plan: deps.planOf(cgroup), hasResetValue: deps.hasResetBelow(cgroup) },
+      now: {
+        atMs,
+        surplusBytes,
+        plan: deps.planOf(cgroup),
+        hasResetValue: deps.hasResetBelow(cgroup),
+        isShortOfMemory: deps.isShortOfMemory(),
+      },
     };
   }
 

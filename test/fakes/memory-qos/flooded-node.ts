@@ -345,6 +345,7 @@ export class FloodedNode {
       env: { root, clock, ownReclaims: { count: 0n } },
       access: { reclaim },
       memoryQos: reconciler,
+      agent: {},
       evictions: { pending: [] },
       stopping: new AbortController(),
       reporter,

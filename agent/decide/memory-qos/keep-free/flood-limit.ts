@@ -67,6 +67,8 @@ export interface LimitCircumstances {
   readonly surplusBytes: bigint;
   /** The protection of one of the pod's containers has been reset, so the kernel does not know of it. */
   readonly hasResetValue: boolean;
+  /** A stall of the node could lead to an eviction now, and the pod's waiting at a limit could be taken for one. */
+  readonly isShortOfMemory: boolean;
 }
 
 export interface FloodLimit {
@@ -174,6 +176,7 @@ function roomBytes({ container, highBytes }: FloodLimit, pod: FloodingPod): bigi
 
 function whyHarmful(limit: FloodLimit, pod: FloodingPod, now: LimitCircumstances): FloodLimitEnd | undefined {
   if (!allowsLimit(now.plan)) return 'plan';
+  if (now.isShortOfMemory) return 'shortage';
   if (compositionOf(pod, now.plan) !== limit.composition) return 'pod-changed';
   if (pod.containers.some(({ canSwap, usageBytes }) => canSwap && usageBytes >= PAUSE_BYTES)) return 'swap';
   if (now.hasResetValue || endangersOtherCache(limit, pod)) return 'other-containers';

@@ -48,7 +48,8 @@ function setLimits({ cgroup, min, low, high }: CgroupReading): readonly SetLimit
 }
 
 function isOwn({ cgroup, value }: SetLimit, record: JournalRecord | undefined, tree: FileTree): boolean {
-  return record?.written.trim() === formatLimit(value) && record.inode === tree.inodeOf(cgroup);
+  if (record === undefined || record.inode !== tree.inodeOf(cgroup)) return false;
+  return record.isFloodLimit === true || record.written.trim() === formatLimit(value);
 }
 
 function nameOf({ cgroup, file, value }: SetLimit): string {

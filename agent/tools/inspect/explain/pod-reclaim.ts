@@ -34,7 +34,7 @@ export function reclaimSections(
     ...(floodLimit === undefined
       ? []
       : [
-          `The pod reads so fast that it has had ${floodLimitText(floodLimit)}. It therefore replaces its own page cache, with its own CPU time. The agent lifts that limit as soon as the pod needs the memory for anything else.`,
+          `The pod reads so fast that it has had ${floodLimitText(floodLimit)}. It therefore replaces its own page cache, with its own CPU time. The agent lifts that limit if the pod writes files, or has nearly replaced its cache with allocated memory.`,
         ]),
   ];
   return [{ heading: 'Page cache', sentences }];

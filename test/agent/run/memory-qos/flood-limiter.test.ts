@@ -6,6 +6,11 @@ import { FloodedNode, KEPT_FREE } from '#test/fakes/memory-qos/flooded-node.ts';
 const DATABASE = { postgres: { request: 1000, cache: 800 } };
 const FLOOD = { reads: { 'backup/main': 1000 } };
 
+const BELOW_THRESHOLD = {
+  readings: new Map([['memory.available', { isHonest: true }]]),
+  decision: { thresholds: [{ threshold: { signal: 'memory.available' }, met: false, isDeferred: true }] },
+};
+
 /** A protected database, beside a backup that has filled the rest of the node with its page cache. */
 function fullNode(backup = {}) {
   return new FloodedNode({ database: DATABASE, backup: { main: { cache: 1000 }, ...backup } });
@@ -214,6 +219,7 @@ describe('the flood limit is lifted within a tenth of a second', () => {
     ['plan', (node) => (node.pods = node.pods.slice(0, 1)) && node.tick()],
     ['reset', (node) => (node.at('backup').files.high = 'max')],
     ['reset', (node) => (node.at('backup').files.high = `${2 ** 32}`)],
+    ['shortage', (node) => (node.agent.daemon.agent.last = BELOW_THRESHOLD)],
     ['unreadable', (node) => (main(node).isUnreadable = true)],
     ['evicting', (node) => node.agent.limiter.lift(node.cgroupOf('backup'), 'evicting')],
     ['stopped', (node) => node.configure({ limitFloods: false }) ?? node.tick()],
@@ -320,6 +326,30 @@ describe('the flood limit', () => {
     await node.play(3, FLOOD);
 
     expect(node.high('backup')).toBeUndefined();
+  });
+
+  it('is not set if it is lifted while its record is being written', async () => {
+    const node = await fullNode().start();
+    node.journalMs = 3000;
+    await node.play(2, FLOOD);
+
+    node.agent.limiter.lift(node.cgroupOf('backup'), 'evicting');
+    node.agent.daemon.evictions.pending.push({ namespace: 'shop', name: 'backup' });
+    await node.play(3, FLOOD);
+
+    expect(node.journal.records.has(`${node.cgroupOf('backup')}/memory.high`)).toBe(true);
+    expect(node.highs).toEqual([]);
+  });
+
+  it("holds up no request while a slow disk removes its episode's record", async () => {
+    const node = await limitedNode();
+    node.at('backup', 'main').dirty = 9;
+    node.journalMs = 10_000;
+
+    await node.play(36, FLOOD);
+
+    expect(node.eventsOf('flood-limit')).toHaveLength(2);
+    expect(node.at('database', 'postgres').cache).toBe(800);
   });
 
   it('returns no sooner than a second after a lift', async () => {
