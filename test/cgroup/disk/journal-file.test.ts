@@ -22,7 +22,7 @@ import {
   readJournalFile,
 } from '#cgroup/disk/journal-file.ts';
 import { emptyJournal, printJournal, printRecords, recordWrites } from '#cgroup/write/journal.ts';
-import { type JournalRecord } from '#cgroup/write/journal-record.ts';
+import { isOwnValue, type JournalRecord } from '#cgroup/write/journal-record.ts';
 
 let top: string;
 let state: string;
@@ -271,4 +271,16 @@ describe('an unusable journal', () => {
       expect(await open().record([A])).toMatchObject({ code: 'EACCES' });
     },
   );
+});
+
+it('the stored record of a flood limit covers any value, and is removed when the limit ends', async () => {
+  const sample = readFileSync('test/fixtures/state/journal-flood-limit-1.jsonl', 'utf8');
+  mkdirSync(state, { recursive: true });
+  writeFileSync(journalPath(state), sample);
+  const file = open();
+
+  expect(printJournal(file.journal)).toBe(sample);
+  expect(isOwnValue(file.journal.records.get('k/a/memory.high'), '4096')).toBe(true);
+  await file.endTemporary('k/a/memory.high');
+  expect(open().journal.records.size).toBe(0);
 });

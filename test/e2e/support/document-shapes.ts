@@ -367,6 +367,7 @@ const NODE_STATUS = z.looseObject({
       limitedBy: text.optional(),
       boundPods: z.array(text).optional(),
       reclaimedFrom: z.array(z.object({ cgroup: text, bytes, reason: text })).optional(),
+      limitedPods: z.array(z.object({ pod: text, cgroup: text, highBytes: bytes })).optional(),
     }).optional(),
     keptFreeBytes: bytes.optional(),
     throttledMost: rankedContainers.optional(),

@@ -86,6 +86,7 @@ export class MitigationNode {
   /** Replaces the kernel's answer to memory.reclaim. */
   answer: Promise<ReclaimResult> | undefined;
   reclaimWrites = 0;
+  beforeEviction = (_: { readonly cgroup: string }): void => undefined;
 
   constructor(sections: Parameters<typeof settingsOf>[0]) {
     this.#agent = this.#newAgent(settingsOf(sections));
@@ -281,6 +282,7 @@ export class MitigationNode {
       reporter,
       reclaim,
       markStuck: (usage) => throttles.relief.markStuck(usage),
+      beforeEviction: (place) => this.beforeEviction(place),
       stopFile: () => this.stopFile,
     });
     return { temporary, throttles, reclaim, evictions };

@@ -8,7 +8,7 @@ import { emptyJournal, recordWrites } from '#cgroup/write/journal.ts';
 import { type JournalRecord } from '#cgroup/write/journal-record.ts';
 import type { UnitFailure } from '#cgroup/write/systemd-unit.ts';
 import { FakeClock } from '#test/fakes/clocks/fake-clock.ts';
-import { FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
+import { FakeJournal, FakeLimitFiles } from '#test/fakes/memory-qos/limit-files.ts';
 import { FakeUnits } from '#test/fakes/systemd/fake-units.ts';
 
 const SLICE = 'kubepods.slice/kubepods-pod1.slice';
@@ -31,6 +31,7 @@ let clock: FakeClock;
 let unavailableReasons: (string | undefined)[];
 let setting: LimitWriter | 'auto';
 let limits: UnitLimits;
+let isLimited: boolean;
 
 beforeEach(() => {
   files = new FakeLimitFiles().with(SLICE, 1n, NEW_CGROUP).with('kubepods/pod1', 1n, NEW_CGROUP);
@@ -38,6 +39,7 @@ beforeEach(() => {
   clock = new FakeClock();
   unavailableReasons = [];
   setting = 'auto';
+  isLimited = false;
   const told = (whyUnavailable: string | undefined): void => {
     unavailableReasons.push(whyUnavailable);
   };
@@ -49,7 +51,7 @@ beforeEach(() => {
     clock,
     onAvailability: told,
   };
-  limits = new UnitLimits({ ...parts, writer: () => setting });
+  limits = new UnitLimits({ ...parts, writer: () => setting, isFloodLimited: () => isLimited });
 });
 
 function texts(cgroup = SLICE) {
@@ -59,6 +61,36 @@ function texts(cgroup = SLICE) {
     ),
   );
 }
+
+describe('a flood limit', () => {
+  it('is not stored in the unit by a write of another value, which lifts it', async () => {
+    isLimited = true;
+    files.put(SLICE, { 'memory.high': '8192\n' });
+
+    await limits.write({ ...HIGH, file: 'memory.low' }, '4096\n');
+
+    expect(units.calls).toEqual([`${UNIT} MemoryLow=4096`]);
+    expect(texts()['memory.high']).toBe('max\n');
+  });
+
+  it('is lifted after a kill without systemd, even under memoryQos.writer: systemd', async () => {
+    setting = 'systemd';
+    files.put(SLICE, { 'memory.high': '8192\n' });
+    const record = {
+      ...HIGH,
+      before: 'max\n',
+      written: '4096',
+      restoreTo: 'max',
+      isFloodLimit: true,
+    } as const;
+    const journal = new FakeJournal(recordWrites(emptyJournal('boot'), [record]), []);
+
+    const { results } = await liftThrottles({ files: limits, journal }, 'killed', clock);
+
+    expect(results).toMatchObject([{ outcome: 'written', writer: 'cgroupfs' }]);
+    expect(texts()['memory.high']).toBe('max\n');
+  });
+});
 
 describe('a limit of a unit', () => {
   it.each(['auto', 'systemd'] as const)(

@@ -17,6 +17,17 @@ function shortNode(reclaim: object = {}) {
   return { node, batch: node.add('batch', { anon: 1150, active: 400 }) };
 }
 
+it("the eviction step names its victim's cgroup, so that a flood limit is lifted, before it records the eviction", async () => {
+  const node = new MitigationNode({});
+  const batch = node.add('batch', { anon: 1700 });
+  const calls = [];
+  node.beforeEviction = ({ cgroup }) => calls.push([cgroup, node.evicted]);
+
+  await node.ticks(1);
+
+  expect([calls, node.evicted]).toEqual([[[batch.cgroup, []]], ['batch']]);
+});
+
 describe('reclaim before eviction', () => {
   it('reclaims up to the threshold plus the minimum reclaim, logs the amount, and evicts no pod', async () => {
     const { node } = shortNode();

@@ -304,6 +304,11 @@ describe('foreign cgroup values', () => {
       own: 1,
     });
   });
+  it('do not include a flood limit, whatever its value is by now', () => {
+    const [key, limit] = record('memory.high', '4096');
+    const records = new Map([[key, { ...limit, isFloodLimit: true }]]);
+    expect(foreignValues(tree, layout, { records }).own).toBe(1);
+  });
   it('include journalled values that have changed since, or whose cgroup was recreated', () => {
     const records = new Map([record('memory.high', '4096'), record('memory.low', '12288', 2n)]);
     expect(foreignValues(tree, layout, { records })).toEqual({
