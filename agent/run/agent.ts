@@ -84,6 +84,8 @@ interface Observed extends TickInput {
   readonly oomKills: readonly OomKill[];
   readonly left: MemoryLeft;
   readonly haveContainersChanged: boolean;
+  /** The tick leaves out its routine readings of containers and values. */
+  readonly isHurried: boolean;
 }
 
 /** Runs ticks. A tick never waits for a pod to terminate or for a limit write to finish. */
@@ -151,13 +153,16 @@ export class Agent {
     await this.#visibility.update({ atMs, signals, pods }, eviction, remoteInputs);
     const left = memoryLeft(signals.readings, eviction.policy.thresholds);
     this.#deps.protection?.observe(atMs, this.#deps.keeper?.stats);
+    const isHurried = this.#deps.keeper?.isFindingFlood() === true;
     return {
+      isHurried,
       atMs,
       signals,
       pods,
       left,
       haveContainersChanged:
         pods.pods !== undefined &&
+        !isHurried &&
         this.#deps.watchContainers?.(pods.pods, atMs, isFarFromThresholds(left.spareBytes)) === true,
       oomKills: this.#deps.oomKills?.(pods.pods ?? [], atMs) ?? [],
       grownPods: this.#deps.grownPods,
@@ -175,11 +180,17 @@ export class Agent {
     return decision;
   }
 
-  async #reconcile({ atMs, pods: { pods }, left, haveContainersChanged }: Observed): Promise<void> {
+  async #reconcile({
+    atMs,
+    pods: { pods },
+    left,
+    haveContainersChanged,
+    isHurried,
+  }: Observed): Promise<void> {
     const config = this.#config;
     const unlisted = pods && this.#unlisted.update(pods, atMs, config.reader);
     const isListIncomplete = (unlisted?.count ?? 0) > 0;
-    await this.#memoryQos.run({ atMs, pods, left, isListIncomplete }, config.intervals);
+    await this.#memoryQos.run({ atMs, pods, left, isListIncomplete, isHurried }, config.intervals);
     await this.#deps.keeper?.tick();
     await this.#deps.protection?.run(haveContainersChanged);
     if (unlisted === undefined) return;

@@ -217,7 +217,14 @@ export const KINDS: Kinds = {
   },
   'keep-free': {
     when: 'The agent starts or stops [keeping memory free](memory-qos.md#keeping-memory-free), or would start in dry-run. Individual writes to `memory.reclaim` are not recorded',
-    events: [{ kind: 'keep-free', state: 'started', bytes: 0n, because: '' }],
+    events: [{ kind: 'keep-free', state: 'started', bytes: 0n, limitsFloods: true, because: '' }],
+  },
+  'flood-limit': {
+    when: 'An episode of [flood limits](memory-qos.md#the-flood-limit) has `started` or `ended`. The single values are not recorded',
+    events: [
+      { kind: 'flood-limit', state: 'started', pod: '', cgroup: '', highBytes: 0n, reason: 'streaming' },
+      { kind: 'flood-limit', state: 'ended', pod: '', cgroup: '', tookMs: 0, limits: 1, because: 'stopped' },
+    ],
   },
   'protection-failed': {
     when: "A container's [protection fails](memory-qos.md#the-verdict-on-protection). Each failure gets one record",

@@ -18,6 +18,8 @@ interface MemoryQosInput {
   readonly left?: MemoryLeft;
   /** Whether some running pods are missing from `pods`. */
   readonly isListIncomplete: boolean;
+  /** Whether to put off a reconciliation for which only the interval is the reason. */
+  readonly isHurried?: boolean;
 }
 
 /**
@@ -97,13 +99,14 @@ export class MemoryQosStep {
 
   #isDue(
     reconciler: MemoryQosReconciler,
-    { atMs, pods, left }: MemoryQosInput,
+    { atMs, pods, left, isHurried = false }: MemoryQosInput,
     { intervalMs }: TickIntervals,
   ): boolean {
     const last = this.#lastPass;
     if (last === undefined || reconciler.needsUrgentLowering(left?.spareBytes)) return true;
     if (atMs < this.#pausedUntilMs) return false;
     // Accept 90% of the interval, because a timer can fire a little early.
-    return atMs - last.atMs >= intervalMs * 0.9 || pods !== last.pods || reconciler.hasDrift;
+    const isRoutineDue = !isHurried && atMs - last.atMs >= intervalMs * 0.9;
+    return isRoutineDue || pods !== last.pods || reconciler.hasDrift;
   }
 }

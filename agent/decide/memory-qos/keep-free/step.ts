@@ -33,7 +33,7 @@ import {
 const LACK_DIVISOR = 8n;
 const BACKOFF_MS = 1000;
 /** After a pause this long, the first requests go ahead with the old measurement, for at most `forMs`. */
-const OLD_MEASUREMENT = { afterMs: 5000, forMs: 2000 } as const;
+const OLD_MEASUREMENT = { afterMs: 5000, forMs: 3000 } as const;
 /**
  * While less than four times the goal is free, the workloads are sampled this often even without a request. The first sample after
  * a flood has begun then shows who is reading.
@@ -164,13 +164,22 @@ function stepBeforeMeasuring(
   reading: KeepFreeReading,
   rules: KeepFreeRules,
 ): DueStep | undefined {
-  const { atMs, answer } = reading;
-  const { unprotected, goal, measureAtMs = atMs + OLD_MEASUREMENT.forMs } = state;
-  const isAfterPause = unprotected !== undefined && atMs - unprotected.atMs >= OLD_MEASUREMENT.afterMs;
+  const { atMs, memory, answer } = reading;
   const hasFallenShort = answer !== undefined && answer.result.kind !== 'reclaimed';
-  if (!isAfterPause || atMs >= measureAtMs || hasFallenShort || goal?.bytes !== rules.keepFreeBytes)
-    return undefined;
-  return dueStep({ ...state, measureAtMs }, reading, rules);
+  const mayWait = state.goal?.bytes === rules.keepFreeBytes && !hasFallenShort;
+  if (!mayWait || !isNewShortfall(state, memory.freeBytes, atMs)) return undefined;
+  return dueStep(
+    { ...state, measureAtMs: state.measureAtMs ?? atMs + OLD_MEASUREMENT.forMs },
+    reading,
+    rules,
+  );
+}
+
+/** Whether too little is free for the first time after a pause, as at the start of a flood. That holds for a few seconds at most. */
+export function isNewShortfall(state: KeepFreeStepState, freeBytes: bigint, atMs: number): boolean {
+  const { unprotected, goal, measureAtMs = Infinity } = state;
+  const isAfterPause = unprotected !== undefined && atMs - unprotected.atMs >= OLD_MEASUREMENT.afterMs;
+  return isAfterPause && atMs < measureAtMs && isLacking(goal?.bytes ?? 0n, freeBytes);
 }
 
 function withBaseline(state: KeepFreeStepState, reading: KeepFreeReading): KeepFreeStepState {

@@ -98,6 +98,28 @@ describe('a pod that floods the page cache', () => {
     expect(node.highs.map(({ text }) => text)).not.toContain('max');
   });
 
+  it.each([
+    ['for three seconds if it is limited', () => undefined, 3.5],
+    ['for three seconds if it cannot be limited', (node) => (node.at('backup', 'main').dirty = 9), 3.5],
+    [
+      'for three seconds if a request hangs',
+      (node) => (node.requestMs = 60_000) && node.configure({ limitFloods: false }),
+      3.5,
+    ],
+  ])('hurries the ticks %s', async (_, change, seconds) => {
+    const node = await fullNode().start();
+    await node.play(10);
+    change(node);
+    expect(node.agent.keeper.isFindingFlood()).toBe(false);
+
+    node.at('backup', 'main').cache += 150;
+    expect(node.agent.keeper.isFindingFlood()).toBe(true);
+    await node.play(seconds, FLOOD);
+    node.take(50);
+
+    expect(node.agent.keeper.isFindingFlood()).toBe(false);
+  });
+
   it('keeps 32Mi of room beyond its request', async () => {
     const node = await limitedNode({ main: { request: 600, cache: 1000 } });
 
