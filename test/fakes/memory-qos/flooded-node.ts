@@ -23,7 +23,6 @@ const STEP_MS = 50;
 const LAYOUT = cgroupLayout('cgroupfs', '/');
 const AMOUNTS = { cache: 0, dirty: 0, anon: 0, reclaimed: 0, refaults: 0 };
 const FILES = { min: '0', low: '0', high: 'max', max: 'max', 'swap.max': 'max' };
-const NEVER = new AbortController().signal;
 
 export const KEPT_FREE = 200;
 
@@ -316,7 +315,7 @@ export class FloodedNode {
   #newAgent() {
     const life = { isOver: false };
     // Does something after a delay, unless the agent has been killed by then.
-    const after = async (ms, act, signal = NEVER) => {
+    const after = async (ms, act, signal = new AbortController().signal) => {
       if (ms > 0) await this.clock.sleep(ms, signal);
       return life.isOver ? new Promise(() => undefined) : act();
     };

@@ -33,7 +33,7 @@ import {
 const LACK_DIVISOR = 8n;
 const BACKOFF_MS = 1000;
 /** After a pause this long, the first requests go ahead with the old measurement, for at most `forMs`. */
-const OLD_MEASUREMENT = { afterMs: 5000, forMs: 3000 } as const;
+const OLD_MEASUREMENT = { afterMs: 1500, forMs: 3000 } as const;
 /**
  * While less than four times the goal is free, the workloads are sampled this often even without a request. The first sample after
  * a flood has begun then shows who is reading.
@@ -128,7 +128,8 @@ export function nextStep(
     (answer && before.polls) ??
     withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes });
   const polled = { ...past, polls, atMs, freeBytes };
-  const early = rules.mustYield ? undefined : stepBeforeMeasuring(polled, reading, rules);
+  const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
+  const early = rules.mustYield || isFutile ? undefined : stepBeforeMeasuring(polled, reading, rules);
   if (early?.request?.reason !== undefined) return { ...early, request: early.request };
   const unprotected = isLacking(rules.keepFreeBytes, freeBytes)
     ? currentMeasurement(before.unprotected, reading)
@@ -145,7 +146,6 @@ export function nextStep(
     goal,
   };
   // Pause if the last reclaim left free memory unchanged, so that we do not spin.
-  const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
   if (isFutile && isLacking(goal.bytes, freeBytes)) return { state, nextPollInMs: MIN_POLL_INTERVAL_MS };
   const due = rules.mustYield ? undefined : dueStep(state, reading, rules);
   if (due?.request !== undefined) return due;
