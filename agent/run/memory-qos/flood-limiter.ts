@@ -1,6 +1,6 @@
 import type { LimitedCgroup } from '#agent/act/memory-qos/flood-limit-writes.ts';
 import type { TemporaryLimits } from '#agent/act/memory-qos/temporary-limits.ts';
-import type { CostlyFlood } from '#agent/decide/memory-qos/keep-free/costly-flood.ts';
+import type { Flood } from '#agent/decide/memory-qos/keep-free/flood-cost.ts';
 import {
   allowsLimit,
   type FloodingPod,
@@ -93,19 +93,21 @@ export class FloodLimiter {
   tick(): void {
     if (this.#bug !== undefined) throw this.#bug.error;
     const nowMs = this.#deps.clock.nowMs();
-    for (const episode of this.#episodes.values()) {
-      const isIdle = episode.limit === undefined && !episode.isWriting;
-      if (isIdle && nowMs - episode.lastLift.atMs >= EPISODE_GAP_MS) this.#end(episode);
-    }
+    for (const episode of this.#episodes.values())
+      if (isIdle(episode) && nowMs - episode.lastLift.atMs >= EPISODE_GAP_MS) this.#end(episode);
     for (const [cgroup, atMs] of this.#notBeforeMs) if (atMs <= nowMs) this.#notBeforeMs.delete(cgroup);
   }
 
-  /** Begins to limit the pod of this container. Returns that work, which never rejects, or undefined if the pod gets no new limit. */
-  consider(flood: CostlyFlood): Promise<void> | undefined {
+  /**
+   * Begins to limit the pod of this container. Returns that work, which never rejects, or undefined if there is none. A cheap flood is
+   * only recorded: if it turns costly because the agent is short of CPU time, writing the record then could take seconds.
+   */
+  consider(flood: Flood): Promise<void> | undefined {
     const cgroup = parentPath(flood.cgroup);
     const [known, atMs] = [this.#episodes.get(cgroup), this.#deps.clock.nowMs()];
     const isTooSoon = atMs < (this.#notBeforeMs.get(cgroup) ?? atMs);
-    if (known?.limit !== undefined || known?.isWriting === true || isTooSoon) return undefined;
+    const isCheap = flood.requests === 'cheap';
+    if (isTooSoon || (known !== undefined && (isCheap || !isIdle(known)))) return undefined;
     this.#notBeforeMs.set(cgroup, atMs + CHECK_INTERVAL_MS);
     const plan = this.#deps.planOf(cgroup);
     if (!allowsLimit(plan) || this.#deps.isBeingEvicted(plan.pod)) return undefined;
@@ -114,7 +116,7 @@ export class FloodLimiter {
     if (known !== undefined && known.pod.inode !== inode) this.#end(known);
     const episode = this.#episodes.get(cgroup) ?? newEpisode(plan, cgroup, inode, atMs);
     this.#episodes.set(cgroup, episode);
-    return this.#inBackground(this.#begin(episode, flood, limit));
+    return this.#inBackground(isCheap ? this.#record(episode, limit) : this.#begin(episode, flood, limit));
   }
 
   /** Meets a request to a limited container by lowering its pod's limit. Undefined if it needs an ordinary write to memory.reclaim. */
@@ -134,7 +136,7 @@ export class FloodLimiter {
   lift(cgroup: string, because: FloodLimitEnd): void {
     const { clock, temporary } = this.#deps;
     const episode = this.#episodes.get(cgroup);
-    if (episode === undefined || (episode.limit === undefined && !episode.isWriting)) return;
+    if (episode === undefined || isIdle(episode)) return;
     episode.limit = undefined;
     this.#pause(episode, because, clock.nowMs());
     const lifted = temporary.floods.lift(cgroup).then((isLifted) => {
@@ -155,12 +157,13 @@ export class FloodLimiter {
     for (const episode of this.#episodes.values()) this.#end(episode);
   }
 
-  async #begin(episode: Episode, flood: CostlyFlood, first: FloodLimit): Promise<void> {
+  async #begin(episode: Episode, flood: Flood, first: FloodLimit): Promise<void> {
     const { clock, reporter, temporary } = this.#deps;
     const { cgroup, owner } = episode.pod;
-    const limit = temporary.floods.isRecorded(episode.pod)
-      ? first
-      : await this.#record(episode, flood, first);
+    let limit: FloodLimit | undefined = first;
+    // Decide again after the record, since the pod has grown meanwhile.
+    if (!temporary.floods.isRecorded(episode.pod))
+      limit = (await this.#record(episode, first)) ? this.#firstLimit(flood) : undefined;
     if (limit === undefined) return;
     episode.lastLimitAtMs = clock.nowMs();
     if (episode.limitCount === 0) episode.firstLimitAtMs = episode.lastLimitAtMs;
@@ -181,20 +184,20 @@ export class FloodLimiter {
     });
   }
 
-  /** Records a limit, and then decides on it again, since the pod has grown meanwhile. */
-  async #record(episode: Episode, flood: CostlyFlood, first: FloodLimit): Promise<FloodLimit | undefined> {
+  /** Resolves with whether the limit is recorded, and has not been lifted meanwhile. */
+  async #record(episode: Episode, first: FloodLimit): Promise<boolean> {
     const { clock, temporary } = this.#deps;
     const { lastLift } = episode;
     const isRecorded = await this.#whileWriting(
       episode,
       temporary.floods.record(episode.pod, first.highBytes),
     );
-    if (episode.lastLift !== lastLift) return undefined;
+    if (episode.lastLift !== lastLift) return false;
     if (!isRecorded) this.#pause(episode, 'write-failed', clock.nowMs());
-    return isRecorded ? this.#firstLimit(flood) : undefined;
+    return isRecorded;
   }
 
-  #firstLimit(flood: CostlyFlood): FloodLimit | undefined {
+  #firstLimit(flood: Flood): FloodLimit | undefined {
     const reading = this.#read(parentPath(flood.cgroup));
     return reading && firstLimit(flood, reading.pod, reading.now).limit;
   }
@@ -284,12 +287,18 @@ export class FloodLimiter {
     void reporter.event({ kind: 'flood-limit', state: 'ended', pod: ownerName(owner), cgroup, ...ended });
   }
 
-  #inBackground(work: Promise<void>): Promise<void> {
-    return work.catch((error: unknown) => {
+  async #inBackground(work: Promise<unknown>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
       this.#bug = { error };
       this.stop();
-    });
+    }
   }
+}
+
+function isIdle({ limit, isWriting }: Episode): boolean {
+  return limit === undefined && !isWriting;
 }
 
 function newEpisode({ pod }: PodPlan, cgroup: string, inode: bigint, atMs: number): Episode {

@@ -9,7 +9,7 @@ import type { FloodLimitEnd } from '#agent/model/flood-limit.ts';
 import type { Limit } from '#cgroup/tree/memory-files.ts';
 import { greatest, least, MIB, sumOf } from '#config/numbers/bytes.ts';
 import type { PodPlan } from '../planner.ts';
-import type { CostlyFlood } from './costly-flood.ts';
+import type { Flood } from './flood-cost.ts';
 import { MAX_REQUEST_BYTES, MIN_REQUEST_BYTES } from './unprotected-memory.ts';
 
 /** The first limit is a little above the usage, so that writing it does not have to reclaim. */
@@ -92,7 +92,7 @@ export type LimitDecision =
   | { readonly limit?: undefined; readonly because: FloodLimitEnd };
 
 /** The limit for a flooding pod, or why it must not have one. */
-export function firstLimit(flood: CostlyFlood, pod: FloodingPod, now: LimitCircumstances): LimitDecision {
+export function firstLimit(flood: Flood, pod: FloodingPod, now: LimitCircumstances): LimitDecision {
   if (pod.high !== 'max') return { because: 'plan' };
   const limit: FloodLimit = {
     container: flood.cgroup,

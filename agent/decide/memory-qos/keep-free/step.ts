@@ -2,11 +2,11 @@
 // honours it on a write to memory.reclaim. So the agent reclaims unprotected page cache before kswapd has a reason to run.
 //
 // The work is done in steps. Each step takes one reading, and returns either the next reclaim request or the time until the next
-// poll. reclaim-target.ts chooses the cgroup that a request goes to, and costly-flood.ts says when its pod should be limited.
+// poll. reclaim-target.ts chooses the cgroup that a request goes to, and flood-cost.ts says when its pod should be limited.
 
 import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
-import { type CostlyFlood, costlyFlood, type RequestCosts, withRequestCost } from './costly-flood.ts';
+import { type Flood, floodOf, isBehind, type RequestCosts, withRequestCost } from './flood-cost.ts';
 import { MIN_POLL_INTERVAL_MS, type PollHistory, pollIntervalMs, withPoll } from './poll-interval.ts';
 import {
   chooseReclaimTarget,
@@ -106,8 +106,8 @@ export const INITIAL_KEEP_FREE_STATE: KeepFreeStepState = {
 interface RequestStep {
   readonly state: KeepFreeStepState;
   readonly request: ReclaimRequest;
-  /** Set if the target's pod should be limited. */
-  readonly flood?: CostlyFlood;
+  /** Set if the target floods the page cache. */
+  readonly flood?: Flood;
 }
 
 type DueStep = RequestStep | { readonly state: KeepFreeStepState; readonly request?: undefined };
@@ -158,6 +158,7 @@ export function nextStep(
 /**
  * After a pause, measuring the node means reading the whole cgroup tree. That takes an agent with little CPU time longer than a flood
  * needs to use up the free memory. A request to a workload is bounded by a fresh reading of its own, so it can go ahead without that.
+ * Later on, only a request to a flood goes ahead, and only while the agent is behind.
  */
 function stepBeforeMeasuring(
   state: KeepFreeStepState,
@@ -167,12 +168,11 @@ function stepBeforeMeasuring(
   const { atMs, memory, answer } = reading;
   const hasFallenShort = answer !== undefined && answer.result.kind !== 'reclaimed';
   const mayWait = state.goal?.bytes === rules.keepFreeBytes && !hasFallenShort;
-  if (!mayWait || !isNewShortfall(state, memory.freeBytes, atMs)) return undefined;
-  return dueStep(
-    { ...state, measureAtMs: state.measureAtMs ?? atMs + OLD_MEASUREMENT.forMs },
-    reading,
-    rules,
-  );
+  const isNew = isNewShortfall(state, memory.freeBytes, atMs);
+  if (!mayWait || !(isNew || isBehind(rules.keepFreeBytes, memory.freeBytes))) return undefined;
+  const measureAtMs = state.measureAtMs ?? atMs + OLD_MEASUREMENT.forMs;
+  const step = dueStep({ ...state, measureAtMs }, reading, rules);
+  return isNew || (step.request !== undefined && step.flood !== undefined) ? step : { state: step.state };
 }
 
 /** Whether too little is free for the first time after a pause, as at the start of a flood. That holds for a few seconds at most. */
@@ -211,7 +211,7 @@ function dueStep(before: KeepFreeStepState, reading: KeepFreeReading, rules: Kee
     activity: selection?.activity,
     costs,
   };
-  return { state, request, flood: costlyFlood(request, effort) };
+  return { state, request, flood: floodOf(request, effort) };
 }
 
 function currentMeasurement(

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { liftThrottles } from '#agent/act/memory-qos/temporary-writes.ts';
+import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { FloodedNode, KEPT_FREE } from '#test/fakes/memory-qos/flooded-node.ts';
 
@@ -140,6 +141,31 @@ describe('a pod that floods the page cache', () => {
     await node.play(0.5, { reads: { 'backup/main': 3000 } });
 
     expect(node.high('backup')).toBeDefined();
+  });
+
+  it('is recorded while its requests are cheap, so that its limit does not wait for the journal', async () => {
+    const node = await fullNode().start();
+    node.requestMs = 0;
+    await node.play(3, { reads: { 'backup/main': 300 } });
+    node.journalMs = 60_000;
+
+    await node.play(0.5, { reads: { 'backup/main': 3000 } });
+
+    expect(node.high('backup')).toBeDefined();
+  });
+
+  it('puts off measuring the node for as long as the agent is behind', async () => {
+    const node = await fullNode().start();
+    node.requestMs = 200;
+    node.configure({ limitFloods: false });
+    await node.play(6, FLOOD);
+    const measure = vi.spyOn(CacheReader.prototype, 'cgroups');
+
+    await node.play(3, { reads: { 'backup/main': 75 } });
+    expect(measure).not.toHaveBeenCalled();
+
+    await node.play(6);
+    expect(measure).toHaveBeenCalled();
   });
 
   it('is limited at the first poll after a quiet minute', async () => {

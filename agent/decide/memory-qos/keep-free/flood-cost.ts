@@ -9,12 +9,12 @@ const FLOOD_BYTES = Number(96n * MIB);
 /** Requests are costly if they have taken about a tenth of the last second. */
 const COST = { windowMs: 1000, costlyMs: 100, forgottenAfterMs: 10_000 } as const;
 
-/** A workload that reads faster than the agent can cheaply reclaim. */
-export interface CostlyFlood {
+/** A workload that floods the page cache. */
+export interface Flood {
   readonly cgroup: string;
   readonly reason: 'streaming' | 'displacing';
-  /** Free memory is below half the goal, so the agent's requests are not keeping up. */
-  readonly isBehind: boolean;
+  /** How the agent's requests are doing. A `cheap` flood is not limited. */
+  readonly requests: 'cheap' | 'costly' | 'behind';
 }
 
 /** The time that recent requests have taken, by cgroup, as exponentially decaying sums. */
@@ -43,16 +43,20 @@ interface ReclaimEffort {
   readonly costs: RequestCosts;
 }
 
-/** Undefined if the target of this request is no flood, or one that the agent handles cheaply. */
-export function costlyFlood(
+/** Whether the agent's requests are not keeping up. */
+export function isBehind(goalBytes: bigint, freeBytes: bigint): boolean {
+  return 2n * freeBytes < goalBytes;
+}
+
+/** Undefined if the target of this request is no flood. */
+export function floodOf(
   { cgroup, reason, isLeftover }: ReclaimTarget,
   { atMs, freeBytes, goalBytes, activity, costs }: ReclaimEffort,
-): CostlyFlood | undefined {
+): Flood | undefined {
   if (reason === undefined || reason === 'making-room' || isLeftover === true) return undefined;
-  const isBehind = 2n * freeBytes < goalBytes;
-  if (!isBehind && recentCostMs(costs, cgroup, atMs) < COST.costlyMs) return undefined;
   const reads = activity?.workloads.find(({ sample }) => sample.cgroup === cgroup);
-  return reads !== undefined && recentReadBytes(reads) >= FLOOD_BYTES
-    ? { cgroup, reason, isBehind }
-    : undefined;
+  if (reads === undefined || recentReadBytes(reads) < FLOOD_BYTES) return undefined;
+  if (isBehind(goalBytes, freeBytes)) return { cgroup, reason, requests: 'behind' };
+  const isCheap = recentCostMs(costs, cgroup, atMs) < COST.costlyMs;
+  return { cgroup, reason, requests: isCheap ? 'cheap' : 'costly' };
 }
