@@ -21,6 +21,7 @@ import time
 MIB = 1 << 20
 PART_MIB = 32
 SEGMENT_MIB = 128
+READERS = 5
 POPULATED = mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE
 
 
@@ -142,6 +143,15 @@ def touch(pages, mib_per_second):
             pages[mib * MIB : (mib + 4) * MIB : mmap.PAGESIZE]
 
 
+def read_mapped(size_mib, mib_per_second):
+    """Several processes share the work. User-mode Linux ends one whose scattered pages exceed the host's vm.max_map_count."""
+    archive, part = os.open("archive", os.O_RDONLY), size_mib // READERS * MIB
+    for index in range(READERS):
+        if os.fork() == 0:
+            touch(mmap.mmap(archive, part, mmap.MAP_SHARED, mmap.PROT_READ, offset=index * part), mib_per_second / READERS)
+    sys.exit(f"a reader ended with status {os.wait()[1]}")
+
+
 def keep_mapped(name, protection, size_mib, seconds):
     """Maps a file as a program's code or data is mapped, and touches each of its pages once in so many seconds."""
     touch(mmap.mmap(os.open(name, os.O_RDONLY), size_mib * MIB, mmap.MAP_PRIVATE, protection), size_mib / seconds)
@@ -192,7 +202,7 @@ match sys.argv[1:]:
     case ["cycle", first, mib, times, rate]:
         cycle(int(first), int(mib), int(times), int(rate))
     case ["mapped", mib, rate]:
-        touch(mmap.mmap(os.open("archive", os.O_RDONLY), int(mib) * MIB, mmap.MAP_SHARED, mmap.PROT_READ), int(rate))
+        read_mapped(int(mib), int(rate))
     case ["write", mib, rate]:
         rewrite(int(mib), int(rate))
     case ["broker", mib, rate, lag]:
