@@ -72,6 +72,7 @@ export interface TargetSelection {
   readonly requestedSinceSampleBytes: bigint;
   readonly readings: CandidateReadings;
   readonly nextTurnoverAtMs: number;
+  readonly isBaseline?: true;
 }
 
 interface TargetChoice {
@@ -166,7 +167,16 @@ function withCurrentSamples(
     : before;
 }
 
-export function withNewSamples(
+/** Takes samples only to compare the next ones with. A flood may begin right after them, so no request relies on them. */
+export function withBaselineSamples(
+  before: TargetSelection | undefined,
+  atMs: number,
+  read: WorkloadReadings,
+): TargetSelection {
+  return { ...withNewSamples(before, atMs, read), isBaseline: true };
+}
+
+function withNewSamples(
   before: TargetSelection | undefined,
   atMs: number,
   read: WorkloadReadings,
@@ -180,12 +190,12 @@ export function withNewSamples(
 }
 
 function isSampleDue(
-  { activity, requestedSinceSampleBytes }: TargetSelection,
+  { activity, requestedSinceSampleBytes, isBaseline }: TargetSelection,
   atMs: number,
   unprotected: UnprotectedMemory,
 ): boolean {
   const ageMs = atMs - activity.atMs;
-  if (ageMs >= SAMPLING.maxIntervalMs) return true;
+  if (ageMs >= (isBaseline === true ? SAMPLING.minIntervalMs : SAMPLING.maxIntervalMs)) return true;
   return ageMs >= SAMPLING.minIntervalMs && requestedSinceSampleBytes > earlySampleBytes(unprotected);
 }
 

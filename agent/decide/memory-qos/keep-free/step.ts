@@ -14,7 +14,7 @@ import {
   type ReclaimTarget,
   type TargetSelection,
   type WorkloadReadings,
-  withNewSamples,
+  withBaselineSamples,
 } from './reclaim-target.ts';
 import { type ReclaimEpisodes, withReclaimed } from './reclaimed-from.ts';
 import {
@@ -195,7 +195,7 @@ function withBaseline(state: KeepFreeStepState, reading: KeepFreeReading): KeepF
     ...state,
     unprotected,
     measureAtMs: undefined,
-    selection: withNewSamples(selection, atMs, reading),
+    selection: withBaselineSamples(selection, atMs, reading),
   };
 }
 

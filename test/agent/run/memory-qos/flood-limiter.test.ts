@@ -1,6 +1,7 @@
-import { describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { liftThrottles } from '#agent/act/memory-qos/temporary-writes.ts';
 import { CacheReader } from '#agent/observe/memory-qos/cache-reader.ts';
+import { WorkloadReader } from '#agent/observe/memory-qos/workload-reader.ts';
 import { eventLine } from '#agent/report/log/event-line.ts';
 import { FloodedNode, KEPT_FREE } from '#test/fakes/memory-qos/flooded-node.ts';
 
@@ -11,6 +12,8 @@ const BELOW_THRESHOLD = {
   readings: new Map([['memory.available', { isHonest: true }]]),
   decision: { thresholds: [{ threshold: { signal: 'memory.available' }, met: false, isDeferred: true }] },
 };
+
+afterEach(() => vi.restoreAllMocks());
 
 /** A protected database, beside a backup that has filled the rest of the node with its page cache. */
 function fullNode(backup = {}) {
@@ -166,6 +169,24 @@ describe('a pod that floods the page cache', () => {
 
     await node.play(6);
     expect(measure).toHaveBeenCalled();
+  });
+
+  it('is found at once even if it begins just after a sample', async () => {
+    const node = new FloodedNode({
+      database: DATABASE,
+      idle: { main: { cache: 1000 } },
+      backup: { main: {} },
+    });
+    await node.start();
+    await node.play(10);
+    const sample = vi.spyOn(WorkloadReader.prototype, 'workloads');
+    while (sample.mock.calls.length === 0) await node.play(0.05);
+
+    await node.play(0.3, { reads: { 'backup/main': 3000 } });
+
+    // The first request after a pause goes to the largest cache.
+    expect(node.requests).toEqual([node.cgroupOf('idle', 'main')]);
+    expect(node.high('backup')).toBeDefined();
   });
 
   it('is limited at the first poll after a quiet minute', async () => {
