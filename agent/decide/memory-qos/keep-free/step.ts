@@ -7,7 +7,13 @@
 import type { ReclaimResult } from '#cgroup/tree/control-port.ts';
 import { greatest, least } from '#config/numbers/bytes.ts';
 import { type Flood, floodOf, isBehind, type RequestCosts, withRequestCost } from './flood-cost.ts';
-import { MIN_POLL_INTERVAL_MS, type PollHistory, pollIntervalMs, withPoll } from './poll-interval.ts';
+import {
+  freeSoonBytes,
+  MIN_POLL_INTERVAL_MS,
+  type PollHistory,
+  pollIntervalMs,
+  withPoll,
+} from './poll-interval.ts';
 import {
   chooseReclaimTarget,
   type ReclaimNeed,
@@ -35,7 +41,7 @@ const BACKOFF_MS = 1000;
 /** After a pause this long, the first requests go ahead with the old measurement, for at most `forMs`. */
 const OLD_MEASUREMENT = { afterMs: 1500, forMs: 3000 } as const;
 /**
- * While less than four times the goal is free, the workloads are sampled this often even without a request. The first sample after
+ * While less than four times the goal is free, or soon will be, the workloads are sampled this often even without a request. The first sample after
  * a flood has begun then shows who is reading.
  */
 const BASELINE = { everyMs: 4000, goalFactor: 4n } as const;
@@ -63,6 +69,8 @@ export interface KeepFreeReading extends WorkloadReadings {
   readonly hasResetBelow: ReclaimNeed['hasResetBelow'];
   /** The kernel's answer to the previous step's request. A reading without an answer is a poll. */
   readonly answer?: ReclaimAnswer;
+  /** The flood limits that are in place. */
+  readonly limits?: readonly { readonly forMs: number }[];
 }
 
 /** The settings and circumstances at the moment of a step. */
@@ -121,12 +129,12 @@ export function nextStep(
   reading: KeepFreeReading,
   rules: KeepFreeRules,
 ): KeepFreeStep {
-  const { atMs, memory, answer } = reading;
+  const { atMs, memory, answer, limits = [] } = reading;
   const { freeBytes } = memory;
   const past = answer === undefined ? before : withAnswer(before, answer, reading);
   const polls =
     (answer && before.polls) ??
-    withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes });
+    withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes }, limits);
   const polled = { ...past, polls, atMs, freeBytes };
   const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
   const early = rules.mustYield || isFutile ? undefined : stepBeforeMeasuring(polled, reading, rules);
@@ -151,7 +159,7 @@ export function nextStep(
   if (due?.request !== undefined) return due;
   return {
     state: withBaseline(due?.state ?? state, reading),
-    nextPollInMs: pollIntervalMs(polls, freeBytes),
+    nextPollInMs: pollIntervalMs(polls, freeBytes, goal.bytes, limits.length > 0),
   };
 }
 
@@ -183,10 +191,10 @@ export function isNewShortfall(state: KeepFreeStepState, freeBytes: bigint, atMs
 }
 
 function withBaseline(state: KeepFreeStepState, reading: KeepFreeReading): KeepFreeStepState {
-  const { atMs, memory } = reading;
-  const { goal, selection } = state;
-  const isNearlyFull =
-    goal !== undefined && goal.bytes > 0n && memory.freeBytes < BASELINE.goalFactor * goal.bytes;
+  const { atMs } = reading;
+  const { goal, selection, polls } = state;
+  if (goal === undefined || polls === undefined) return state;
+  const isNearlyFull = goal.bytes > 0n && freeSoonBytes(polls) < BASELINE.goalFactor * goal.bytes;
   if (!isNearlyFull || atMs - (selection?.activity.atMs ?? -Infinity) < BASELINE.everyMs) return state;
   // Catch up on a measurement that was put off, or take the first, so that there is an old one when the next flood begins.
   const isDue = state.unprotected === undefined || state.measureAtMs !== undefined;

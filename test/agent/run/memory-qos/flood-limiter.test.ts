@@ -189,6 +189,29 @@ describe('a pod that floods the page cache', () => {
     expect(node.high('backup')).toBeDefined();
   });
 
+  it('ends the fast polls of free memory once it is limited', async () => {
+    const node = await limitedNode();
+    const sleep = vi.spyOn(node.clock, 'sleep');
+    const { signal } = node.agent.daemon.stopping;
+
+    await node.play(5, FLOOD);
+
+    const intervals = sleep.mock.calls.flatMap(([ms, until]) => (until === signal ? ms : []));
+    expect(new Set(intervals)).toEqual(new Set([50]));
+  });
+
+  it('is sampled before it has filled a node with much free memory', async () => {
+    const node = new FloodedNode({ database: DATABASE, backup: { main: { cache: 3000 } } });
+    node.at('backup', 'main').cache = 0;
+    await node.start();
+    await node.play(10);
+    const sample = vi.spyOn(WorkloadReader.prototype, 'workloads');
+
+    while (sample.mock.calls.length === 0) await node.play(0.05, FLOOD);
+
+    expect(node.free).toBeGreaterThan(5 * KEPT_FREE);
+  });
+
   it('is limited at the first poll after a quiet minute', async () => {
     const node = await fullNode().start();
     await node.play(60);

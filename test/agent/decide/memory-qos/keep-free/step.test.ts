@@ -245,11 +245,14 @@ describe('the next poll of free memory', () => {
     [-10, 50],
     [64, 50],
     [256, 125],
-    [1024, 500],
+    [1792, 500],
     [65_536, 1000],
-  ])('comes before 2 GiB/s could use up %iMi on an idle node: in %i ms', (free, ms) => {
-    expect(Node.with({ free, unprotected: { kubepods: 0 } }).look().nextPollInMs).toBe(ms);
-  });
+  ])(
+    'comes before 2 GiB/s could use up the goal and half the rest of %iMi on an idle node: in %i ms',
+    (free, ms) => {
+      expect(Node.with({ free, keepFree: 256, unprotected: { kubepods: 0 } }).look().nextPollInMs).toBe(ms);
+    },
+  );
 
   it('comes before four times the last rate could use up the free memory, even if reclaim has hidden the fall', () => {
     const node = Node.with({ free: 256, keepFree: 256, unprotected: { kubepods: 9000 } });
