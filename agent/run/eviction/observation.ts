@@ -7,7 +7,7 @@ import { neededUsage } from '#agent/decide/pacing/pod-usage.ts';
 import { podName } from '#agent/decide/pods/pod.ts';
 import { freshReadings, isUsageFresh } from '#agent/decide/signals/plausibility.ts';
 import type { Observation } from '#agent/model/observation.ts';
-import type { UsageByUid } from '#agent/model/pod.ts';
+import type { Pod, UsageByUid } from '#agent/model/pod.ts';
 import type { NodeReader } from '#agent/ports.ts';
 import { type EvictionRules, podList, type TickInput } from './rules.ts';
 
@@ -22,8 +22,7 @@ export function observationOf(
   const readings = freshReadings(signals.readings, atMs, rules.maxSampleAgeMs);
   const { pods: list } = pods;
   const needed = rules.isTraced ? 'full' : neededUsage(state, readings, rules.policy, atMs);
-  const checksStorage = reader.isWithoutStorage !== true && hasStorageLimits(list ?? [], rules.policy);
-  const detail = checksStorage && needed !== 'full' ? 'totals' : needed;
+  const detail = needed !== 'full' && checksStorage(reader, list, rules) ? 'totals' : needed;
   const readsUsage = detail !== undefined && list !== undefined && isUsageFresh(signals.readings, readings);
   const asked = unansweredEviction(state)?.pod;
   const unlistedPods = readsUsage && detail !== 'memory' ? (reader.unlistedPods?.(list) ?? 0) : 0;
@@ -40,4 +39,8 @@ export function observationOf(
     layout: signals.layout,
     node: rules.node,
   };
+}
+
+function checksStorage(reader: NodeReader, pods: readonly Pod[] | undefined, rules: EvictionRules): boolean {
+  return reader.isWithoutStorage !== true && hasStorageLimits(pods ?? [], rules.policy);
 }

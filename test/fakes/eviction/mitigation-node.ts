@@ -86,7 +86,7 @@ export class MitigationNode {
   /** Replaces the kernel's answer to memory.reclaim. */
   answer: Promise<ReclaimResult> | undefined;
   reclaimWrites = 0;
-  beforeEviction = (_: { readonly cgroup: string }): void => undefined;
+  beforeEviction: (pod: { readonly cgroup: string }) => void = () => undefined;
 
   constructor(sections: Parameters<typeof settingsOf>[0]) {
     this.#agent = this.#newAgent(settingsOf(sections));

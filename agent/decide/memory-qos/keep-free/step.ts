@@ -41,8 +41,8 @@ const BACKOFF_MS = 1000;
 /** After a pause this long, the first requests go ahead with the old measurement, for at most `forMs`. */
 const OLD_MEASUREMENT = { afterMs: 1500, forMs: 3000 } as const;
 /**
- * While less than four times the goal is free, or soon will be, the workloads are sampled this often even without a request. The first sample after
- * a flood has begun then shows who is reading.
+ * While less than four times the goal is free, or soon will be, the workloads are sampled this often even without a request.
+ * The first sample after a flood has begun then shows who is reading.
  */
 const BASELINE = { everyMs: 4000, goalFactor: 4n } as const;
 
@@ -129,38 +129,49 @@ export function nextStep(
   reading: KeepFreeReading,
   rules: KeepFreeRules,
 ): KeepFreeStep {
-  const { atMs, memory, answer, limits = [] } = reading;
-  const { freeBytes } = memory;
-  const past = answer === undefined ? before : withAnswer(before, answer, reading);
-  const polls =
-    (answer && before.polls) ??
-    withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: past.reclaimedBytes }, limits);
-  const polled = { ...past, polls, atMs, freeBytes };
+  const { answer, limits } = reading;
+  const { freeBytes } = reading.memory;
+  const polled = withFreeMemory(before, reading);
   const isFutile = answer?.result.kind === 'reclaimed' && freeBytes === before.freeBytes;
   const early = rules.mustYield || isFutile ? undefined : stepBeforeMeasuring(polled, reading, rules);
   if (early?.request?.reason !== undefined) return { ...early, request: early.request };
-  const unprotected = isLacking(rules.keepFreeBytes, freeBytes)
-    ? currentMeasurement(before.unprotected, reading)
-    : undefined;
-  const goal =
-    unprotected === undefined
-      ? { bytes: rules.keepFreeBytes }
-      : keepFreeGoal(unprotected, rules.keepFreeBytes);
-  const state: KeepFreeStepState = {
-    ...polled,
-    selection: early?.state.selection ?? polled.selection,
-    measureAtMs: unprotected === undefined ? polled.measureAtMs : undefined,
-    unprotected: unprotected ?? before.unprotected,
-    goal,
-  };
+  const { selection } = early?.state ?? polled;
+  const state = withGoal({ ...polled, selection }, reading, rules.keepFreeBytes);
   // Pause if the last reclaim left free memory unchanged, so that we do not spin.
-  if (isFutile && isLacking(goal.bytes, freeBytes)) return { state, nextPollInMs: MIN_POLL_INTERVAL_MS };
-  const due = rules.mustYield ? undefined : dueStep(state, reading, rules);
-  if (due?.request !== undefined) return due;
+  if (isFutile && isLacking(state.goal.bytes, freeBytes))
+    return { state, nextPollInMs: MIN_POLL_INTERVAL_MS };
+  const due: DueStep = rules.mustYield ? { state } : dueStep(state, reading, rules);
+  if (due.request !== undefined) return due;
   return {
-    state: withBaseline(due?.state ?? state, reading),
-    nextPollInMs: pollIntervalMs(polls, freeBytes, goal.bytes, limits.length > 0),
+    state: withBaseline(due.state, reading),
+    nextPollInMs: pollIntervalMs(polled.polls, freeBytes, state.goal.bytes, (limits?.length ?? 0) > 0),
   };
+}
+
+/** Records the free memory, and either the kernel's answer or the poll. */
+function withFreeMemory(
+  before: KeepFreeStepState,
+  reading: KeepFreeReading,
+): KeepFreeStepState & { readonly polls: PollHistory } {
+  const { atMs, answer, limits = [] } = reading;
+  const { freeBytes } = reading.memory;
+  const state = answer === undefined ? before : withAnswer(before, answer, reading);
+  const polls =
+    (answer && before.polls) ??
+    withPoll(before.polls, { atMs, freeBytes, reclaimedBytes: state.reclaimedBytes }, limits);
+  return { ...state, polls, atMs, freeBytes };
+}
+
+/** The node is measured only if less than the configured amount is free, since the measurement can only lower the goal. */
+function withGoal(
+  state: KeepFreeStepState,
+  reading: KeepFreeReading,
+  keepFreeBytes: bigint,
+): KeepFreeStepState & { readonly goal: KeepFreeGoal } {
+  if (!isLacking(keepFreeBytes, reading.memory.freeBytes))
+    return { ...state, goal: { bytes: keepFreeBytes } };
+  const unprotected = currentMeasurement(state.unprotected, reading);
+  return { ...state, unprotected, measureAtMs: undefined, goal: keepFreeGoal(unprotected, keepFreeBytes) };
 }
 
 /**
