@@ -3,7 +3,7 @@ config:
   memoryQos:
     reservationPolicy: Soft
     protection: safe
-# The agent needs this much CPU to keep up with a backup on a node whose CPUs are all busy.
+# The agent needs this much CPU to limit a fast backup in time on a node whose CPUs are all busy.
 resources:
   requests:
     cpu: 200m

@@ -51,7 +51,7 @@ export function cpuShortage(container: PlainValue, pod: PlainValue | undefined):
   const requests = request === undefined ? 'requests no CPU' : `requests only ${request} of CPU`;
   const found = isLimited ? `is limited to ${limit} of CPU` : requests;
   const remedy = `request ${RECOMMENDED_CPU.text}${isLimited ? ', and remove the limit' : ''}`;
-  return `this enforcing agent ${found}, so on a busy node it cannot keep memory free, and protected pods lose page cache; ${remedy} (see "The agent's CPU request" in docs/guide/install.md)`;
+  return `this enforcing agent ${found}, so on a busy node it reacts too late to a fast reader, and protected pods lose page cache; ${remedy} (see "The agent's CPU request" in docs/guide/install.md)`;
 }
 
 /** YAML gives a quantity such as 0.5 as a number. */
