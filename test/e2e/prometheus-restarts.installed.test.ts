@@ -135,8 +135,11 @@ describe.skipIf(lacking('the alerts', { prometheus: 'prometheus' }))('on a real 
         .poll(() => full.prometheus.values('last_over_time(kube_node_info[5s])'), PATIENTLY)
         .toHaveLength(3);
       for (const { discover } of [full, bare]) discover([healthy]);
-      for (const one of [full, bare])
+      for (const one of [full, bare]) {
         await expect.poll(() => firing(one, 'Control'), PATIENTLY).toEqual(['deleted', 'removed']);
+        // The control is evaluated last, so it can notice a missing target one evaluation sooner.
+        await afterEvaluations(one.prometheus);
+      }
       expect([await firing(full), await firing(bare)]).toEqual([['deleted'], []]);
 
       full.discover([healthy, await targetOn('deleted')]);
