@@ -81,16 +81,18 @@ class Scene {
   }
 }
 
-/** The database's cache after a flood during which the agent is stopped by a signal, and so reclaims nothing. */
-async function cacheMibWithoutRequests(
-  scene: Scene,
-  agent: RunningAgent,
-  database: TestPod,
-): Promise<number> {
+/**
+ * The MiB that kswapd takes from the job in a flood during which the agent is stopped by a signal, and so reclaims nothing. Whenever
+ * kswapd runs, it may take protected cache too, but it does not do so in every flood.
+ */
+async function kswapdMibWithoutRequests(scene: Scene, agent: RunningAgent): Promise<number> {
+  const pages = (): number => counter(scene.job.cgroup, 'memory.stat', 'pgsteal_kswapd');
   agent.child.kill('SIGSTOP');
+  const before = pages();
   await scene.untilFlooded();
+  const mib = Math.round((pages() - before) / 256);
   agent.child.kill('SIGCONT');
-  return cacheMib(database);
+  return mib;
 }
 
 async function keepsCacheAndLifts(node: TestNode, notes: Notes): Promise<void> {
@@ -109,9 +111,11 @@ async function keepsCacheAndLifts(node: TestNode, notes: Notes): Promise<void> {
     await until(() => numberIn(parent, 'memory.low') >= DATABASE_MIB * MIB, 'a protected database');
   await scene.untilFlooded();
   await scene.untilLimited();
-  const keptMib = await cacheMibWithoutRequests(scene, agent, database);
+  const kswapdMib = await kswapdMibWithoutRequests(scene, agent);
+  const keptMib = cacheMib(database);
 
-  notes(`of ${DATABASE_MIB}Mi, the database kept ${keptMib}Mi`);
+  notes(`of ${DATABASE_MIB}Mi, the database kept ${keptMib}Mi, and kswapd took ${kswapdMib}Mi from the job`);
+  assert.ok(kswapdMib < LEFT_MIB / 2, `kswapd took ${kswapdMib}Mi from a limited pod\n${agent.said}`);
   assert.ok(keptMib > 0.75 * DATABASE_MIB, `the database kept only ${keptMib}Mi\n${agent.said}`);
   assert.equal(readCgroup(scene.job.container, 'memory.high'), 'max');
   assert.ok(await scene.allocate(), `the job hangs\n${agent.said}`);
@@ -125,10 +129,10 @@ async function keepsCacheAndLifts(node: TestNode, notes: Notes): Promise<void> {
   configure(node, {}, { limitFloods: false });
   await agent.recorded('flood-limit', 2);
   await scene.flood();
-  const controlMib = await cacheMibWithoutRequests(scene, agent, database);
+  const controlMib = await kswapdMibWithoutRequests(scene, agent);
 
-  notes(`it kept ${controlMib}Mi with limitFloods: false`);
-  assert.ok(controlMib < keptMib / 2, `the database kept ${controlMib}Mi without a limit too`);
+  notes(`with limitFloods: false, it kept ${cacheMib(database)}Mi, and kswapd took ${controlMib}Mi`);
+  assert.ok(controlMib > LEFT_MIB / 2, `kswapd took only ${controlMib}Mi without a limit too`);
   assert.equal(counter(node.kubepods, 'memory.events', 'oom_kill'), 0);
 }
 
