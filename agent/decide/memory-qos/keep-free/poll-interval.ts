@@ -46,12 +46,12 @@ export function withPoll(
   const { last } = before;
   if (poll.atMs <= last.atMs) return before;
   const takenBytes = last.freeBytes - poll.freeBytes + poll.reclaimedBytes - last.reclaimedBytes;
-  const falls = before.falls.filter(({ atMs }) => {
-    const ageMs = poll.atMs - atMs;
-    return ageMs < IN_FLOOD.memoryMs && limits.every(({ forMs }) => ageMs < forMs);
-  });
-  const isNewLimit = limits.some(({ forMs }) => forMs <= poll.atMs - last.atMs);
-  if (isNewLimit || takenBytes <= BigInt(limits.length) * RISE_FALL_BYTES) return { last: poll, falls };
+  const isBeforeLimit = (atMs: number): boolean => limits.some(({ forMs }) => forMs <= poll.atMs - atMs);
+  const falls = before.falls.filter(
+    ({ atMs }) => poll.atMs - atMs < IN_FLOOD.memoryMs && !isBeforeLimit(atMs),
+  );
+  if (isBeforeLimit(last.atMs) || takenBytes <= BigInt(limits.length) * RISE_FALL_BYTES)
+    return { last: poll, falls };
   const fall = { atMs: poll.atMs, bytesPerMs: Number(takenBytes) / (poll.atMs - last.atMs) };
   const faster = falls.filter(({ bytesPerMs }) => bytesPerMs > fall.bytesPerMs);
   return { last: poll, falls: [...faster, fall] };
