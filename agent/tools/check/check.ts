@@ -49,8 +49,10 @@ import type { ConfigurationSummary } from '#config/summary.ts';
 import { defined } from '#config/text/defined.ts';
 import { withBriefDeadline, withOwnNode } from '../shared/with-own-node.ts';
 import { checkInputs } from './inputs.ts';
+import { sharedNodeErrors } from './manifests.rules.ts';
 import { cpuWarnings, daemonSetSettings, type Manifests } from './manifests.ts';
 import { nodeDiagnostics } from './node-diagnostics.ts';
+import { kubectlSelectors } from './node-selection.rules.ts';
 import { type ProfileReport, profileReport } from './profile-report.rules.ts';
 import { statePathWarnings } from './state-paths.ts';
 import { expectedSummary, nothingToEnforce } from './summary.rules.ts';
@@ -177,7 +179,7 @@ async function checkManifests(
     // Manifests never include the kubelet's configuration, so its absence gets no warning here.
     const { report } = await checkFiles(params, texts, undefined, context);
     const [errors, warnings] = [
-      [...own.errors.map(ordered), ...report.errors],
+      [...[...own.errors, ...sharedNodeErrors(agent, manifests.agents)].map(ordered), ...report.errors],
       [...[...own.warnings, ...cpuWarnings(agent, report.summary)].map(ordered), ...report.warnings],
     ];
     const { summary, assumes, notes, kubeletVersion, effective: values, profile } = report;
@@ -185,7 +187,7 @@ async function checkManifests(
     daemonSets.push({
       namespace,
       name,
-      nodeSelectors: agent.nodeSelectors,
+      nodeSelectors: kubectlSelectors(agent.nodes),
       resets: agent.resets,
       ...(isValid && { summary, assumes }),
       valid: isValid,

@@ -4,7 +4,8 @@ import type { Diagnostic, TextFile } from '#config/diagnostic.ts';
 import { entriesAt, fieldAt, listAt, textAt } from '#config/kubelet/values.ts';
 import type { KeyPath, StructuredDocument } from '#config/text/document.ts';
 import { asList, asRecord, asString, type PlainValue } from '#config/text/plain-value.ts';
-import { cpuShortage, nodeSelectorsOf } from './daemon-set.rules.ts';
+import { cpuShortage } from './cpu-request.rules.ts';
+import { type NodeSelection, nodeSelectionOf, sharedNodeLabels } from './node-selection.rules.ts';
 
 /** The container of a DaemonSet that runs nodeqos. */
 export interface ManifestAgent {
@@ -22,13 +23,15 @@ export interface ManifestAgent {
   readonly configMapNames: readonly string[];
   /** The Helm chart's warnings about values that contradict each other. The rendered objects would not show these otherwise. */
   readonly chartWarnings: readonly Diagnostic[];
-  readonly nodeSelectors: readonly string[];
+  readonly nodes: NodeSelection;
   /** Whether an init container runs `nodeqos reset`. */
   readonly resets: boolean;
   /** Set if the container gets too little CPU to keep memory free. */
   readonly cpuShortage?: string;
   /** Creates a diagnostic that points to `field` of the container. */
   at(field: KeyPath, message: string): Diagnostic;
+  /** Creates a diagnostic that points to the DaemonSet. */
+  about(message: string): Diagnostic;
 }
 
 export interface VolumeMount {
@@ -73,6 +76,22 @@ export function agentsIn(
   return daemonSets.flatMap(
     (daemonSet) => agentOf(file, daemonSet, configMapsBeside(daemonSet, ofKind('ConfigMap'))) ?? [],
   );
+}
+
+/** An error for each earlier DaemonSet that can put a second agent on one of this agent's nodes, or that has its name. */
+export function sharedNodeErrors(agent: ManifestAgent, all: readonly ManifestAgent[]): readonly Diagnostic[] {
+  const remedy = 'use a single release of the chart, with pools';
+  return all.slice(0, all.indexOf(agent)).flatMap((other) => {
+    const name = manifestObjectName(other);
+    if (name === manifestObjectName(agent))
+      return agent.about(`it is defined twice, and a cluster can have only one of the two; ${remedy}`);
+    const labels = sharedNodeLabels(agent.nodes, other.nodes);
+    if (labels === undefined) return [];
+    const example = labels.length === 0 ? '' : `, such as one labelled ${labels.join(',')}`;
+    return agent.about(
+      `it can run on the same node as DaemonSet ${name}${example}, but a node can have only one agent; ${remedy}, or make their node selectors exclude each other`,
+    );
+  });
 }
 
 /** `namespace/name`, or the name alone if the manifest has no namespace. */
@@ -139,13 +158,19 @@ function agentOf(file: string, daemonSet: ManifestObject, configMaps: ConfigMaps
       .toSorted((a, b) => a.path.length - b.path.length),
     configMapNames: configMapNamesIn(pod),
     chartWarnings: chartWarningsOf(file, daemonSet),
-    nodeSelectors: nodeSelectorsOf(pod),
+    nodes: nodeSelectionOf(pod),
     resets: listAt(pod, 'initContainers').some((one) => runsNodeqos(one) && wordsOf(one)?.includes('reset')),
     cpuShortage: cpuShortage(container, pod),
     at: (field, message) => ({
       file,
       ...(daemonSet.document.positionOf([...path, ...field]) ?? daemonSet.document.positionOf(path)),
       path: `DaemonSet ${manifestObjectName(identity)}, ${field[0] ?? ''}`,
+      message,
+    }),
+    about: (message) => ({
+      file,
+      ...daemonSet.document.positionOf([...daemonSet.path, 'metadata', 'name']),
+      path: `DaemonSet ${manifestObjectName(identity)}`,
       message,
     }),
   };

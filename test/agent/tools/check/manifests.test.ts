@@ -50,20 +50,27 @@ async function reportOn(...objects: readonly object[]) {
   return { status, ...JSON.parse(stdout) };
 }
 
+const requiring = (...nodeSelectorTerms: object[]) => ({
+  affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
+});
+const term = (...rules: [string, string, ...string[]][]) => ({
+  matchExpressions: rules.map(([key, operator, ...values]) => ({ key, operator, values })),
+});
+
 describe('check on manifests', () => {
   it('reports each DaemonSet separately, and names the ConfigMap, key and line of a mistake', async () => {
     const { status, stdout } = await checkText(
       yamlOf([
-        daemonSet(),
-        daemonSet({}, { configMap: { name: 'other' } }, 'pool'),
+        daemonSet({}, undefined, 'agent', { nodeSelector: { pool: 'a' } }),
+        daemonSet({}, { configMap: { name: 'other' } }, 'pool', { nodeSelector: { pool: 'b' } }),
         configMap(VALID),
         configMap({ 'b.yaml': 'mode: enforce\nloop: {interval: soon}' }, 'other'),
       ]),
     );
     expect(status).toBe(1);
-    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nNodes: all.*\nMode: dry-run/);
+    expect(stdout).toMatch(/^DaemonSet tools\/agent \(dry-run\):\nNodes: .*pool=a\nMode: dry-run/);
     expect(stdout).toMatch(
-      /DaemonSet tools\/pool:\nNodes: all.*\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
+      /DaemonSet tools\/pool:\nNodes: .*pool=b\nerror: ConfigMap tools\/other, key b.yaml:2:\d+: loop.interval: /,
     );
     expect(stdout).toMatch(/The manifests are not valid.\n$/);
   });
@@ -251,17 +258,67 @@ describe('check on manifests', () => {
   });
 });
 
+describe('check on two DaemonSets', () => {
+  const reportOnBoth = (one: object, other: object, name = 'other') =>
+    reportOn(daemonSet({}, undefined, 'one', one), daemonSet({}, undefined, name, other), configMap(VALID));
+  const inPool = (operator: string, ...values: string[]) => requiring(term(['pool', operator, ...values]));
+
+  it.each([
+    [{}, {}, ''],
+    [{ nodeSelector: { 'kubernetes.io/os': 'linux' } }, { tolerations: [{ operator: 'Exists' }] }, ''],
+    [inPool('NotIn', 'a'), inPool('NotIn', 'b'), ''],
+    [{ nodeSelector: { pool: 'a' } }, {}, 'pool=a'],
+    [{ nodeSelector: { pool: 'a' } }, { nodeSelector: { disk: 'ssd' } }, 'disk=ssd,pool=a'],
+    [inPool('In', 'a', 'b'), inPool('In', 'b', 'c'), 'pool=b'],
+    [inPool('In', 'a', 'b'), inPool('NotIn', 'a'), 'pool=b'],
+    [inPool('Exists'), inPool('NotIn', 'other'), 'pool=other-value'],
+    [inPool('Gt', '4'), requiring(term(['pool', 'Lt', '8'], ['pool', 'NotIn', '5', '7'])), 'pool=6'],
+    [
+      requiring(term(['pool', 'In', 'a']), term(['gpu', 'In', 'large'])),
+      inPool('In', 'b'),
+      'pool=b,gpu=large',
+    ],
+  ])('refuses %j beside %j, and names a node that both select: "%s"', async (one, other, labels) => {
+    const example = labels === '' ? '' : `, such as one labelled ${labels}`;
+    expect(await reportOnBoth(one, other)).toMatchObject({
+      status: 1,
+      errors: [
+        {
+          path: 'DaemonSet tools/other',
+          line: expect.any(Number),
+          message: expect.stringContaining(`same node as DaemonSet tools/one${example}, but`),
+        },
+      ],
+    });
+  });
+
+  it.each([
+    [{ nodeSelector: { pool: 'a' } }, { nodeSelector: { pool: 'b' } }],
+    [{ nodeSelector: { pool: 'a' } }, inPool('NotIn', 'a')],
+    [inPool('In', 'a', 'b'), inPool('NotIn', 'b', 'a', 'c')],
+    [inPool('Exists'), inPool('DoesNotExist')],
+    [inPool('Gt', '4'), inPool('Lt', '5')],
+    [requiring(term(['pool', 'In', 'a']), term(['pool', 'In', 'b'])), inPool('In', 'c')],
+    ['worker-1', 'worker-2'].map((name) =>
+      requiring({ matchFields: [{ key: 'metadata.name', operator: 'In', values: [name] }] }),
+    ),
+  ])('accepts %j beside %j', async (one, other) => {
+    expect(await reportOnBoth(one, other)).toMatchObject({ status: 0, errors: [] });
+  });
+
+  it('refuses two of the same name, even on different nodes', async () => {
+    expect(await reportOnBoth(inPool('In', 'a'), inPool('In', 'b'), 'one')).toMatchObject({
+      status: 1,
+      errors: [{ message: expect.stringContaining('it is defined twice') }],
+    });
+  });
+});
+
 describe('the summary of a DaemonSet', () => {
   const ENFORCING = { ...VALID, 'mode.yaml': 'mode: enforce' };
   const textOf = async (pod: object, ...options: string[]) =>
     (await checkText(yamlOf([daemonSet({}, undefined, 'agent', pod), configMap(ENFORCING)]), ...options))
       .stdout;
-  const requiring = (...nodeSelectorTerms: object[]) => ({
-    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
-  });
-  const term = (...rules: [string, string, ...string[]][]) => ({
-    matchExpressions: rules.map(([key, operator, ...values]) => ({ key, operator, values })),
-  });
 
   it.each([
     [{ nodeSelector: { 'kubernetes.io/os': 'linux' } }, 'all, whatever their labels'],

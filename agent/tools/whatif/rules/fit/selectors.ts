@@ -1,7 +1,7 @@
 import { podName } from '#agent/decide/pods/pod.ts';
 import type { ClusterNode, PodDisruptionBudget, SchedulingPod } from '#agent/model/cluster.ts';
 import type { LabelSelector, Labels, NodeSelectorTerm, SelectorRequirement } from '#agent/model/selector.ts';
-import { requirementText } from '#agent/tools/shared/requirement-text.rules.ts';
+import { integerOf, meetsRequirement, requirementText } from '#agent/tools/shared/requirement.rules.ts';
 import { type Notice, remark } from '../notice.ts';
 
 /**
@@ -14,7 +14,7 @@ export function matchesLabelSelector(selector: LabelSelector, labels: Labels): b
     selector.matchExpressions.every(
       (requirement) =>
         labelRequirementProblem(requirement) === undefined &&
-        matches(requirement, labels.get(requirement.key)),
+        meetsRequirement(requirement, labels.get(requirement.key)),
     )
   );
 }
@@ -38,11 +38,11 @@ export function matchesNodeTerms(terms: readonly NodeSelectorTerm[], node: Clust
       matchExpressions.every(
         (requirement) =>
           nodeRequirementProblem(requirement) === undefined &&
-          matches(requirement, node.labels.get(requirement.key)),
+          meetsRequirement(requirement, node.labels.get(requirement.key)),
       ) &&
       matchFields.every(
         (requirement) =>
-          fieldRequirementProblem(requirement) === undefined && matches(requirement, node.name),
+          fieldRequirementProblem(requirement) === undefined && meetsRequirement(requirement, node.name),
       ),
   );
 }
@@ -61,36 +61,6 @@ export function nodeTermsText(terms: readonly NodeSelectorTerm[]): string {
   return terms
     .map((term) => [...term.matchExpressions, ...term.matchFields].map(requirementText).join(','))
     .join(' or ');
-}
-
-/** `value` is undefined if the label is absent, which matches NotIn and DoesNotExist. */
-function matches({ operator, values }: SelectorRequirement, value: string | undefined): boolean {
-  switch (operator) {
-    case 'In':
-      return value !== undefined && values.includes(value);
-    case 'NotIn':
-      return value === undefined || !values.includes(value);
-    case 'Exists':
-      return value !== undefined;
-    case 'DoesNotExist':
-      return value === undefined;
-    case 'Gt':
-      return compares(value, values, (label, bound) => label > bound);
-    case 'Lt':
-      return compares(value, values, (label, bound) => label < bound);
-    default:
-      return false;
-  }
-}
-
-function compares(
-  value: string | undefined,
-  values: readonly string[],
-  test: (label: bigint, bound: bigint) => boolean,
-): boolean {
-  const label = integerOf(value);
-  const bound = values.length === 1 ? integerOf(values[0]) : undefined;
-  return label !== undefined && bound !== undefined && test(label, bound);
 }
 
 /** Why the API would reject a label selector (ValidateLabelSelector), as the end of a message; undefined if it is valid. */
@@ -132,13 +102,6 @@ function fieldRequirementProblem({ key, operator, values }: SelectorRequirement)
   return (operator === 'In' || operator === 'NotIn') && values.length === 1
     ? undefined
     : 'selects on metadata.name, which supports only In or NotIn with one value';
-}
-
-/** Parses a base-10 int64 as Go does. */
-function integerOf(text: string | undefined): bigint | undefined {
-  if (text === undefined || !/^[+-]?[0-9]{1,40}$/.test(text)) return undefined;
-  const integer = text.startsWith('-') ? -BigInt(text.slice(1)) : BigInt(text.replace('+', ''));
-  return BigInt.asIntN(64, integer) === integer ? integer : undefined;
 }
 
 function setProblem({ operator, values }: SelectorRequirement, known: string): string | undefined {

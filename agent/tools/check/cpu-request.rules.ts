@@ -1,43 +1,11 @@
-// What a DaemonSet's pod template says about its agents: on which nodes they run, and how much CPU they get.
+// Whether a DaemonSet's pod template gives its agents enough CPU.
 
-import { entriesAt, fieldAt, listAt, numberAt, textAt } from '#config/kubelet/values.ts';
+import { fieldAt, numberAt } from '#config/kubelet/values.ts';
 import { parseQuantity, quantityToMilli } from '#config/numbers/quantity.ts';
 import { asString, type PlainValue } from '#config/text/plain-value.ts';
-import { requirementText } from '../shared/requirement-text.rules.ts';
 
 /** The CPU that the guide recommends for an agent that keeps memory free. */
 const RECOMMENDED_CPU = { text: '200m', milliCores: 200n } as const;
-
-/** The shipped manifests have these requirements only to exclude nodes on which no agent can run. */
-const IMPLIED: ReadonlySet<string> = new Set([
-  'kubernetes.io/os=linux',
-  'eks.amazonaws.com/compute-type notin (fargate)',
-]);
-
-const REQUIRED_TERMS =
-  'affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms';
-
-/** Selectors in kubectl's syntax, of which a node must match one to get the pod. Empty if its labels do not matter. */
-export function nodeSelectorsOf(pod: PlainValue | undefined): readonly string[] {
-  const labels = entriesAt(pod, 'nodeSelector').map(([key, value]) => `${key}=${asString(value) ?? ''}`);
-  // A term without requirements matches no node.
-  const terms = listAt(pod, REQUIRED_TERMS)
-    .map((term) =>
-      [...listAt(term, 'matchExpressions'), ...listAt(term, 'matchFields')].map(kubectlRequirement),
-    )
-    .filter((term) => term.length > 0);
-  const selectors = (terms.length === 0 ? [[]] : terms).map((term) =>
-    [...labels, ...term].filter((requirement) => !IMPLIED.has(requirement)).join(','),
-  );
-  return selectors.includes('') ? [] : selectors;
-}
-
-function kubectlRequirement(requirement: PlainValue): string {
-  const [key, operator] = [textAt(requirement, 'key'), textAt(requirement, 'operator')];
-  const values = listAt(requirement, 'values').map((value) => asString(value) ?? '');
-  if (operator === 'Gt') return `${key}>${values.join(',')}`;
-  return operator === 'Lt' ? `${key}<${values.join(',')}` : requirementText({ key, operator, values });
-}
 
 /** The warning for a container that gets less CPU than it needs to keep memory free; undefined if it gets enough. */
 export function cpuShortage(container: PlainValue, pod: PlainValue | undefined): string | undefined {
