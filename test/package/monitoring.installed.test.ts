@@ -273,6 +273,32 @@ describe.skipIf(lacking('the alerts and the dashboard', { promtool: 'prometheus'
     });
   });
 
+  it("gives the alert of a missing agent that agent's labels, although another cluster has a node of that name", () => {
+    const info = (cluster: string, pod: string): string =>
+      `nodeqos_agent_info{cluster="${cluster}",namespace="agents",node="n7",pod="${pod}",mode="enforce",evictions="dry"}`;
+    promtool('test', {
+      rule_files: [place.write('rules.yaml', JSON.stringify(spec))],
+      tests: [
+        {
+          interval: '1m',
+          input_series: [
+            { series: info('east', 'earlier'), values: '1x20 stale' },
+            { series: info('east', 'last'), values: '_x21 1x40 stale' },
+            { series: info('west', 'running'), values: '1x90' },
+            { series: 'kube_node_info{node="n7",namespace="monitoring"}', values: '1x90' },
+          ],
+          promql_expr_test: [
+            {
+              expr: 'count by (cluster, namespace, pod) (ALERTS{alertname="NodeqosAgentMissing",alertstate="firing"})',
+              eval_time: '90m',
+              exp_samples: [{ labels: '{cluster="east",namespace="agents",pod="last"}', value: 1 }],
+            },
+          ],
+        },
+      ],
+    });
+  });
+
   it("ends a failure's alert five minutes after the container's series has gone", () => {
     const at = (time: string, count: number): object => ({
       expr: 'count(ALERTS) or vector(0)',

@@ -67,13 +67,14 @@ spec:
           annotations:
             summary: The agent on {{ or $labels.node $labels.instance }} is not responding, so its other alerts cannot fire
         # A deleted pod is no longer a target, so NodeqosDown misses it. The comparison finds the nodes whose last agent was
-        # enforcing, and kube-state-metrics says which of them are still in the cluster.
+        # enforcing, and kube-state-metrics says which of them are still in the cluster. Its series may have a label cluster that the
+        # agent's lack, so they are matched by node alone. The alert keeps the labels of that last agent.
         - alert: NodeqosAgentMissing
           expr: |-
-            max by (node) (max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions="on"})[1d:1m]))
-              == max by (node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
+            max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions="on"})[1d:1m])
+              == on (cluster, node) group_left () max by (cluster, node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
               and on (node) last_over_time(kube_node_info[2m])
-              unless on (node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
+              unless on (cluster, node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
           for: 10m
           labels:
             severity: critical
@@ -81,10 +82,10 @@ spec:
             summary: Node {{ $labels.node }} has lost its enforcing agent, so nothing maintains its memory protection; check that the DaemonSet still selects and tolerates the node, and look at its Events
         - alert: NodeqosAgentMissing
           expr: |-
-            max by (node) (max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions!="on"})[1d:1m]))
-              == max by (node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
+            max_over_time(timestamp(nodeqos_agent_info{mode="enforce",evictions!="on"})[1d:1m])
+              == on (cluster, node) group_left () max by (cluster, node) (max_over_time(timestamp(nodeqos_agent_info{node!=""})[1d:1m]))
               and on (node) last_over_time(kube_node_info[2m])
-              unless on (node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
+              unless on (cluster, node) (nodeqos_agent_info or up{job=~"(.+/)?nodeqos"})
           for: 10m
           labels:
             severity: warning
