@@ -333,7 +333,7 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     ['platform=eke', 'eks'],
     ['image.digest=abc', 'digest'],
     ['enforceOn.values={batch}', 'needs enforceOn.label'],
-    ['enforceOn.label=pool,enforceOn.values={}', 'names no pool'],
+    ['enforceOn.label=pool,enforceOn.values={}', "no label's value"],
     ['enforceOn.label=pool=batch', "no label's name"],
     ['image.repository=registry.example:5000/nodeqos:0.2.0', 'takes no scheme, tag or digest'],
     ['updateStrategy.rollingUpdate.maxSurge=1', 'cannot start before'],

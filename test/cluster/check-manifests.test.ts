@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { captures } from '../docs/markdown.ts';
-import { fileWrittenBy, rolloutScripts, type Step } from '../docs/rollout.ts';
+import { fileWrittenBy, poolsExample, rolloutScripts, type Step } from '../docs/rollout.ts';
 import { TempFolder } from '../fakes/files/temp-folder.ts';
 import { CHART, helm, lacksHelm, runScript, shellWithHelm } from './helm.ts';
 
@@ -57,6 +57,31 @@ describe.skipIf(lacksHelm())('check on rendered manifests', () => {
       daemonSets: [
         { name: 'nodeqos', mode: 'dry-run', effective },
         { name: 'nodeqos-enforce', mode: 'enforce', effective },
+      ],
+    });
+  });
+
+  it("gives each of the reference's pools its own summary, and no warning", async () => {
+    const values = home().write('values.yaml', poolsExample());
+    const summary = (mode: string, action: string) => ({ mode, evictions: { action } });
+    expect(check(await helm(home().path(''), 'template', 'nodeqos', CHART, '-f', values))).toMatchObject({
+      status: 0,
+      warnings: [],
+      daemonSets: [
+        { name: 'nodeqos', mode: 'dry-run' },
+        { name: 'nodeqos-ci', summary: summary('enforce', 'evict') },
+        { name: 'nodeqos-postgres', summary: summary('enforce', 'leave-to-kubelet') },
+        { name: 'nodeqos-small', mode: 'dry-run' },
+      ],
+    });
+  });
+
+  it('refuses two releases that select the same nodes', async () => {
+    const release = (name: string) => helm(home().path(''), 'template', name, CHART, '-n', name);
+    expect(check((await release('one')) + (await release('two')))).toMatchObject({
+      status: 1,
+      errors: [
+        { path: 'DaemonSet two/nodeqos', message: expect.stringContaining('as DaemonSet one/nodeqos, but') },
       ],
     });
   });
@@ -122,7 +147,7 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
   });
 
   it("give a warning if an enforcing agent keeps the chart's default CPU request", () => {
-    const values = ENFORCING.replace(/^resources:\n(?: .*\n)+/m, '');
+    const values = ENFORCING.replace(/^resources: .*\n/m, '');
     expect(checkValues(values)).toEqual({
       status: 0,
       output: expect.stringMatching(/warning: .* requests only 50m of CPU/),
@@ -137,11 +162,12 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
     ['enforce on a few', 'Evictions: left to the kubelet\n'],
     ['enforce on a few', '(enforce):\nNodes: those that match rollout in (first)\n'],
     ['enforce on a few', '(dry-run):\nNodes: those that match rollout notin (first)\n'],
-    ['enforce everywhere', '(enforce):\nNodes: all, whatever their labels\nMode: enforce\n'],
+    ['enforce everywhere', '(enforce):\nNodes: those that match rollout notin (first)\nMode: enforce\n'],
     ['enforce everywhere', 'Evictions: left to the kubelet\n'],
     ['trial of evictions', TRIAL],
     ['evictions on', 'Evictions: nodeqos evicts pods\n'],
     ['evictions off', 'Evictions: left to the kubelet\n'],
+    ['restore a pool', 'rollout in (first)\nReset: each pod restores'],
     ['restore', "Reset: each pod restores its node's original values before the agent starts\nMode: dry-run"],
   ])('give no warning at the step "%s", and say %j', (step, line) => {
     const { status, output } = checkValues(valuesAt(step));
@@ -172,7 +198,7 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
     ['no protection: safe', ENFORCING.replace('    protection: safe\n', ''), 'Keeps memory free: no'],
     [
       'mode: enforce and enforceOn',
-      `${ENFORCING}enforceOn: {label: pool, values: [a]}`,
+      'mode: enforce\nenforceOn: {label: pool, values: [a]}',
       'Helm values: mode: enforce applies to every node',
     ],
     [
@@ -187,8 +213,18 @@ describe.skipIf(lacksHelm())("the rollout's values, piped from helm template int
     ],
     [
       'enforceOn and reset',
-      `${valuesAt('enforce on a few')}reset: true`,
+      'enforceOn: {label: pool, values: [a]}\nreset: true',
       'Helm values: reset: true overrides enforceOn',
+    ],
+    [
+      'an enforcing pool and a top-level reset',
+      `${valuesAt('enforce on a few')}reset: true`,
+      'Helm values: reset: true at the top level also resets pools.first',
+    ],
+    [
+      'mode: enforce and reset in one pool',
+      'poolLabel: pool\npools: {a: {mode: enforce, reset: true}}',
+      'Helm values: pools.a: reset: true overrides mode: enforce',
     ],
   ])('show the effect of %s', (_, values, text) => {
     expect(checkValues(values)).toEqual({ status: 0, output: expect.stringContaining(text) });

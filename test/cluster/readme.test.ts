@@ -51,13 +51,17 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
   it('in the rollout guide enforce step by step, evict only at the end, and roll back', async () => {
     const scripts = rolloutScripts('Helm');
     expect(await agentsAfter(scripts['dry-run'])).toBe('dry-run, observe with evictor auto');
-    expect(await agentsAfter(scripts['enforce on a few'], 'nodeqos-enforce')).toBe(
+    expect(await agentsAfter(scripts['enforce on a few'], 'nodeqos-first')).toBe(
       'enforce, observe with evictor dry',
     );
     expect(await agentsAfter(scripts['enforce everywhere'])).toBe('enforce, observe with evictor dry');
     expect(await agentsAfter(scripts['trial of evictions'])).toBe('enforce, act with evictor dry');
     expect(await agentsAfter(scripts['evictions on'])).toBe('enforce, act with evictor auto');
     expect(await agentsAfter(scripts['evictions off'])).toBe('enforce, observe with evictor dry');
+    expect(await agentsAfter(scripts['restore a pool'], 'nodeqos-first')).toBe(
+      'dry-run, observe with evictor auto',
+    );
+    expect(await agentsAfter('')).toBe('enforce, observe with evictor dry');
     expect(await agentsAfter(scripts.restore)).toBe('dry-run, observe with evictor auto');
     await runHelmOf(scripts.uninstall);
     expect((await get('daemonsets')).items).toEqual([]);

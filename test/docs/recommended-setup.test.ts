@@ -30,8 +30,9 @@ describe('the recommended setup', () => {
     expect(parse(fileWrittenBy(chart['dry-run']))).toEqual({
       image: { repository: 'registry.example/nodeqos' },
       mode: 'dry-run',
-      ...HELM_VALUES,
+      config: HELM_VALUES.config,
     });
+    expect(parse(fileWrittenBy(chart['enforce everywhere']))).toMatchObject(HELM_VALUES);
   });
 
   it.each([
@@ -42,7 +43,7 @@ describe('the recommended setup', () => {
   });
 
   it("is in the chart's notes", () => {
-    const notes = textOf('systemd/helm/nodeqos/templates/NOTES.txt');
+    const notes = textOf('systemd/helm/nodeqos/templates/_notes.tpl');
 
     expect(notes).toContain(recommendedSettings());
     expect(parse(captures(notes, /helm-values\.yaml:\n(.*?)\{\{/gs).join(''))).toEqual(HELM_VALUES);

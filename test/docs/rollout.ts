@@ -6,7 +6,7 @@ const GUIDE = readFileSync('docs/guide/install.md', 'utf8');
 const BLOCKS = captures(GUIDE, /```((?:sh|diff)\n.*?)```/gs);
 const VALUES_FILE = 'nodeqos-values.yaml';
 
-/** The rollout's blocks of commands, in the guide's order. Each way of installing has all of them. */
+/** The rollout's blocks of commands, in the guide's order. With systemd, each node is restored by itself. */
 const STEPS = [
   'check',
   'dry-run',
@@ -16,6 +16,7 @@ const STEPS = [
   'trial of evictions',
   'evictions on',
   'evictions off',
+  'restore a pool',
   'restore',
   'uninstall',
 ] as const;
@@ -61,16 +62,24 @@ function helmScripts(moreValues: string): readonly string[] {
 export function rolloutScripts(way: 'systemd' | 'Helm', moreValues = ''): Readonly<Record<Step, string>> {
   const scripts =
     way === 'Helm' ? helmScripts(moreValues) : BLOCKS.flatMap((block) => commandsOf(block, way) ?? []);
-  if (scripts.length !== STEPS.length)
+  const steps = STEPS.filter((step) => way === 'Helm' || step !== 'restore a pool');
+  if (scripts.length !== steps.length)
     throw new Error(
-      `docs/guide/install.md does not have each of these steps for ${way}: ${STEPS.join(', ')}`,
+      `docs/guide/install.md does not have each of these steps for ${way}: ${steps.join(', ')}`,
     );
-  return Object.fromEntries(STEPS.map((step, index) => [step, scripts[index]])) as Record<Step, string>;
+  const byStep = Object.fromEntries(steps.map((step, index) => [step, scripts[index]]));
+  return { 'restore a pool': byStep['restore'], ...byStep } as Record<Step, string>;
 }
 
 /** The file that a script writes with a here-document. */
 export function fileWrittenBy(script: string): string {
   return captures(script, /<<'EOF'\n(.*?)^EOF$/gms).join('');
+}
+
+/** The values file with three pools in the reference. */
+export function poolsExample(): string {
+  const examples = captures(readFileSync('docs/reference/deployment.md', 'utf8'), /```yaml\n(.*?)```/gs);
+  return examples.filter((example) => example.includes('poolLabel')).join('');
 }
 
 /** The guide's query lists the workloads that enforcing would help. The one that it links to judges the first nodes that enforce. */

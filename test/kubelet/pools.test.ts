@@ -1,14 +1,16 @@
-import { text } from 'node:stream/consumers';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Api } from '../cluster/api.ts';
+import { type Agent, answerTo, evictionOf, joinStandIns } from '../cluster/agent-pods.ts';
 import { ControlPlane } from '../cluster/control-plane.ts';
 import { CHART, helm, releasedChart, runScript } from '../cluster/helm.ts';
 import { rolloutScripts } from '../docs/rollout.ts';
 import { VERSION } from '../package/support/built.ts';
 import { type KubeletNode, PODS } from './kubelet-node.ts';
-import { isReady, MIB, type Pod } from './objects.ts';
+import { isReady, MIB } from './objects.ts';
 import { readValues } from './read-values.ts';
 import { IS_LONG, NODE_TIMEOUT_MS } from './scope.ts';
+import { expectedValues, NODE, PODS as STOCK_PODS, untilValues, valuesOf, workloadOf } from './stock-node.ts';
 import { useWholeCluster } from './whole-cluster.ts';
 
 /** The commit of 0.2.0. */
@@ -25,57 +27,16 @@ const RELEASED_VALUES = [
 /** What the values file keeps of those. */
 const OWN_VALUES = 'profile: protect\nnodeSelector: {tier: work}\nevict: {memoryAvailable: 400Mi}\n';
 
-type Agent = Pod & { readonly spec: { readonly nodeName?: string; readonly serviceAccountName: string } };
-
-/** A Node without a kubelet. Its pods are called ready, and end at once. It is cordoned, because it could not run the chart's Job. */
-async function joinStandIn(api: Api): Promise<void> {
-  const amounts = { cpu: '2', memory: '2Gi', pods: '10' };
-  await api.send('POST', '/api/v1/nodes', {
-    metadata: { name: STAND_IN, labels: { 'kubernetes.io/os': 'linux', tier: 'work' } },
-    spec: { unschedulable: true },
-    status: { capacity: amounts, allocatable: amounts },
-  });
-  const sync = async (): Promise<void> => {
-    for (const pod of await api.list<Pod>(`${NAMESPACE}/pods?fieldSelector=spec.nodeName=${STAND_IN}`)) {
-      const path = `${NAMESPACE}/pods/${pod.metadata.name}`;
-      const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
-      if (pod.metadata.deletionTimestamp !== undefined)
-        await api.send('DELETE', `${path}?gracePeriodSeconds=0`);
-      else if (!isReady(pod)) await api.send('PATCH', `${path}/status`, { status });
-    }
-  };
-  const timer = setInterval(() => void sync().catch(() => undefined), 1000);
-  onTestFinished(() => {
-    clearInterval(timer);
-  });
-}
-
 /** Waits for one ready agent on each node, of these accounts. */
-async function agentsOf(node: KubeletNode, real: string, standIn: string): Promise<readonly Agent[]> {
-  return await node.until(`the agents are ${real} and ${standIn}`, async () => {
+async function agentsOf(node: KubeletNode, ...accounts: string[]): Promise<readonly Agent[]> {
+  return await node.until(`the agents are ${accounts.join(' and ')}`, async () => {
     const pods = await node.api.list<Agent>(`${NAMESPACE}/pods`);
     const agents = pods.toSorted((a, b) => (a.spec.nodeName ?? '').localeCompare(b.spec.nodeName ?? ''));
     const areSettled = agents.every((pod) => isReady(pod) && pod.metadata.deletionTimestamp === undefined);
     return (
-      areSettled &&
-      agents.map(({ spec }) => spec.serviceAccountName).join() === `${real},${standIn}` &&
-      agents
+      areSettled && agents.map(({ spec }) => spec.serviceAccountName).join() === accounts.join() && agents
     );
   });
-}
-
-/** The API server's answer to an eviction with the token of an agent's pod, as a dry run. */
-async function eviction(api: Api, agent: Agent | undefined, name: string): Promise<string> {
-  const { status } = await api.send<{ status: { token: string } }>(
-    'POST',
-    `${NAMESPACE}/serviceaccounts/${agent?.spec.serviceAccountName}/token`,
-    { spec: { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: agent?.metadata.name } } },
-  );
-  const metadata = { name, labels: { 'app.kubernetes.io/managed-by': 'nodeqos' } };
-  const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata };
-  const response = await api.open('POST', `${PODS}/${name}/eviction?dryRun=All`, body, status.token);
-  const { message } = JSON.parse(await text(response)) as { message?: string };
-  return response.statusCode === 201 ? 'allowed' : `${response.statusCode} ${message}`;
 }
 
 async function protectedMib(node: KubeletNode): Promise<number> {
@@ -129,7 +90,7 @@ it.runIf(IS_LONG)(
       await api.send('PATCH', `/api/v1/nodes/${node.name}`, {
         metadata: { labels: { tier: 'work' } },
       });
-      await joinStandIn(api);
+      await joinStandIns(api, { [STAND_IN]: { tier: 'work' } });
       await node.machine.succeed(`ctr -n k8s.io images tag {localhost,registry.example}/nodeqos:${VERSION}`);
       const main = { name: 'main', resources: { requests: { memory: '16Mi' } } };
       await node.startPods([{ name: 'here', spec: { containers: [main] } }]);
@@ -141,17 +102,15 @@ it.runIf(IS_LONG)(
       await api.send('POST', PODS, { metadata: { name: 'there' }, spec: elsewhere });
       await expectUpgradeToKeepAll(plane, node);
       const scripts = rolloutScripts('Helm', OWN_VALUES);
+      const eviction = (agent: Agent, name: string) => answerTo(api, agent, evictionOf(name));
       const denied: unknown = expect.stringMatching(/^403 .*cannot create resource "pods\/eviction"/);
 
       await runScript(plane.folder, scripts['enforce on a few']);
-      const [enforcing, onTrial] = await agentsOf(node, 'nodeqos-enforce', 'nodeqos');
+      const [enforcing, onTrial] = await agentsOf(node, 'nodeqos-first', 'nodeqos');
       await node.until('the pod is protected', async () => (await protectedMib(node)) === 16);
-      expect(await eviction(api, enforcing, 'here')).toBe('allowed');
-      expect(await eviction(api, enforcing, 'there')).toMatch(/^403 .*only the pods of its own node/);
-      expect([await eviction(api, onTrial, 'there'), await eviction(api, onTrial, 'here')]).toEqual([
-        denied,
-        denied,
-      ]);
+      expect(await eviction(enforcing, 'here')).toBe('allowed');
+      expect(await eviction(enforcing, 'there')).toMatch(/^403 .*only the pods of its own node/);
+      expect([await eviction(onTrial, 'there'), await eviction(onTrial, 'here')]).toEqual([denied, denied]);
       const usage = await node.machine.succeed(
         "cd /sys/fs/cgroup$(cut -d: -f3 /proc/$(pgrep -of 'nodeqos run')/cgroup); grep -E '^(anon|file|kernel|inactive_file) ' memory.stat",
       );
@@ -160,18 +119,63 @@ it.runIf(IS_LONG)(
       );
 
       await runScript(plane.folder, scripts.restore);
-      const [again] = await agentsOf(node, 'nodeqos', 'nodeqos');
-      expect([await protectedMib(node), await eviction(api, again, 'here')]).toEqual([0, denied]);
-      const left = await plane.kubectl(
-        'get',
-        '-n',
-        'nodeqos',
-        'daemonsets,serviceaccounts,clusterrolebindings',
-        '-o',
-        'name',
-      );
-      expect(left.stdout).not.toMatch(/nodeqos-(?:enforce|evictor)/);
+      const [again] = await agentsOf(node, 'nodeqos-first', 'nodeqos');
+      expect([await protectedMib(node), await eviction(again, 'here')]).toEqual([0, denied]);
+      const left = await plane.kubectl('get', '-n', 'nodeqos', 'clusterrolebindings', '-o', 'name');
+      expect(left.stdout).not.toMatch(/nodeqos\S*-evictor/);
     });
+  },
+  NODE_TIMEOUT_MS,
+);
+
+const POOLS = `poolLabel: pool
+pools:
+  db: {mode: enforce}
+  restore: {reset: true}
+`;
+
+it.runIf(IS_LONG)(
+  'a node keeps its values outside an enforcing pool, says so, and gets the originals back in a pool with reset',
+  async () => {
+    const plane = await ControlPlane.startWhole();
+    onTestFinished(() => plane.stop());
+    await plane.kubectl('create', 'priorityclass', 'important', '--value=1000');
+    const moveThroughPools = async (node: KubeletNode) => {
+      const moveTo = async (pool: string, account: string) => {
+        await plane.kubectl('label', '--overwrite', 'node', node.name, `pool=${pool}`);
+        return await agentsOf(node, account);
+      };
+      const allValues = async () => ({
+        ...(await valuesOf(node)),
+        services: await node.machine.succeed('cat /sys/fs/cgroup/system.slice/memory.low'),
+      });
+      const ask = async (account: string, command: string) =>
+        (await plane.kubectl('exec', '-n', 'nodeqos', `daemonset/${account}`, '--', 'nodeqos', command))
+          .stdout;
+      await node.startPods(STOCK_PODS.map(workloadOf));
+      const original = await allValues();
+      const recommended = expectedValues(0).all;
+      const file = join(plane.folder, 'pools.yaml');
+      writeFileSync(file, POOLS);
+      const files = ['-f', 'examples/helm-values.yaml', '-f', file];
+      await helm(plane.folder, 'install', 'nodeqos', CHART, '-n', 'nodeqos', '--create-namespace', ...files);
+
+      await moveTo('db', 'nodeqos-db');
+      await untilValues(node, recommended);
+      const [restoring] = await moveTo('restore', 'nodeqos-restore');
+      console.log(JSON.stringify(restoring.status.initContainerStatuses));
+      expect(await allValues()).toEqual(original);
+      expect(await ask('nodeqos-restore', 'status')).not.toContain('reset');
+
+      await moveTo('db', 'nodeqos-db');
+      await untilValues(node, recommended);
+      await moveTo('none', 'nodeqos');
+      expect(await valuesOf(node)).toEqual(recommended);
+      for (const command of ['status', 'doctor']) expect(await ask('nodeqos', command)).toContain('reset');
+      await moveTo('restore', 'nodeqos-restore');
+      expect(await allValues()).toEqual(original);
+    };
+    await useWholeCluster(plane, NODE.memoryMib, moveThroughPools, NODE);
   },
   NODE_TIMEOUT_MS,
 );

@@ -104,6 +104,8 @@ async function followRollout(
     .poll(async () => (await log()).match(/evictions: .*/g)?.at(-1), PATIENTLY)
     .toMatch(/^evictions: dry-run/);
   expect(await node.taints()).toEqual([]);
+  await take('restore a pool');
+  await expectUntouched(node);
   await take('restore');
   await expectUntouched(node);
   await take('uninstall');
@@ -154,14 +156,7 @@ it.runIf(IS_LONG)(
       (await plane.kubectl('-n', 'nodeqos', ...args)).stdout;
     const agent = async () =>
       (
-        await kubectl(
-          'get',
-          'pods',
-          '-l',
-          'app.kubernetes.io/name in (nodeqos,nodeqos-enforce)',
-          '-o',
-          'name',
-        )
+        await kubectl('get', 'pods', '-l', 'app.kubernetes.io/name in (nodeqos,nodeqos-first)', '-o', 'name')
       ).trim();
     const operator = {
       // platforms.test.ts pushes the image. This node has it already.

@@ -5,9 +5,21 @@
 # pods in its place.
 # profile: protect
 
-# In dry-run, the agents only log what they would do. Set this to enforce to let them act on every node.
+# In dry-run, the agents only log what they would do. Set this to enforce to let them act.
 mode: dry-run
-# Nodes on which this label has one of these values run in enforce mode, while the other nodes stay in dry-run.
+
+# The node label that names a node's pool, such as karpenter.sh/nodepool.
+poolLabel: ""
+# Each pool gets its own DaemonSet, nodeqos-NAME. A pool can state any value that concerns its agents, and inherits the rest from
+# this level. All other nodes run the DaemonSet nodeqos.
+pools: {}
+#   postgres:
+#     values: [pg, pg-large]    # the values of poolLabel that the pool selects; the default is the pool's name
+#     mode: enforce
+#     resources: {requests: {cpu: 200m}}
+
+# Nodes on which this label has one of these values run in enforce mode, while the other nodes stay in dry-run. This cannot be
+# combined with pools.
 enforceOn:
   label: ""
   values: []
@@ -54,7 +66,8 @@ ownNode: true
 networkPolicy: false
 # Read statistics from the kubelet. The kubelet's certificate must be signed by the cluster's CA.
 kubeletStats: false
-# Restore every original value, and then continue in dry-run. Set this before you uninstall.
+# Restore every original value, and then continue in dry-run. Set this before you uninstall. At this level, it also resets every
+# pool.
 reset: false
 # Run a Job that removes leftover taints and conditions when the agents lose the permission to do so themselves, for example after
 # an uninstall. If you turn this off, run nodeqos unmark yourself.

@@ -1,52 +1,82 @@
 {{/* A value that 0.2.0 lacked is nil after helm upgrade --reuse-values, so none of those is read without a default. */}}
 
-{{/* Not empty if some nodes enforce while the others stay on trial. A reset is for all nodes, so it ends that. */}}
-{{- define "nodeqos.hasPools" }}
+{{/*
+The agents of the release, one for each DaemonSet, as a JSON list. The first runs on the nodes that no other selects.
+
+  name         the name of its DaemonSet and its service account
+  pool         its key in pools; absent for an agent that is no pool's
+  requirement  what the pool label of its nodes must be; absent if it is the only agent
+  enforces     whether it may write
+  Values       its values
+
+To use an agent as the context of a template, add the rest to it: merge . (omit $ "Values").
+*/}}
+{{- define "nodeqos.agents" }}
   {{- $on := .Values.enforceOn | default dict }}
-  {{- if and $on.values (not $on.label) }}
-    {{- fail "enforceOn.values needs enforceOn.label, the node label that names the pool" }}
-  {{- end }}
-  {{- if and $on.label (not (regexMatch "^([a-z0-9.-]+/)?[A-Za-z0-9][A-Za-z0-9_.-]*$" $on.label)) }}
-    {{- fail (printf "enforceOn.label %q is no label's name; its values go into enforceOn.values" $on.label) }}
-  {{- end }}
-  {{- range $on.values }}
-    {{- if not (regexMatch "^[A-Za-z0-9][A-Za-z0-9_.-]*$" (toString .)) }}
-      {{- fail (printf "enforceOn.values has %q, which names no pool; write --set-json 'enforceOn.values=[\"a\",\"b\"]', or [] for none" (toString .)) }}
+  {{- $others := dict "name" "nodeqos" "enforces" (eq .Values.mode "enforce") "Values" (omit .Values "pools") }}
+  {{- $selected := list }}
+  {{- if .Values.pools }}
+    {{- include "nodeqos.rejectPoolMistakes" . }}
+    {{- $_ := set $others "enforces" (and $others.enforces (not .Values.reset)) }}
+    {{- range $pool, $stated := .Values.pools }}
+      {{- $values := toJson $others.Values | fromJson }}
+      {{- include "nodeqos.overlay" (list $values (omit $stated "values")) }}
+      {{- $_ := set $values "reset" (or $.Values.reset $values.reset) }}
+      {{- $enforces := and (eq $values.mode "enforce") (not $values.reset) }}
+      {{- $requirement := dict "key" $.Values.poolLabel "operator" "In" "values" (toStrings ($stated.values | default (list $pool))) }}
+      {{- $selected = append $selected (dict "name" (print "nodeqos-" $pool) "pool" $pool "requirement" $requirement "enforces" $enforces "Values" $values) }}
+    {{- end }}
+  {{- else }}
+    {{- include "nodeqos.rejectEnforceOnMistakes" $on }}
+    {{- if and $on.values (not $others.enforces) (not .Values.reset) }}
+      {{- $requirement := dict "key" $on.label "operator" "In" "values" (toStrings $on.values) }}
+      {{- $selected = list (dict "name" "nodeqos-enforce" "requirement" $requirement "enforces" true "Values" $others.Values) }}
     {{- end }}
   {{- end }}
-  {{- if and $on.values (ne .Values.mode "enforce") (not .Values.reset) }}true{{ end }}
+  {{- $taken := list }}
+  {{- range $selected }}
+    {{- $taken = concat $taken .requirement.values }}
+    {{- $_ := set $others "requirement" (dict "key" .requirement.key "operator" "NotIn" "values" $taken) }}
+  {{- end }}
+  {{- prepend $selected $others | toJson }}
 {{- end }}
 
-{{/* The name of the DaemonSet and service account whose agents enforce; empty if none does. */}}
-{{- define "nodeqos.enforcer" }}
-  {{- if include "nodeqos.hasPools" . }}nodeqos-enforce{{ else if eq .Values.mode "enforce" }}nodeqos{{ end }}
+{{/* Takes two maps, and changes the first: maps merge, and any other value of the second replaces, even false or an empty one. */}}
+{{- define "nodeqos.overlay" }}
+  {{- $base := first . }}
+  {{- range $key, $value := last . }}
+    {{- if and (kindIs "map" $value) (kindIs "map" (get $base $key)) }}
+      {{- include "nodeqos.overlay" (list (get $base $key) $value) }}
+    {{- else }}
+      {{- $_ := set $base $key $value }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 
-{{/* The names of all DaemonSets and their service accounts, as a JSON list. */}}
-{{- define "nodeqos.agents" }}
-  {{- ternary (list "nodeqos") (list "nodeqos" "nodeqos-enforce") (empty (include "nodeqos.hasPools" .)) | toJson }}
+{{/* The names of all agents, as a JSON list. */}}
+{{- define "nodeqos.agentNames" }}
+  {{- $names := list }}
+  {{- range include "nodeqos.agents" . | fromJsonArray }}{{ $names = append $names .name }}{{ end }}
+  {{- toJson $names }}
 {{- end }}
 
-{{/* Selects the pods of all DaemonSets. */}}
+{{/* Selects the pods of all agents. */}}
 {{- define "nodeqos.agentSelector" }}
-  {{- if include "nodeqos.hasPools" . -}}
+  {{- $names := include "nodeqos.agentNames" . }}
+  {{- if rest (fromJsonArray $names) -}}
 matchExpressions:
   - key: app.kubernetes.io/name
     operator: In
-    values: {{ include "nodeqos.agents" . }}
+    values: {{ $names }}
   {{- else -}}
 matchLabels:
   app.kubernetes.io/name: nodeqos
   {{- end }}
 {{- end }}
 
-{{/* The affinity of the DaemonSet .name. Each alternative in the values is narrowed to its pools, and excludes Fargate. */}}
+{{/* An agent's affinity. Each alternative in the values excludes Fargate, and ends with the agent's requirement. */}}
 {{- define "nodeqos.affinity" }}
-  {{- $required := list (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate")) }}
-  {{- if include "nodeqos.hasPools" . }}
-    {{- $on := .Values.enforceOn }}
-    {{- $required = append $required (dict "key" $on.label "operator" (ternary "NotIn" "In" (eq .name "nodeqos")) "values" (toStrings $on.values)) }}
-  {{- end }}
+  {{- $required := compact (list (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate")) .requirement) }}
   {{- $affinity := deepCopy (.Values.affinity | default dict) }}
   {{- $ofNodes := $affinity.nodeAffinity | default dict }}
   {{- $terms := ($ofNodes.requiredDuringSchedulingIgnoredDuringExecution | default dict).nodeSelectorTerms | default (list (dict)) }}
@@ -57,19 +87,7 @@ matchLabels:
   {{- set $affinity "nodeAffinity" $ofNodes | toYaml }}
 {{- end }}
 
-{{/* In an upgrade with pools: not empty if some nodes may have enforced so far, and no longer do. */}}
-{{- define "nodeqos.losesPools" }}
-  {{- with lookup "apps/v1" "DaemonSet" .Release.Namespace "nodeqos-enforce" }}
-    {{- $terms := .spec.template.spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms }}
-    {{- $before := last (first $terms).matchExpressions }}
-    {{- $on := $.Values.enforceOn }}
-    {{- range $before.values }}
-      {{- if or (ne $before.key $on.label) (not (has . (toStrings $on.values))) }}true{{ end }}
-    {{- end }}
-  {{- else }}true{{ end }}
-{{- end }}
-
-{{/* The agents' tolerations. A taint of nodeqos must never keep out the agent that would remove it. */}}
+{{/* An agent's tolerations. A taint of nodeqos must never keep out the agent that would remove it. */}}
 {{- define "nodeqos.tolerations" }}
   {{- $tolerations := .Values.tolerations | default list }}
   {{- if not (has (dict "operator" "Exists") $tolerations) }}
@@ -78,53 +96,4 @@ matchLabels:
     {{- end }}
   {{- end }}
   {{- uniq $tolerations | toYaml }}
-{{- end }}
-
-{{/* Takes the context and the name of a map of strings. Gives the chart's own map merged over the global one, as JSON. */}}
-{{- define "nodeqos.withGlobal" }}
-  {{- $values := (first .).Values }}
-  {{- $merged := dict }}
-  {{- range list (get ($values.global | default dict) (last .)) (get $values (last .)) }}
-    {{- range $key, $value := . | default dict }}{{ $_ := set $merged $key (toString $value) }}{{ end }}
-  {{- end }}
-  {{- toJson $merged }}
-{{- end }}
-
-{{/* The global pull secrets and the chart's own, as JSON. Parent charts list them either as names or as objects. */}}
-{{- define "nodeqos.imagePullSecrets" }}
-  {{- $secrets := list }}
-  {{- range concat ((.Values.global | default dict).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
-    {{- $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}
-  {{- end }}
-  {{- uniq $secrets | toJson }}
-{{- end }}
-
-{{/*
-The labels of an object, as a key of its metadata. Takes the context and further maps, of which the later win. A label of the
-values cannot displace the one that the selectors rest on.
-*/}}
-{{- define "nodeqos.labels" }}
-  {{- $labels := omit (include "nodeqos.withGlobal" (list (first .) "commonLabels") | fromJson) "app.kubernetes.io/name" }}
-  {{- range rest . }}{{ $labels = mergeOverwrite $labels (. | default dict) }}{{ end }}
-  {{- with $labels }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-{{- end }}
-
-{{- define "nodeqos.image" }}
-  {{- $image := .Values.image }}
-  {{- $repository := $image.repository }}
-  {{- if regexMatch "://|:[^/]*$" $repository }}
-    {{- fail "image.repository takes no scheme, tag or digest: write registry.example/nodeqos, and set image.tag or image.digest" }}
-  {{- end }}
-  {{- with (.Values.global | default dict).imageRegistry }}
-    {{- /* The first part of a repository is a registry if it looks like a host. */}}
-    {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" $repository "") }}
-  {{- end }}
-  {{- printf "%s:%s" $repository ($image.tag | default .Chart.AppVersion) }}{{ with $image.digest }}@{{ . }}{{ end }}
-{{- end }}
-
-{{- define "nodeqos.priorityClassName" }}
-  {{- .Values.priorityClassName | default "system-node-critical" }}
 {{- end }}

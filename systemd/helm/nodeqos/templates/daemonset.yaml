@@ -1,12 +1,4 @@
 {{- /* systemd/kustomize/base/daemonset.yaml gives the reason for each field. Names are fixed: a node has a single writer. */}}
-{{- include "nodeqos.rejectContradictions" . }}
-{{- $image := include "nodeqos.image" . }}
-{{- $kubelet := include "nodeqos.kubeletPaths" . | fromJson }}
-{{- $strategy := .Values.updateStrategy | default dict }}
-{{- $rolling := $strategy.rollingUpdate | default dict }}
-{{- if not (has (toString ($rolling.maxSurge | default 0)) (list "0" "0%")) }}
-{{- fail "remove updateStrategy.rollingUpdate.maxSurge: a new agent cannot start before the node's old one has stopped" }}
-{{- end }}
 {{- define "nodeqos.kubeletVariables" }}
             {{- if .file }}
             - name: NODEQOS_KUBELET_CONFIG
@@ -29,8 +21,15 @@
               readOnly: true
             {{- end }}
 {{- end }}
-{{- range include "nodeqos.agents" . | fromJsonArray }}
-{{- with set (omit $ "name") "name" . }}
+{{- range $agent := include "nodeqos.agents" . | fromJsonArray }}
+{{- with merge . (omit $ "Values") }}
+{{- with include "nodeqos.mistake" . }}
+{{- fail (ternary . (printf "pools.%s: %s" $agent.pool .) (empty $agent.pool)) }}
+{{- end }}
+{{- $image := include "nodeqos.image" . }}
+{{- $kubelet := include "nodeqos.kubeletPaths" . | fromJson }}
+{{- $strategy := .Values.updateStrategy | default dict }}
+{{- $rolling := $strategy.rollingUpdate | default dict }}
 {{- $own := dict "app.kubernetes.io/name" .name }}
 ---
 apiVersion: apps/v1
@@ -39,7 +38,7 @@ metadata:
   name: {{ .name }}
   namespace: {{ .Release.Namespace | quote }}
   {{- include "nodeqos.labels" (list . $own) }}
-  {{- with include "nodeqos.valuesWarnings" . }}
+  {{- with include "nodeqos.valuesWarnings" (list . $.Values) }}
   annotations:
     nodeqos.dev/values-warnings: {{ toJson . }}
   {{- end }}
@@ -194,7 +193,7 @@ spec:
               readOnly: true
             - name: cgroups
               mountPath: /host/sys/fs/cgroup
-              readOnly: {{ ne .name (include "nodeqos.enforcer" .) }}
+              readOnly: {{ not .enforces }}
             {{- include "nodeqos.kubeletMounts" $kubelet }}
             - name: kubelet-filesystem
               mountPath: /var/lib/kubelet

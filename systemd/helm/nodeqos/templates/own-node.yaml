@@ -1,4 +1,11 @@
-{{- if and .Values.ownNode (include "nodeqos.enforcer" .) }}
+{{- $hasEnforcer := false }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}{{ $hasEnforcer = or $hasEnforcer .enforces }}{{ end }}
+{{- if and .Values.ownNode $hasEnforcer }}
+{{- $accounts := "[^:]+:nodeqos(-enforce)?" }}
+{{- if .Values.pools }}
+  {{- /* An account such as nodeqos-ci in another namespace may belong to anyone. */}}
+  {{- $accounts = printf "%s:(%s)" .Release.Namespace (include "nodeqos.agentNames" . | fromJsonArray | join "|") }}
+{{- end }}
 {{- if semverCompare "<1.30.0-0" .Capabilities.KubeVersion.Version }}
 {{- fail "ownNode needs Kubernetes 1.30; with ownNode=false, each agent's permissions are cluster-wide" }}
 {{- end }}
@@ -30,7 +37,7 @@ spec:
         resources: [events]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:{{ $accounts }}$')
   variables:
     - name: node
       expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
@@ -89,7 +96,7 @@ spec:
         resources: [pods/eviction]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:{{ $accounts }}$')
     # Skipping the other pods here is several times cheaper than in the validation.
     - name: is-evicted-pod
       expression: params.metadata.name == request.name
@@ -130,7 +137,7 @@ spec:
         resources: [nodes, nodes/status, pods/status]
   matchConditions:
     - name: is-agent
-      expression: request.userInfo.username.matches('^system:serviceaccount:[^:]+:nodeqos(-enforce)?$')
+      expression: request.userInfo.username.matches('^system:serviceaccount:{{ $accounts }}$')
   variables:
     # Comparing in both directions catches additions and removals.
     - name: pairs

@@ -1,5 +1,9 @@
-{{- $class := include "nodeqos.priorityClassName" . }}
-{{- if hasPrefix "system-" $class }}
+{{- $classes := list }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
+  {{- $class := include "nodeqos.priorityClassName" . }}
+  {{- if hasPrefix "system-" $class }}{{ $classes = append $classes $class }}{{ end }}
+{{- end }}
+{{- if $classes }}
 apiVersion: v1
 kind: ResourceQuota
 metadata:
@@ -13,5 +17,5 @@ spec:
     matchExpressions:
       - scopeName: PriorityClass
         operator: In
-        values: [{{ $class }}]
+        values: {{ uniq $classes | toJson }}
 {{- end }}

@@ -1,6 +1,3 @@
-{{- $agents := include "nodeqos.agents" . | fromJsonArray }}
-{{- $enforcers := compact (list (include "nodeqos.enforcer" .)) }}
-{{- $evicts := include "nodeqos.evicts" . }}
 {{- /* Takes the context, the role's name, the accounts that get it, and its verbs by resource.group, in pairs. */}}
 {{- define "nodeqos.role" }}
 {{- $ := index . 0 }}
@@ -34,30 +31,36 @@ subjects:
     namespace: {{ $.Release.Namespace | quote }}
   {{- end }}
 {{- end }}
-{{- range $agents }}
+{{- $readers := list }}
+{{- $statsReaders := list }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ . }}
+  name: {{ .name }}
   namespace: {{ $.Release.Namespace | quote }}
   {{- include "nodeqos.labels" (list $) }}
 automountServiceAccountToken: false
-{{- end }}
-{{- include "nodeqos.role" (list . "nodeqos-pods-reader" $agents (list "pods" "list, watch" "nodes" "get")) }}
-{{- if .Values.kubeletStats }}
-  {{- include "nodeqos.role" (list . "nodeqos-kubelet-reader" $agents (list "nodes/stats" "get")) }}
-{{- end }}
-{{- /* Only agents that enforce may write anything. */}}
-{{- if $enforcers }}
-  {{- $evictions := ternary (list) (list "pods/eviction" "create" "pods" "get" "replicasets.apps" "get") (empty $evicts) }}
-  {{- include "nodeqos.role" (list . "nodeqos-evictor" $enforcers (concat $evictions (list "events" "create, patch"))) }}
-  {{- if .Values.conditions }}
-    {{- include "nodeqos.role" (list . "nodeqos-node-marker" $enforcers (list "nodes" "get, patch" "nodes/status" "patch")) }}
-  {{- else if include "nodeqos.mayTaint" . }}
-    {{- include "nodeqos.role" (list . "nodeqos-node-tainter" $enforcers (list "nodes" "patch")) }}
+  {{- $readers = append $readers .name }}
+  {{- if .Values.kubeletStats }}{{ $statsReaders = append $statsReaders .name }}{{ end }}
+  {{- /* Only agents that enforce may write anything. Each pool has its own roles for that, so changing one affects no other. */}}
+  {{- if .enforces }}
+    {{- $prefix := ternary "nodeqos" .name (empty .pool) }}
+    {{- $account := list .name }}
+    {{- $evicts := include "nodeqos.evicts" . }}
+    {{- $evictions := ternary (list) (list "pods/eviction" "create" "pods" "get" "replicasets.apps" "get") (empty $evicts) }}
+    {{- include "nodeqos.role" (list $ (print $prefix "-evictor") $account (concat $evictions (list "events" "create, patch"))) }}
+    {{- with include "nodeqos.markingRole" . }}
+      {{- $rules := ternary (list "nodes" "get, patch" "nodes/status" "patch") (list "nodes" "patch") (eq . "node-marker") }}
+      {{- include "nodeqos.role" (list $ (print $prefix "-" .) $account $rules) }}
+    {{- end }}
+    {{- if and (include "nodeqos.overridesBudgets" .) $evicts }}
+      {{- include "nodeqos.role" (list $ (print $prefix "-pods-deleter") $account (list "pods" "delete" "pods/status" "patch")) }}
+    {{- end }}
   {{- end }}
-  {{- if and (include "nodeqos.overridesBudgets" .) $evicts }}
-    {{- include "nodeqos.role" (list . "nodeqos-pods-deleter" $enforcers (list "pods" "delete" "pods/status" "patch")) }}
-  {{- end }}
+{{- end }}
+{{- include "nodeqos.role" (list . "nodeqos-pods-reader" $readers (list "pods" "list, watch" "nodes" "get")) }}
+{{- with $statsReaders }}
+  {{- include "nodeqos.role" (list $ "nodeqos-kubelet-reader" . (list "nodes/stats" "get")) }}
 {{- end }}

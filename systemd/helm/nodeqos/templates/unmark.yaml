@@ -2,18 +2,13 @@
 Helm takes the agents' role away before they have stopped, and a dead agent removes nothing anyway. So once they can no longer
 mark their Nodes, a Job removes what is left. It covers all Nodes, and agents that go on enforcing restore their own marks.
 */}}
-{{- $mayMark := and (include "nodeqos.mayTaint" .) (include "nodeqos.enforcer" .) }}
-{{- $formerRole := "" }}
-{{- range list "nodeqos-node-marker" "nodeqos-node-tainter" }}
-  {{- if and $.Release.IsUpgrade (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" .) }}{{ $formerRole = . }}{{ end }}
-{{- end }}
 {{- $hooks := list }}
-{{- if $mayMark }}{{ $hooks = append $hooks "post-delete" }}{{ end }}
-{{- if $formerRole }}
-  {{- $losesConditions := and (eq $formerRole "nodeqos-node-marker") (not .Values.conditions) }}
-  {{- $losesPools := and (include "nodeqos.hasPools" .) (include "nodeqos.losesPools" .) }}
-  {{- if or (not $mayMark) $losesConditions $losesPools }}{{ $hooks = append $hooks "post-upgrade" }}{{ end }}
+{{- $tolerations := .Values.tolerations | default list }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
+  {{- if include "nodeqos.markingRole" . }}{{ $hooks = list "post-delete" }}{{ end }}
+  {{- if .pool }}{{ $tolerations = concat $tolerations (.Values.tolerations | default list) | uniq }}{{ end }}
 {{- end }}
+{{- if and .Release.IsUpgrade (include "nodeqos.losesMarking" .) }}{{ $hooks = append $hooks "post-upgrade" }}{{ end }}
 {{- $hook := join "," $hooks }}
 {{- define "nodeqos.hookAnnotations" }}
   annotations:
@@ -99,7 +94,7 @@ spec:
         - key: {{ . }}
           operator: Exists
         {{- end }}
-        {{- range .Values.tolerations }}
+        {{- range $tolerations }}
         {{- if .key }}
         - {{ toJson . }}
         {{- end }}
