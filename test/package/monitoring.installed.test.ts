@@ -69,7 +69,7 @@ function unknownNames(query: string): readonly string[] {
   const labels = [/(\w+)=~?"/g, /by \(([^)]*)\)/g, /{{(\w+)}}/g]
     .flatMap((pattern) => captures(query, pattern))
     .flatMap((list) => list.split(', '));
-  const known = ['node', 'job', 'instance', 'alertname', ...captures(query, /"(\w+)", "\$1"/g)];
+  const known = ['cluster', 'node', 'job', 'instance', 'alertname', ...captures(query, /"(\w+)", "\$1"/g)];
   const unknownMetrics = captures(query, /\b(nodeqos_\w+)/g).filter((name) => {
     const metric = METRICS.find((one) => one.name === name.replace(/_bucket$/, ''));
     known.push(...(metric?.labelNames ?? []), ...(metric?.name === name ? [] : ['le']));
