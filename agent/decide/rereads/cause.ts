@@ -134,7 +134,7 @@ function lossCircumstances(
   after: LedgerReading,
   { conditions }: ReclaimCauseContext,
 ): LossCircumstances | undefined {
-  if (conditions === undefined || after.terms?.isProtected !== true) return undefined;
+  if (conditions === undefined || !isUnderProtection(after)) return undefined;
   return {
     lostAt: new Date(conditions.latest.wallMs).toISOString(),
     cause: likelyCause(conditions, before.latest.atMs, hasRisen(lowEvents(before), lowEvents(after))),
@@ -206,6 +206,11 @@ function gapBelowRequestBytes(before: LedgerReading, after: LedgerReading, netRe
 
 function lowerRequestBytes(before: LedgerReading, after: LedgerReading): bigint {
   return least(before.terms?.requestBytes ?? 0n, after.terms?.requestBytes ?? 0n);
+}
+
+/** Whether an enforcing agent protected the container at the time of this reading. */
+export function isUnderProtection({ terms }: LedgerReading): boolean {
+  return terms?.isProtected === true;
 }
 
 export function wasReclaimed(before: LedgerSample, after: LedgerSample): boolean {

@@ -17,7 +17,7 @@ import { type MemoryQosPolicy } from '#config/policy.ts';
 import { protectsRequests } from '#config/scheme.ts';
 import { overrideOf } from '../overrides/resolve.ts';
 import { podName } from '../pods/pod.ts';
-import { coveringRequestBytes, LEAST_REREAD_BYTES } from './cause.ts';
+import { coveringRequestBytes, isUnderProtection, LEAST_REREAD_BYTES } from './cause.ts';
 import { circumstancesOf, failureHistory, recordOf } from './failures.ts';
 import { balanceBytes, mainLoss, recentRereadBytes } from './ledger.ts';
 
@@ -84,8 +84,8 @@ export function protectionOutcome(
   const hasUnknownRequests = watched.some((one) => lacksRequest(one, policy)) || undefined;
   if (!watched.some(isCovered)) return { state: 'none', containers: [], hasUnknownRequests, ...history };
   const losses = watched
-    // Skip a container until its first sample under protection, since its ledger still has the losses from before.
-    .filter((one) => one.rereads !== undefined && (mode === 'dry-run' || one.terms?.isProtected === true))
+    // Skip a container until its first sample in this mode, since its ledger still has the losses from the other one.
+    .filter((one) => one.rereads !== undefined && isUnderProtection(one) === (mode === 'enforce'))
     .filter(isCovered)
     .flatMap((one) => significantLoss(one, nowMs, failures) ?? []);
   const containers = losses.filter(isReread).sort(largestFirst('rereadBytes'));

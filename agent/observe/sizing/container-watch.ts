@@ -1,5 +1,6 @@
 import {
   cacheTurnoverBetween,
+  isUnderProtection,
   limitMetAtMs,
   readRateSince,
   wasReclaimed,
@@ -244,8 +245,8 @@ export class ContainerWatch {
   }
 
   /**
-   * Continues a container's saved rereads. The time since the saved sample is judged like any other interval, unless the container's
-   * protection was reset in the meantime.
+   * Continues a container's saved rereads. The time since the saved sample is judged like any other interval, unless both agents
+   * protect the container and its values were reset between them.
    */
   #resumedRereads(
     node: SampledNode,
@@ -253,7 +254,7 @@ export class ContainerWatch {
     found: WatchedContainer,
   ): RereadLedger | undefined {
     const rereads = stored.rereads && { ...stored.rereads, bytes: {} };
-    const wasReset = stored.terms?.isProtected === true && !hasProtection(node, found);
+    const wasReset = isUnderProtection(stored) && isUnderProtection(found) && !hasProtection(node, found);
     return wasReset ? rereads : this.#nextRereads(node, { ...stored, rereads }, found);
   }
 
@@ -301,7 +302,7 @@ export class ContainerWatch {
 
   #withRereads(node: SampledNode, before: WatchedContainer, next: WatchedContainer): WatchedContainer {
     const withTerms = this.#withLedgerFacts(node, next, next.minute.at(-2));
-    const readsEvents = isNewlyProtected(before, withTerms) || wasReclaimed(before.latest, next.latest);
+    const readsEvents = hasProtectionChanged(before, withTerms) || wasReclaimed(before.latest, next.latest);
     const after = { ...withTerms, podSample: this.#podSample(node, before, readsEvents) };
     const rereads = this.#nextRereads(node, before, after);
     return { ...after, rereads, limitMetAtMs: limitMetAtMs(before, after) };
@@ -312,10 +313,10 @@ export class ContainerWatch {
     before: LedgerReading & { readonly rereads?: RereadLedger },
     after: WatchedContainer,
   ): RereadLedger | undefined {
-    // Protection is not to blame for what a container lost before it was protected.
-    if (isNewlyProtected(before, after)) return onlyTotals(before.rereads);
+    // A loss without protection is no failure of protection, and a loss under protection is no reason to turn it on.
+    if (hasProtectionChanged(before, after)) return onlyTotals(before.rereads);
     // The values only matter for judging a reclaim, so they are not read for most samples.
-    const needsValues = after.terms?.isProtected === true && wasReclaimed(before.latest, after.latest);
+    const needsValues = isUnderProtection(after) && wasReclaimed(before.latest, after.latest);
     const surroundings = {
       isLowWritten: needsValues && isLowWritten(node, after),
       conditions: this.#conditions,
@@ -340,8 +341,8 @@ export class ContainerWatch {
   }
 }
 
-function isNewlyProtected(before: LedgerReading, after: LedgerReading): boolean {
-  return after.terms?.isProtected === true && before.terms?.isProtected !== true;
+function hasProtectionChanged(before: LedgerReading, after: LedgerReading): boolean {
+  return isUnderProtection(before) !== isUnderProtection(after);
 }
 
 function needsSample({ watched, sampling, wasSkipped }: Entry, { node, isViewed }: Scan): boolean {

@@ -1,4 +1,5 @@
 import { podName } from '#agent/decide/pods/pod.ts';
+import { isUnderProtection } from '#agent/decide/rereads/cause.ts';
 import {
   nextConditions,
   type RecentReclaimConditions,
@@ -66,10 +67,11 @@ export class ProtectionStep {
     if (stored === undefined) return;
     this.#failures = stored.failures;
     containers.resume(stored.containers);
+    if (!stored.containers.some(isUnderProtection)) return;
+    this.#saver?.noteStoredProtection();
     // The earlier agent's values are still in the files, so treat the policy as already enforced, and its containers as still
     // protected.
-    if (stored.containers.some(({ terms }) => terms?.isProtected === true))
-      this.#enforced = enforcedPolicy(this.#deps.facts());
+    this.#enforced = enforcedPolicy(this.#deps.facts());
   }
 
   /** Records the node's conditions, by which the containers' cache losses are judged. Call before the tick reads the containers. */

@@ -1,4 +1,5 @@
 import { finishesWithin } from '#agent/deadline.ts';
+import { isUnderProtection } from '#agent/decide/rereads/cause.ts';
 import type { FailureRecord } from '#agent/model/rereads.ts';
 import type { WatchedContainer } from '#agent/model/sizing.ts';
 import type { Clock, VerdictStore } from '#agent/ports.ts';
@@ -25,12 +26,19 @@ export class VerdictSaver {
   #saved: (VerdictState & { readonly atMs: number }) | undefined;
   #writing: Promise<void> | undefined;
   #hasFailed = false;
+  /** Whether the file has a protected container. It may still be the file of an earlier agent. */
+  #hasStoredProtection = false;
 
   constructor(store: VerdictStore, clock: Clock, reporter: Pick<EventReporter, 'reportFailure'>) {
     this.#store = store;
     this.#clock = clock;
     this.#reporter = reporter;
     this.#startedAtMs = clock.nowMs();
+  }
+
+  /** Notes that the earlier agent has stored protected containers. */
+  noteStoredProtection(): void {
+    this.#hasStoredProtection = true;
   }
 
   /** Saves the state if a save is due. A changed failure is saved at once, so that the next agent does not report it again. */
@@ -58,16 +66,19 @@ export class VerdictSaver {
     if (this.#hasFailed && ageMs >= RETRY_MS) return true;
     if (containers === saved.containers || ageMs < SAVE_EVERY_MS.loss) return false;
     if (nowMs - Math.max(saved.atMs, this.#startedAtMs) >= SAVE_EVERY_MS.routine) return true;
-    if (containers.some((one) => isProtected(one) && hasLostSince(one, saved.atMs))) return true;
+    // Save a change of mode, or the agent after a kill would count the losses since then under the earlier mode.
+    if (containers.some(isUnderProtection) !== this.#hasStoredProtection) return true;
+    if (containers.some((one) => isUnderProtection(one) && hasLostSince(one, saved.atMs))) return true;
     if (ageMs < SAVE_EVERY_MS.newContainer) return false;
-    const known = new Set(saved.containers.filter(isProtected).map(({ cgroup }) => cgroup));
-    return containers.some((one) => isProtected(one) && !known.has(one.cgroup));
+    const known = new Set(saved.containers.filter(isUnderProtection).map(({ cgroup }) => cgroup));
+    return containers.some((one) => isUnderProtection(one) && !known.has(one.cgroup));
   }
 
   #save(state: VerdictState, toStore: readonly WatchedContainer[]): Promise<void> {
     const atMs = this.#clock.nowMs();
     const containers = toStore.filter(({ endedAtMs }) => endedAtMs === undefined);
     this.#saved = { ...state, atMs };
+    this.#hasStoredProtection = state.containers.some(isUnderProtection);
     this.#writing = this.#store.write({ containers, failures: state.failures }, atMs).then((failure) => {
       this.#writing = undefined;
       this.#hasFailed = failure !== undefined;
@@ -76,10 +87,6 @@ export class VerdictSaver {
     });
     return this.#writing;
   }
-}
-
-function isProtected({ terms }: WatchedContainer): boolean {
-  return terms?.isProtected === true;
 }
 
 function hasLostSince({ rereads }: WatchedContainer, sinceMs: number): boolean {

@@ -107,11 +107,14 @@ export class WatchedPod {
   }
 
   /** A new agent takes over what the present one would save at a stop, or else what it has `stored`. */
-  restart(stored: readonly StoredContainer[] = this.watch.all): this {
+  restart(
+    stored: readonly StoredContainer[] = this.watch.all,
+    enforced: MemoryQosPolicy | null = SOFT,
+  ): this {
     this.#recent = undefined;
     this.watch = new ContainerWatch();
     this.watch.resume(stored);
-    this.watch.noteEnforced(SOFT);
+    this.watch.noteEnforced(enforced ?? undefined);
     return this;
   }
 

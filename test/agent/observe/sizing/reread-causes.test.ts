@@ -347,6 +347,40 @@ describe('a restarted agent', () => {
   });
 });
 
+describe('a dry run after enforcing', () => {
+  const LOSS = { reclaimed: 120, used: -100, reread: 20, low: 3 };
+  const failing = () => new WatchedPod(300).withLows().add('db', LOSS).tick();
+  const benefiting = (pod: WatchedPod) => pod.outcome(SOFT, 'dry-run').containers;
+
+  describe.each<[string, (pod: WatchedPod) => unknown]>([
+    ['a reload', (pod) => pod.watch.noteEnforced(undefined)],
+    ['a restart', (pod) => pod.restart(pod.watch.all, null)],
+    ['a reset and a restart', (pod) => pod.withLows({ db: 0 }).restart(pod.watch.all, null)],
+  ])('through %s', (_, switchToDryRun) => {
+    it('does not list an earlier loss, neither before its first sample nor when more is reread', () => {
+      const pod = failing();
+      expect(pod.outcome().state).toBe('fails');
+      switchToDryRun(pod);
+      expect(benefiting(pod)).toEqual([]);
+      expect(benefiting(pod.tick(1000))).toEqual([]);
+      expect(benefiting(pod.add('db', { reread: 50, used: 50 }).tick())).toEqual([]);
+    });
+
+    it('does not list a loss that the enforcing agent had not sampled yet', () => {
+      const pod = new WatchedPod(300).withLows().add('db', LOSS);
+      switchToDryRun(pod);
+      expect(benefiting(pod.tick(1000).add('db', { reread: 50, used: 50 }).tick())).toEqual([]);
+    });
+
+    it('lists only what is lost from then on', () => {
+      const pod = failing();
+      switchToDryRun(pod);
+      pod.tick(1000).add('db', { reclaimed: 60, used: -50, reread: 10 }).tick();
+      expect(benefiting(pod)).toMatchObject([{ lostBytes: 60 * MI, rereadBytes: 10 * MI }]);
+    });
+  });
+});
+
 describe('protection', () => {
   const rereading = () => new WatchedPod(200).add('db', TURNOVER).tick().add('db', TURNOVER).tick();
   const containers = [{ pod: 'default/shop', container: 'db', rereadBytes: 50 * MI, lostBytes: 60 * MI }];
@@ -402,7 +436,8 @@ describe('protection', () => {
   });
 
   it('is not judged in dry-run, which lists the containers that it would help', () => {
-    expect(rereading().outcome(SOFT, 'dry-run')).toMatchObject({ state: 'dry-run', containers });
+    const pod = new WatchedPod(200, {}, null).add('db', TURNOVER).tick().add('db', TURNOVER).tick();
+    expect(pod.outcome(SOFT, 'dry-run')).toMatchObject({ state: 'dry-run', containers });
   });
 
   it.each([

@@ -21,6 +21,7 @@ class Followed {
   /** The likely cause of the next losses. */
   cause: FailureCause = FAILURE_CAUSES.unknown({ readers: [] });
   readonly saved: StoredVerdict[] = [];
+  stored: StoredVerdict | undefined;
   writeError: string | undefined;
   trouble: string | undefined;
   #nowMs = 0;
@@ -47,7 +48,7 @@ class Followed {
     },
     containers: this.#containers,
     store: {
-      read: () => undefined,
+      read: () => this.stored,
       write: (verdict) => {
         this.saved.push(verdict);
         return Promise.resolve(this.writeError);
@@ -56,6 +57,10 @@ class Followed {
     conditions: () => ({}),
     facts: () => this.facts,
   });
+
+  get savedProtection() {
+    return this.saved.map(({ containers }) => containers[0]?.terms?.isProtected);
+  }
 
   /** Another protected container starts. */
   addContainer(name: string): void {
@@ -68,9 +73,14 @@ class Followed {
   /** Returns the verdict after that tick. */
   async tick(afterMinutes: number, lostMib = 0n, rereadMib = lostMib): Promise<string> {
     this.#nowMs += afterMinutes * MINUTE_MS;
+    const isProtected = this.facts.mode === 'enforce';
+    if (isProtected !== this.#db.terms?.isProtected) {
+      this.#db = { ...this.#db, terms: { requestBytes: 1024n * MIB, isProtected }, rereads: undefined };
+      this.#containers.all = [this.#db];
+    }
     const bytes = lostMib * MIB;
     const lostAt = new Date(Date.UTC(2026, 4, 6, 3) + this.#nowMs).toISOString();
-    const loss = this.facts.mode === 'enforce' ? { lostAt, cause: this.cause } : undefined;
+    const loss = isProtected ? { lostAt, cause: this.cause } : undefined;
     const turnover = {
       reclaimed: bytes === 0n ? [] : [{ cause: 'within-request', bytes, loss } as const],
       rereadBytes: rereadMib * MIB,
@@ -214,6 +224,28 @@ describe('the protection verdict over time', () => {
     expect(await savesAfter(0, 10n)).toBe(2);
     expect(await savesAfter(0, 0n, 5n)).toBe(3);
     expect(node.saved.at(-1)?.failures).toMatchObject([{ isOngoing: true }]);
+  });
+
+  it('is saved within seconds of each change of mode, and only once', async () => {
+    const node = new Followed();
+    for (const mode of ['enforce', 'dry-run', 'dry-run', 'enforce', 'enforce'] as const) {
+      node.facts = { ...node.facts, mode };
+      await node.tick(0.1);
+    }
+    expect(node.savedProtection).toEqual([true, false, true]);
+  });
+
+  it('is saved at once by a dry run that follows an enforcing agent, but not by one that follows a dry run', async () => {
+    const savedAfter = async (isProtected: boolean) => {
+      const node = new Followed();
+      const terms = { requestBytes: 1024n * MIB, isProtected };
+      node.stored = { containers: [{ ...watchedContainer('db', [{}]), terms }], failures: [] };
+      node.facts = { ...node.facts, mode: 'dry-run' };
+      node.step.resume();
+      await node.tick(0);
+      return node.savedProtection;
+    };
+    expect([await savedAfter(true), await savedAfter(false)]).toEqual([[false], []]);
   });
 
   it('is saved once a minute while containers keep starting', async () => {

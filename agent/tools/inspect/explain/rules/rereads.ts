@@ -96,7 +96,7 @@ function causeSentences(rereads: ContainerRereads, context: RereadContext): read
     ];
   if (cause === undefined)
     return [
-      'The cause is not known: its cache was reclaimed before the agent started, before the container was protected, or over a day ago.',
+      'The cause is not known: its cache was reclaimed before the agent started, before its protection was last turned on or off, or over a day ago.',
     ];
   const earlier = [...new Set([...REREAD_CAUSES, ...Object.keys(bytesByCause)])]
     .filter((other) => other !== cause && (bytesByCause[other] ?? 0) >= LEAST_REREAD_BYTES)
