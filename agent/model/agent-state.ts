@@ -1,6 +1,7 @@
 // The part of /state that the tools read back. agent/report/http/state-document.ts writes it.
 
 import * as z from 'zod';
+import type { LeftoverValues } from '#cgroup/write/leftovers.ts';
 import { NODE_CONDITIONS, SIGNALS } from '#config/signal.ts';
 import { CONFIGURATION_SUMMARY } from '#config/summary.ts';
 import { integer, listOf } from '#config/text/json-schemas.ts';
@@ -139,6 +140,8 @@ export interface MemoryQosSummary extends MemoryQosOutcome {
   readonly values?: { readonly asPlanned: number; readonly toWrite: number };
   /** The memory in use that memory.min or memory.low covers now. */
   readonly protected?: { readonly podsBytes: bigint; readonly servicesBytes: bigint };
+  /** Checked only while the running agent is in dry-run. */
+  readonly leftover?: LeftoverValues;
 }
 
 /** The running agent as `status` shows it. Most fields are absent if it does not respond. */
@@ -153,5 +156,5 @@ export interface ReportedAgentState
     AgentState,
     'conditions' | 'thresholds' | 'forecasts' | 'memoryQosSetup' | 'memoryQos' | keyof MemoryQosOutcome
   > {
-  readonly view: AgentView;
+  readonly view: AgentView & Pick<AgentState['agent'], 'mode' | 'lastTickAt'>;
 }

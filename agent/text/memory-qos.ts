@@ -5,6 +5,7 @@ import type { PageMemoryQos } from '../model/page.ts';
 import type { KeepFreeLimit } from '../model/tick.ts';
 import { limitedPodsText } from './flood-limit.ts';
 import { humanBytes } from './human.ts';
+import { LEFTOVER_REMEDY, leftoverText } from './leftover-values.ts';
 import { reclaimedFromText } from './reclaimed-from.ts';
 import { protectionText } from './rereads.ts';
 import { truncatedList } from './sentences.ts';
@@ -19,14 +20,15 @@ const KEEP_FREE_LIMITS: Readonly<Record<KeepFreeLimit, string>> = {
 
 /** The summary as labelled lines, without the unknown ones. `isDryRun` is the mode of the running agent. */
 export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): PageMemoryQos['facts'] {
-  const { setup, values, protected: amounts, keepFree } = summary;
+  const { setup, values, protected: amounts, leftover, keepFree } = summary;
   const texts = {
     'Memory QoS': setupText(setup),
     Protection: outcomeText(summary),
     Values: values && valuesText(values, isDryRun),
-    [coveredTerm(summary)]:
+    [coveredTerm(summary, isDryRun)]:
       amounts &&
       `${humanBytes(amounts.podsBytes)} in pods and ${humanBytes(amounts.servicesBytes)} in system services`,
+    'Left over': leftover && leftoverWithRemedy(leftover),
     'Kept free': keepFree && keptFreeText(keepFree),
     'Giving up page cache': keepFree?.reclaimedFrom && reclaimedFromText(keepFree.reclaimedFrom),
     'Flood limit': keepFree?.limitedPods && limitedPodsText(keepFree.limitedPods),
@@ -35,9 +37,16 @@ export function memoryQosFacts(summary: MemoryQosSummary, isDryRun: boolean): Pa
 }
 
 /** The memory that the values cover is not called "Protected" if they do not work, or if nodeqos does not maintain them. */
-function coveredTerm({ setup, protection }: MemoryQosSummary): string {
+function coveredTerm({ setup, protection }: MemoryQosSummary, isDryRun: boolean): string {
   const isIneffective = protection?.state === 'not-in-force' || protection?.state === 'fails';
-  return setup.enabled && !isIneffective ? 'Protected' : 'Values cover';
+  return setup.enabled && !isDryRun && !isIneffective ? 'Protected' : 'Values cover';
+}
+
+function leftoverWithRemedy(leftover: NonNullable<MemoryQosSummary['leftover']>): string | undefined {
+  const found = leftoverText(leftover);
+  return found === undefined || 'error' in leftover
+    ? found
+    : `${found}. To restore the originals, ${LEFTOVER_REMEDY}`;
 }
 
 /** Beside a kubelet with Soft, the name of the protection would mislead: `safe` stays on, but changes no value of the pods. */

@@ -62,6 +62,11 @@ export function isOwnValue({ written, previous, isFloodLimit }: JournalRecord, t
   return isFloodLimit === true || [written, previous?.trimEnd()].includes(text.trimEnd());
 }
 
+/** Whether a file with this content still holds the last write. That is stricter than `isOwnValue`: `previous` may be another writer's. */
+export function holdsLastWrite({ written, isFloodLimit }: JournalRecord, text: string): boolean {
+  return isFloodLimit === true || written.trimEnd() === text.trimEnd();
+}
+
 /** Whether a file with this value, in canonical form, is as it was before the record's last write. */
 export function isValueBeforeWrite({ previous, before }: JournalRecord, value: string | null): boolean {
   return value === limitText(previous ?? before);

@@ -6,6 +6,7 @@ import { signalReadings } from '#agent/decide/signals/signals.ts';
 import { thresholdsOf } from '#agent/inputs/thresholds.ts';
 import { isNative } from '#agent/native/native.ts';
 import { readConfinement } from '#agent/observe/agent/confinement.ts';
+import { readLeftoverValues } from '#agent/observe/memory-qos/leftover-values.ts';
 import { readNodeCounters } from '#agent/observe/node/node-counters.ts';
 import { readHiddenMemory } from '#agent/observe/node/own-memory.ts';
 import { readLockStatus } from '#cgroup/disk/lock-owner.ts';
@@ -40,7 +41,7 @@ export async function ownFacts(
   const thresholds = thresholdsOf(context, readings);
   const hidden = readHiddenMemory(root);
   const isHost = root.kind === 'host';
-  const { agent, outcome } = lock?.kind === 'taken' ? await queryAgent(context, lock.listen) : {};
+  const { agent, outcome, leftover } = lock?.kind === 'taken' ? await queryAgent(context, lock.listen) : {};
   const running = lock?.kind === 'taken' ? (agent ?? {}) : lock?.kind === 'free' ? null : undefined;
   return {
     configuration: context.nodeqosFacts,
@@ -76,6 +77,7 @@ export async function ownFacts(
     unlikeAgent: context.unlikeAgent,
     agent,
     outcome,
+    leftover,
     user: isHost ? context.user : undefined,
     confinement: readConfinement(root.files),
     nativeError: isNative(native) ? undefined : native.whyUnavailable,
@@ -85,13 +87,14 @@ export async function ownFacts(
 }
 
 async function queryAgent(
-  { stateDirectory = '', nodeqos }: DoctorContext,
+  { root, stateDirectory = '', nodeqos }: DoctorContext,
   listen: string = nodeqos.listen,
-): Promise<Pick<NodeqosFacts, 'agent' | 'outcome'>> {
+): Promise<Pick<NodeqosFacts, 'agent' | 'outcome' | 'leftover'>> {
   const found = await findRunningAgent(stateDirectory, listen);
   if (found.kind !== 'answers') return {};
   const { view, protection, keepFree } = found.memory;
-  return { agent: view, outcome: { protection, keepFree } };
+  const leftover = view.mode === 'dry-run' ? readLeftoverValues(root, stateDirectory) : undefined;
+  return { agent: view, outcome: { protection, keepFree }, leftover };
 }
 
 function sorted(signals: readonly Signal[]): readonly Signal[] {

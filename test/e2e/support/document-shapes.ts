@@ -341,6 +341,7 @@ const NODE_STATUS = z.looseObject({
     }),
     values: fields({ asPlanned: z.int(), toWrite: z.int() }).optional(),
     protected: fields({ podsBytes: bytes, servicesBytes: bytes }).optional(),
+    leftover: z.union([fields({ count: z.int().nonnegative() }), fields({ error: text })]).optional(),
     protection: fields({
       state: text,
       containers: z.array(

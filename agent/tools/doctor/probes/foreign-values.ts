@@ -6,7 +6,7 @@ import { targetKey } from '#cgroup/tree/limit-port.ts';
 import { formatLimit, kernelDefault, type Limit, type MemoryFile } from '#cgroup/tree/memory-files.ts';
 import { isContainerScope } from '#cgroup/tree/runtimes.ts';
 import { type CgroupReading, readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
-import { type JournalRecord } from '#cgroup/write/journal-record.ts';
+import { holdsLastWrite, type JournalRecord } from '#cgroup/write/journal-record.ts';
 import type { ForeignValues, UnitSetting } from '../rules/facts.ts';
 
 /** The records of a node's journal, or why they are unavailable. */
@@ -49,7 +49,7 @@ function setLimits({ cgroup, min, low, high }: CgroupReading): readonly SetLimit
 
 function isOwn({ cgroup, value }: SetLimit, record: JournalRecord | undefined, tree: FileTree): boolean {
   if (record === undefined || record.inode !== tree.inodeOf(cgroup)) return false;
-  return record.isFloodLimit === true || record.written.trim() === formatLimit(value);
+  return holdsLastWrite(record, formatLimit(value));
 }
 
 function nameOf({ cgroup, file, value }: SetLimit): string {

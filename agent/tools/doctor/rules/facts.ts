@@ -9,6 +9,7 @@ import type { Pod } from '#agent/model/pod.ts';
 import type { ContainerHistory } from '#agent/model/sizing.ts';
 import type { AncestorShortfall } from '#cgroup/memory-qos/ancestors.ts';
 import type { Warning } from '#cgroup/warning.ts';
+import type { LeftoverValues } from '#cgroup/write/leftovers.ts';
 import type { CgroupDriver } from '#config/kubelet/settings.ts';
 import type { NodeQosSettings } from '#config/nodeqos/settings.ts';
 import type { Signal } from '#config/signal.ts';
@@ -285,6 +286,8 @@ export interface NodeqosFacts {
   /** The running agent's report of itself; absent if no agent answers. */
   readonly agent?: AgentView;
   readonly outcome?: MemoryQosOutcome;
+  /** Checked only while the running agent is in dry-run. */
+  readonly leftover?: LeftoverValues;
   /** Set if a running agent has settings that cannot be read from here. */
   readonly unlikeAgent?: string;
   /** The user that the doctor runs as; absent unless the node is this machine. */

@@ -7,6 +7,7 @@ import type { DoctorFacts } from './facts.ts';
 import { keepFreeChecks } from './keep-free-checks.ts';
 import { kernelChecks } from './kernel-checks.ts';
 import { kubeletChecks } from './kubelet-checks.ts';
+import { leftoverChecks } from './leftover-checks.ts';
 import { memoryQosFeatures } from './memory-qos-features.ts';
 import { nodeqosChecks, runningAgent } from './nodeqos-checks.ts';
 import { planChecks, settingChecks } from './plan-checks.ts';
@@ -62,6 +63,7 @@ export function doctorReport(facts: DoctorFacts): DoctorReport {
     ...runtimeChecks(facts),
     ...writerChecks(facts),
     ...nodeqosChecks(facts),
+    ...leftoverChecks(facts),
     ...settingChecks(facts),
     ...planChecks(facts),
     ...requestChecks(facts),

@@ -2,9 +2,11 @@ import { Failure } from '#agent/exit.ts';
 import { memoryQosSetupOf } from '#agent/inputs/node-setup.ts';
 import type { ReportedAgentState } from '#agent/model/agent-state.ts';
 import type { OverviewPod } from '#agent/model/overview.ts';
+import { readLeftoverValues } from '#agent/observe/memory-qos/leftover-values.ts';
 import { readProtectedMemory } from '#agent/observe/overview/protected-memory.ts';
 import { readContainers } from '#agent/observe/sizing/read-sample.ts';
 import { planOfNode } from '#agent/tools/limits/load-plan.ts';
+import { stateDirectoryOf } from '#agent/tools/shared/first-tick.ts';
 import type { LoadedNode } from '#agent/tools/shared/load-node.ts';
 import { readCgroupSnapshot } from '#cgroup/tree/snapshot.ts';
 import { type MemoryQosStatus, mostAffectedContainers } from './memory-qos.rules.ts';
@@ -31,11 +33,18 @@ export function readMemoryQosStatus(node: LoadedNode, agent: AgentFacts): Memory
     setup,
     values: counts && { asPlanned: counts.keep, toWrite: counts.write },
     protected: readProtectedMemory(root.cgroups, snapshot, node),
+    leftover: leftoverOf(node, agent),
     protection,
     keepFree: keepFree?.keptBytes === undefined ? undefined : keepFree,
     keptFreeBytes: keepFree?.keptBytes,
     ...(node.podSnapshot && mostAffectedContainers(readContainers(sampled, node.pods, 0), agent.pods)),
   };
+}
+
+function leftoverOf(node: LoadedNode, { state }: AgentFacts): MemoryQosStatus['leftover'] {
+  const stateDirectory = stateDirectoryOf(node);
+  if (state?.view.mode !== 'dry-run' || stateDirectory === undefined) return undefined;
+  return node.root && readLeftoverValues(node.root, stateDirectory);
 }
 
 function valueCounts(
