@@ -70,3 +70,8 @@ export function wasOomKilled(container: Container): boolean {
 export function hasMemoryVolume({ volumes }: Pod): boolean {
   return volumes.some(({ memoryBacked }) => memoryBacked);
 }
+
+/** Whether this is a pod of one of the agent's DaemonSets. The chart names that of a pool `nodeqos-POOL`. */
+export function isAgentPod({ labels, controllerKind }: Pod): boolean {
+  return controllerKind === 'DaemonSet' && /^nodeqos(?:-|$)/.test(labels.get('app.kubernetes.io/name') ?? '');
+}

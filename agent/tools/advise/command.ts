@@ -1,7 +1,7 @@
 import { defineCommand } from '#agent/cli/console/command.ts';
 import { NODE_OPTIONS } from '#agent/cli/options.ts';
 import { type NodeArguments, optionValue } from '#agent/cli/parse-params.ts';
-import { podName } from '#agent/decide/pods/pod.ts';
+import { isAgentPod, podName } from '#agent/decide/pods/pod.ts';
 import { strayWarnings } from '#agent/decide/pods/stray-processes.ts';
 import { workloadContainer } from '#agent/decide/sizing/workload.ts';
 import { EXIT, type ExitStatus, Failure } from '#agent/exit.ts';
@@ -170,9 +170,7 @@ async function fromNode(
     io,
   );
   const { histories, pods, peaksBytes, warnings } = loadHistory(node, Date.now());
-  const agent = node.pods.find(({ labels }) =>
-    /^nodeqos(?:-enforce)?$/.test(labels.get('app.kubernetes.io/name') ?? ''),
-  );
+  const agent = node.pods.find(isAgentPod);
   return {
     histories: histories.filter(filter.passes),
     pods: pods.filter(({ pod }) => filter.passes(workloadContainer(pod, ''))),

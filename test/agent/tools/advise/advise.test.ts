@@ -114,7 +114,12 @@ describe('advise', () => {
     const node = await smallNode();
     const agent = {
       ...runningPod('nodeqos-x', '128Mi'),
-      metadata: { name: 'nodeqos-x', namespace: 'nodeqos', labels: { 'app.kubernetes.io/name': 'nodeqos' } },
+      metadata: {
+        name: 'nodeqos-x',
+        namespace: 'nodeqos',
+        labels: { 'app.kubernetes.io/name': 'nodeqos-databases' },
+        ownerReferences: [{ kind: 'DaemonSet', name: 'nodeqos-databases', controller: true }],
+      },
     };
     const memory = (rss: number, workingSet = rss) => ({
       rssBytes: rss * MI,
