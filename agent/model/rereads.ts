@@ -182,9 +182,9 @@ const loss = z.object({
   pod: z.string(),
   container: z.string(),
   /** The rereads in the last ten minutes. */
-  rereadBytes: z.number(),
+  rereadBytes: z.int(),
   /** Those rereads, plus what it has not read back yet. Absent from an older agent. */
-  lostBytes: z.number().optional(),
+  lostBytes: z.int().optional(),
   ...circumstances,
 });
 
@@ -193,7 +193,7 @@ export type PendingLoss = z.output<typeof pendingLoss>;
 const pendingLoss = z.object({
   pod: z.string(),
   container: z.string(),
-  lostBytes: z.number(),
+  lostBytes: z.int(),
   ...circumstances,
 });
 

@@ -2,6 +2,7 @@
 
 import type {
   PendingLoss,
+  PROTECTION_STATES,
   ProtectionFailure,
   ProtectionLoss,
   ProtectionOutcome,
@@ -16,6 +17,16 @@ const CAUSE_LABELS: Readonly<Record<RereadCause, string>> = {
   throttled: 'by throttling',
   'within-request': 'within its request',
   'beyond-request': 'beyond its request',
+};
+
+/** The first words of each verdict. */
+export const VERDICT_LABELS: Readonly<Record<(typeof PROTECTION_STATES)[number], string>> = {
+  holds: 'holds',
+  fails: 'does not hold',
+  'not-in-force': 'not in force',
+  'dry-run': 'not enforced',
+  none: 'none',
+  unknown: 'unknown',
 };
 
 const UNKNOWN_REQUESTS =
@@ -73,21 +84,21 @@ function stateText(outcome: ProtectionOutcome): string {
   const losses = truncatedList(containers.map(lossText));
   switch (state) {
     case 'holds':
-      return `holds${pendingLossesText(outcome)}; ${historyText(outcome)}`;
+      return `${VERDICT_LABELS.holds}${pendingLossesText(outcome)}; ${historyText(outcome)}`;
     case 'fails':
-      return `does not hold; page cache was reclaimed within a request: ${losses}${explanationText(outcome)}`;
+      return `${VERDICT_LABELS.fails}; page cache was reclaimed within a request: ${losses}${explanationText(outcome)}`;
     case 'not-in-force':
-      return `not in force; ${reason?.message ?? 'run nodeqos doctor to see why'}`;
+      return `${VERDICT_LABELS['not-in-force']}; ${reason?.message ?? 'run nodeqos doctor to see why'}`;
     case 'dry-run':
       return containers.length === 0
-        ? `not enforced in dry-run; no container would have needed it ${dryRunPeriodText(watchingSince)}`
-        : `not enforced in dry-run; these containers would benefit: ${losses}`;
+        ? `${VERDICT_LABELS['dry-run']} in dry-run; no container would have needed it ${dryRunPeriodText(watchingSince)}`
+        : `${VERDICT_LABELS['dry-run']} in dry-run; these containers would benefit: ${losses}`;
     case 'none':
       return outcome.hasUnknownRequests === true
-        ? 'none'
-        : 'none; the settings do not protect any running container';
+        ? VERDICT_LABELS.none
+        : `${VERDICT_LABELS.none}; the settings do not protect any running container`;
     case 'unknown':
-      return 'unknown; the agent cannot observe its node';
+      return `${VERDICT_LABELS.unknown}; the agent cannot observe its node`;
     default:
       return [
         `reported as ${unrecognisedText(state)}`,

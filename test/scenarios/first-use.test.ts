@@ -82,7 +82,7 @@ describe('a node close to its threshold', () => {
       const node = await withMakeRoomRecord(roomMiB);
       const fleet = (await run('fleet', node.root, ...PROTECT)).stdout;
       const status = (await node.run('status', ...PROTECT)).stdout;
-      expect(/^n1 +(\S+)/m.exec(fleet)?.[1]).toBe(state);
+      expect(/^n1 .* (\S+) +memory.available/m.exec(fleet)?.[1]).toBe(state === 'ok' ? 'none' : state);
       expect(status).toContain(`  ${isWithin ? 'low, not yet confirmed' : state}\n`);
       for (const text of [fleet, status]) expect(text.includes('is below its threshold, but')).toBe(isWithin);
     },

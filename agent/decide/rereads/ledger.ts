@@ -17,7 +17,7 @@ import { HOUR_MS, MINUTE_MS } from '#config/numbers/duration.ts';
 import { LEAST_REREAD_BYTES } from './cause.ts';
 
 /** Rereads count as recent for this long. */
-const RECENT_MS = 10 * MINUTE_MS;
+export const RECENT_MS = 10 * MINUTE_MS;
 export const BALANCE_KEPT_MS = 24 * HOUR_MS;
 /** A cap, since a container under constant reclaim adds a balance with every sample. */
 const MAX_BALANCES = 32;

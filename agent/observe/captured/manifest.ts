@@ -1,5 +1,6 @@
 import { stringify } from 'lossless-json';
 import * as z from 'zod';
+import { AGENT_REPORT } from '#agent/model/agent-report.ts';
 import type { NodeFilesystems } from '#agent/model/node.ts';
 import { API_VERSION } from '#config/api-version.ts';
 import type { KubeletReadOptions } from '#config/kubelet/read.ts';
@@ -109,12 +110,14 @@ const MANIFEST = z.object({
       memoryTotalBytes: lenient(integer),
     }),
   ),
+  /** What the agent said when the capture was taken. Absent if an older release captured the node. */
+  agent: lenient(AGENT_REPORT),
   failures: listOf(failure),
 });
 
 /**
  * `nodeqos-capture.json`, at the top of an archive or its unpacked directory: the facts that the captured files do not
- * contain. Only a real host's has a timestamp, so an unchanged fake node yields an identical archive.
+ * contain. Only a real host or a running agent adds a timestamp, so an unchanged fake node yields an identical archive.
  */
 export type CaptureManifest = z.output<typeof MANIFEST>;
 

@@ -39,6 +39,7 @@ import { asRecord } from '#config/text/plain-value.ts';
 import { stopFileOf } from '../shared/first-tick.ts';
 import { historyDirectoryOf } from '../shared/history.ts';
 import type { LoadedNode } from '../shared/load-node.ts';
+import { readAgentReport } from './agent-report.ts';
 import { CAPTURED_PROC_FILES, CapturedFiles, captureCgroups } from './captured-files.ts';
 import { redactedConfiguration } from './redacted-configuration.ts';
 import {
@@ -101,6 +102,7 @@ export async function captureNode(
     ...(filesystems.size === 0 ? {} : { filesystems }),
     takenAt: root.kind === 'host' ? new Date().toISOString() : root.capture?.takenAt,
     host,
+    agent: await readAgentReport(node),
     failures: captured.failures,
   });
   captured.add(MANIFEST_FILE, manifest);

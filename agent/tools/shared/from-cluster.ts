@@ -6,6 +6,7 @@ import {
   type LoadContext,
   type NodeParams,
 } from '#agent/inputs/params.ts';
+import type { Pod } from '#agent/model/pod.ts';
 import { podSelector } from '#agent/peers/api/pod-selector.ts';
 import { type Warning, warning } from '#cgroup/warning.ts';
 import type { TextFile } from '#config/diagnostic.ts';
@@ -199,6 +200,26 @@ export async function fetchPodEvents(
     permission: `list events -n ${namespace}`,
     option: "a copy of the node's audit.jsonl as --audit-log FILE",
     check: CHECK_CLUSTER,
+  };
+  return await send(request, access, context);
+}
+
+/** The port on which the chart and the manifests let an agent listen. */
+const AGENT_PORT = 9477;
+
+/** The /state of an agent's pod, through the API server. Throws Failure 69 if the request times out. */
+export async function fetchAgentState(
+  { namespace, name }: Pick<Pod, 'namespace' | 'name'>,
+  access: ClusterAccess,
+  context: LoadContext,
+): Promise<TextFile | Failure> {
+  const pod = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
+  const request = {
+    what: `the state of ${namespace}/${name}`,
+    words: ['--raw', `${pod}:${AGENT_PORT}/proxy/state`],
+    permission: `get pods --subresource=proxy -n ${namespace}`,
+    option: 'captures',
+    check: `check that the API server can reach port ${AGENT_PORT} of that pod, or give captures`,
   };
   return await send(request, access, context);
 }

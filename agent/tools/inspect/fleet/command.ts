@@ -66,12 +66,8 @@ export const fleetCommand = defineCommand({
     progress.clear();
     for (const message of fleetWarnings(nodes)) io.warn(message);
     const document = { apiVersion: API_VERSION, kind: 'FleetReport', nodes, ...sizes };
-    printDocument(
-      io,
-      args.output,
-      document,
-      () => `${fleetText(nodes, args.writes, io)}${sizesText(sizes, io)}`,
-    );
+    const view = { showsWrites: args.writes, screen: io, nowMs: Date.now() };
+    printDocument(io, args.output, document, () => `${fleetText(nodes, view)}${sizesText(sizes, io)}`);
     if (status !== EXIT.ok) throw new Failure(status, 'no node could be read; the report says why');
     return EXIT.ok;
   },

@@ -1,7 +1,9 @@
 import type { RankedPod } from '#agent/decide/eviction/ranking/entries.ts';
 import type { MemoryQosPlan } from '#agent/decide/memory-qos/single-reading/memory-qos-plan.ts';
 import { availableForThresholds } from '#agent/decide/signals/own-pages.ts';
+import type { AgentReport } from '#agent/model/agent-report.ts';
 import type { Lru, Readings } from '#agent/model/node.ts';
+import type { ProtectionOutcome } from '#agent/model/rereads.ts';
 import type { Assumption, VerdictEntry } from '#agent/model/verdict.ts';
 import { byNumber, byText, orderedBy, whereFirst } from '#agent/text/ordered-by.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
@@ -45,6 +47,8 @@ interface NodeIdentity {
 }
 
 export interface ReadNode extends NodeIdentity {
+  /** The agent's mode and its verdict on protection, or why they are not known. */
+  readonly agent: AgentReport;
   readonly conditions: readonly NodeCondition[];
   /** Whether a threshold is near or met, by the same rule as in `top`. */
   readonly isNear: boolean;
@@ -119,8 +123,18 @@ function marginOf(node: FleetNode): ThresholdMargin | null {
   return isHardMet(node.closest) ? node.closest : (node.metForKubelet ?? node.closest);
 }
 
-/** Sorts nodes with a met hard threshold first, then by least headroom. A node whose state is unknown counts as having none. */
+/** The agent's verdict on protection; undefined if it has given none. */
+export function protectionOf(node: FleetNode): ProtectionOutcome | undefined {
+  return 'agent' in node && node.agent.state === 'answered' ? node.agent.protection : undefined;
+}
+
+/**
+ * Sorts nodes on which protection fails or is not in force first, then those with a met hard threshold, and then by least headroom. A
+ * node whose headroom is unknown counts as having none.
+ */
 export const worstFirst = orderedBy<FleetNode>(
+  whereFirst((node) => protectionOf(node)?.state === 'fails'),
+  whereFirst((node) => protectionOf(node)?.state === 'not-in-force'),
   whereFirst((node) => isHardMet(marginOf(node))),
   byNumber((node) => marginOf(node)?.headroom ?? 0),
   byText(({ name }) => name),

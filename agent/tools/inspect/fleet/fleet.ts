@@ -10,6 +10,7 @@ import {
   MIN_WATCHED_MS,
   mergeAcrossNodes,
 } from '#agent/tools/advise/rules/advice.ts';
+import { readAgentReport } from '#agent/tools/capture/agent-report.ts';
 import { hasEnforcingAgent, planOfNode } from '#agent/tools/limits/load-plan.ts';
 import { firstTickOf } from '#agent/tools/shared/first-tick.ts';
 import { fetchNodeList } from '#agent/tools/shared/from-cluster.ts';
@@ -20,6 +21,7 @@ import type { TextFile } from '#config/diagnostic.ts';
 import { idleThreshold } from '#config/eviction/derived.ts';
 import { rankingWarnings } from '../rank/rank.ts';
 import { conditionsOf } from '../status/status.rules.ts';
+import { askAgentPod } from './agent-pod.ts';
 import {
   closestThreshold,
   type FleetNode,
@@ -152,6 +154,7 @@ async function readNode(
   const { plan } = planOfNode({ ...previewed, hasAgent: await hasEnforcingAgent(previewed) });
   return {
     name: node.nodeName ?? node.pods.find(({ nodeName }) => nodeName !== undefined)?.nodeName ?? name,
+    agent: await (params.cluster ? askAgentPod(node.pods, params.cluster, context) : readAgentReport(node)),
     conditions: conditionsOf(thresholdsMet(thresholds.map(idleThreshold), readings)),
     isNear: situation.outlooks.some(({ severity }) => severity !== 'ok'),
     metForKubelet: metOnlyForKubelet(thresholds, readings),

@@ -17,10 +17,13 @@ import { throttlingVerdictLines, usageCell } from '#agent/tools/limits/outlook-t
 import { drawTable, paragraph } from '#agent/tools/shared/print.ts';
 import type { PlanEntry } from '#cgroup/plan/diff.ts';
 import type { FleetNode, ReadNode } from './fleet.rules.ts';
+import { protectionCells, protectionNotes } from './protection-text.rules.ts';
 
 const HEAD = [
   'NODE',
-  'STATE',
+  'MODE',
+  'PROTECTION',
+  'PRESSURE',
   'CLOSEST SIGNAL',
   'HEADROOM',
   'PODS',
@@ -37,27 +40,33 @@ const WRITES_HEAD = ['NODE', 'OF', 'FILE', 'NOW', 'WANTED', 'MEMORY.CURRENT'];
 /** The most containers of each kind that the throttling verdict lists. */
 const VERDICT_LINES = 10;
 
+interface FleetView {
+  readonly showsWrites: boolean;
+  readonly screen: Screen;
+  /** Wall clock, milliseconds. */
+  readonly nowMs: number;
+}
+
 /** The table of all nodes, the errors of unreadable ones, each write if requested, and what memory.high would throttle. */
-export function fleetText(all: readonly FleetNode[], showsWrites: boolean, screen: Screen): string {
+export function fleetText(all: readonly FleetNode[], { showsWrites, screen, nowMs }: FleetView): string {
   const nodes = distinctlyNamed(all);
   const read = nodes.flatMap((node) => ('error' in node ? [] : [node]));
   const rows = nodes.map((node) =>
-    'error' in node ? [node.name, 'not read', ...HEAD.slice(2).map(() => '-')] : row(node),
+    'error' in node ? [node.name, 'not read', ...HEAD.slice(2).map(() => '-')] : row(node, nowMs),
   );
   const writes = showsWrites ? read.flatMap(writeRows) : [];
   const failures = nodes.flatMap((node) =>
     'error' in node ? [`${node.name}${node.capture === null ? '' : ' was not read'}: ${node.error}`] : [],
   );
+  const paragraphs = (notes: readonly string[]): string =>
+    notes.map((note) => paragraph(note, screen)).join('');
   return [
-    drawTable(HEAD, rows, { right: [3, 4, 5, 6, 7, 8, 9], fit: { column: 3, screen } }),
-    evictionNotes(read)
-      .map((line) => paragraph(line, screen))
-      .join(''),
+    drawTable(HEAD, rows, { right: [5, 6, 7, 8, 9, 10, 11], fit: { column: 5, screen } }),
+    paragraphs(protectionNotes(read)),
+    paragraphs(evictionNotes(read)),
     read.map(kubeletNote).join(''),
     read.length === 0 ? '' : legend(read),
-    lruNotes(read)
-      .map((line) => paragraph(line, screen))
-      .join(''),
+    paragraphs(lruNotes(read)),
     writes.length === 0
       ? ''
       : drawTable(WRITES_HEAD, writes, { right: [3, 4, 5], fit: { column: 1, screen } }),
@@ -110,18 +119,9 @@ function kubeletNote({ name, metForKubelet }: ReadNode): string {
 `;
 }
 
-function row({
-  name,
-  conditions,
-  isNear,
-  closest,
-  metForKubelet,
-  pods,
-  lru,
-  memoryQos,
-  verdict: { pod, reason },
-}: ReadNode): readonly string[] {
-  const calm = isNear ? 'NEAR' : 'ok';
+function row(node: ReadNode, nowMs: number): readonly string[] {
+  const { name, agent, conditions, isNear, closest, metForKubelet, pods, lru, memoryQos, verdict } = node;
+  const calm = isNear ? 'NEAR' : 'none';
   const withoutConditions = metForKubelet === null ? calm : `low for kubelet (${metForKubelet.type})`;
   const pressure =
     closest === null
@@ -133,6 +133,7 @@ function row({
         ];
   return [
     name,
+    ...protectionCells(agent, nowMs),
     ...pressure,
     String(pods),
     String(memoryQos.writes.length),
@@ -141,7 +142,7 @@ function row({
     String(memoryQos.throttled),
     atOnceCell(memoryQos.throttling),
     lru === null ? '?' : LRU_CELLS[lru],
-    pod ?? `none (${reason ?? '-'})`,
+    verdict.pod ?? `none (${verdict.reason ?? '-'})`,
   ];
 }
 

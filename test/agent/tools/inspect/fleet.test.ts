@@ -1,11 +1,14 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runProgram } from '#agent/program.ts';
+import { stateDocument } from '#agent/report/http/state-document.ts';
+import { jsonText } from '#agent/text/json-text.ts';
 import type { PlainRecord } from '#config/text/plain-value.ts';
 import { TempFolder } from '#test/fakes/files/temp-folder.ts';
 import { BuiltNode, GI, runningPod } from '#test/fakes/node/built-node.ts';
 import { RecordingIo } from '#test/fakes/program/recording-io.ts';
 import { run } from '#test/fakes/program/run-command.ts';
+import { tickRecord } from '#test/fakes/program/tick-records.ts';
 
 const place = new TempFolder();
 afterAll(() => {
@@ -53,13 +56,14 @@ describe('fleet over captures', () => {
       archive,
     );
     expect(status).toBe(0);
-    expect(rowsOf(stdout).map((row) => [row[0], row[1], row.at(-1)])).toEqual([
+    expect(rowsOf(stdout).map((row) => [row[0], row[3], row.at(-1)])).toEqual([
       ['hard', 'MemoryPressure (hard)', 'default/web'],
       ['soft', 'MemoryPressure (soft)', 'default/web'],
-      [String.raw`gone\u001b[2J\u202e`, 'not read', '-'],
-      ['tight', 'ok', 'default/web'],
-      ['calm', 'ok', 'default/web'],
+      [String.raw`gone\u001b[2J\u202e`, '-', '-'],
+      ['tight', 'none', 'default/web'],
+      ['calm', 'none', 'default/web'],
     ]);
+    expect(rowsOf(stdout)[2]?.[1]).toBe('not read');
     expect(stdout).not.toContain('\u001b');
   });
 
@@ -77,7 +81,7 @@ describe('fleet over captures', () => {
     expect(await rows()).not.toEqual(soft);
   });
 
-  it('does not call a node ok if it is below a threshold as the kubelet counts memory', async () => {
+  it('shows pressure on a node that is below a threshold as the kubelet counts memory', async () => {
     const [cached, tight] = [
       await nodeOf('cached', '13Gi', {
         evictionHard: { 'memory.available': '4Gi' },
@@ -96,9 +100,9 @@ describe('fleet over captures', () => {
       eviction: { availability: 'honest' },
     });
     const { stdout } = await run('fleet', tight.root, cached.root, '--config', config);
-    expect(rowsOf(stdout).map((row) => row.slice(0, 2))).toEqual([
+    expect(rowsOf(stdout).map((row) => [row[0], row[3]])).toEqual([
       ['cached', 'low for kubelet (hard)'],
-      ['tight', 'ok'],
+      ['tight', 'none'],
     ]);
     expect(stdout).toMatch(
       /^cached: memory.available is \S+ as the kubelet counts, below the hard threshold of 4Gi/m,
@@ -214,7 +218,9 @@ describe('fleet over a cluster', () => {
     expect(status).toBe(0);
     expect(rowsOf(stdout)[1]).toEqual([
       'n1',
-      'ok',
+      '?',
+      '?',
+      'none',
       'memory.available',
       '924Mi (11.3%)',
       '1',
@@ -230,6 +236,71 @@ describe('fleet over a cluster', () => {
     expect(warnings).toContainEqual(
       expect.stringMatching(/^n1: kubectl could not read the kubelet configuration/),
     );
+  });
+
+  describe('with agents', () => {
+    const agentPod = (name: string, app: string, kind = 'DaemonSet', phase = 'Running') => ({
+      metadata: {
+        name,
+        namespace: 'qos',
+        uid: name,
+        labels: { 'app.kubernetes.io/name': app },
+        ownerReferences: [{ kind, name: app, controller: true }],
+      },
+      spec: { containers: [{ name: 'nodeqos' }] },
+      status: { phase },
+    });
+    const nodeWith = (...pods: readonly object[]) => ({
+      '250': listOf('n1'),
+      'nodeName=n1': { kind: 'PodList', items: pods },
+      'stats/summary': { node: { memory: { availableBytes: GI, workingSetBytes: 7 * GI } }, pods: [] },
+    });
+    const state = stateDocument(tickRecord({ wallMs: Date.now() }), { stateDir: '/var/lib/nodeqos' });
+    const protection = { state: 'fails', containers: [{ pod: 'a/db', container: 'pg', rereadBytes: GI }] };
+    const FAILING = JSON.parse(
+      jsonText({ ...state, agent: { ...state.agent, mode: 'enforce' }, protection }, 0),
+    );
+
+    it.each(['nodeqos', 'nodeqos-databases'])('asks the pod of the DaemonSet %s', async (app) => {
+      const answers = {
+        ...nodeWith(agentPod('waiting', app), agentPod('x7k', app)),
+        '/api/v1/namespaces/qos/pods/x7k:9477/proxy/state': FAILING,
+      };
+      const { stdout } = await fleet(answers, '--cluster');
+      expect(rowsOf(stdout)[0]?.slice(0, 3)).toEqual(['n1', 'enforce', 'does not hold']);
+      expect(JSON.parse((await fleet(answers, '--cluster', '-o', 'json')).stdout).nodes[0].agent).toEqual({
+        state: 'answered',
+        mode: 'enforce',
+        lastTickAt: state.agent.lastTickAt,
+        protection,
+      });
+    });
+
+    it('asks no pod that is not a running agent', async () => {
+      const pods = [
+        agentPod('hook', 'nodeqos-unmark', 'Job'),
+        agentPod('other', 'nodeqosx'),
+        agentPod('starting', 'nodeqos', 'DaemonSet', 'Pending'),
+      ];
+      const { stdout } = await fleet({ ...nodeWith(...pods), 'proxy/state': FAILING }, '--cluster');
+      expect(stdout).toContain(
+        'No verdict for n1: no agent pod is running; for a systemd service, use a capture',
+      );
+    });
+
+    it.each([
+      ['echo "(Forbidden)" >&2; exit 1', 'can-i get pods --subresource=proxy -n qos'],
+      ['exit 1', 'can reach port 9477 of that pod'],
+      ['exec /bin/sleep 600', 'within 2 s'],
+      ['echo "<html>"', 'the response of qos/x7k is not the state of an agent'],
+    ])('still shows the node if the request for the state ends with %s', async (answer, message) => {
+      const answers = { ...nodeWith(agentPod('x7k', 'nodeqos')), 'proxy/state': answer };
+      const { status, stdout } = await fleet(answers, '--cluster', '--timeout', '2s');
+      expect([status, rowsOf(stdout)[0]?.slice(0, 4)]).toEqual([0, ['n1', '?', '?', 'none']]);
+      expect(stdout.replace(/\s+/g, ' ')).toMatch(
+        new RegExp(`No verdict for n1: the agent gave no answer; .*${message}`),
+      );
+    });
   });
 
   it.each([
