@@ -88,6 +88,15 @@ export class RereadingNode {
     await this.#untilMode(this.#recipe.mode);
   }
 
+  /** Like `restart`, but the next agent has another mode. */
+  async restartIn(mode: Mode, meanwhile?: () => Promise<unknown>): Promise<void> {
+    await this.agent.kill('SIGTERM');
+    await meanwhile?.();
+    this.#writeSettings(mode);
+    this.agent = this.#startAgent();
+    await this.#untilMode(mode);
+  }
+
   async setMode(mode: Mode): Promise<void> {
     this.#writeSettings(mode);
     await this.#untilMode(mode);
