@@ -4,7 +4,7 @@ import type { LeftoverValues } from '#cgroup/write/leftovers.ts';
 import { counted } from './human.ts';
 
 export const LEFTOVER_REMEDY =
-  'stop the service and run nodeqos reset; with Helm, set reset: true, or pools.NAME.reset: true for one pool';
+  "stop the service and run nodeqos reset; with Helm, set reset: true in this node's pool, or at the top level for every node";
 
 /** The finding; undefined if nothing is left over. */
 export function leftoverText(leftover: LeftoverValues): string | undefined {

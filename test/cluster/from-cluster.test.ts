@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BINARY, type BinaryRun } from '../e2e/support/binary.ts';
+import { RereadingNode } from '../e2e/support/rereading-node.ts';
 import { binary } from './binaries.ts';
 import { type ProxiedCluster, startProxiedCluster } from './proxied-node.ts';
 import { until } from './until.ts';
@@ -191,6 +192,38 @@ spec:
     expect(stdout).toMatch(/^worker-3 .*emory.available .* data\/nightly-report-q7d2x$/m);
     expect(stdout).toMatch(/^worker-4 +not read/m);
     expect(stdout).toMatch(/^worker-4: kubectl could not read the statistics .*\(Error from server/m);
+  });
+
+  it("fleet asks a pool's agent for its mode and verdict, and names the permission for that", async () => {
+    const { api } = cluster.plane;
+    const agent = await RereadingNode.start({
+      mode: 'enforce',
+      pods: { db: { used: '100Mi', request: '200Mi' } },
+    });
+    const owner = {
+      apiVersion: 'apps/v1',
+      kind: 'DaemonSet',
+      name: 'nodeqos-db',
+      uid: 'a',
+      controller: true,
+    };
+    const pods = '/api/v1/namespaces/shop/pods';
+    await api.send('POST', pods, {
+      metadata: { name: 'agent', labels: { 'app.kubernetes.io/name': owner.name }, ownerReferences: [owner] },
+      spec: { nodeName: 'worker-3', containers: [{ name: 'nodeqos', image: 'nodeqos' }] },
+    });
+    await api.send('PATCH', `${pods}/agent/status`, { status: { phase: 'Running', podIP: '203.0.113.4' } });
+    cluster.podSockets.set('203.0.113.4:9477', agent.socket);
+
+    const denied = (await nodeqos('fleet', '--cluster')).stdout;
+    expect(denied).toMatch(/^worker-3 +\? +\? /m);
+    expect(denied.replaceAll(/\s+/g, ' ')).toMatch(
+      /No verdict for worker-3: .*get pods --subresource=proxy -n shop/,
+    );
+    const kubeconfig = await kubeconfigOf('operator', ['nodes', 'nodes/proxy', 'pods/proxy']);
+    expect((await nodeqos('fleet', '--cluster', '--kubeconfig', kubeconfig)).stdout).toMatch(
+      /^worker-3 +enforce +holds /m,
+    );
   });
 
   it('gives different errors for an unknown node, an unknown context, a rejected token and a kubelet that is down', async () => {

@@ -42,7 +42,7 @@ describe.skipIf(lacksHelm())('pools in the chart', () => {
 
   /** Waits until every DaemonSet has rolled out, and each node has exactly one agent. Returns the agents by node. */
   async function settledAgents(
-    hasMoved = (_: Record<string, Agent>) => true,
+    hasMoved: (agents: Record<string, Agent>) => boolean = () => true,
   ): Promise<Record<string, Agent>> {
     let agents: Record<string, Agent> = {};
     await plane.kubectl('-n', 'nodeqos', 'rollout', 'status', 'daemonset');

@@ -53,6 +53,8 @@ const CONFIGZ = {
 export interface ProxiedCluster {
   readonly plane: ControlPlane;
   readonly kubelet: KubeletServer;
+  /** The Unix sockets that the pod proxy reaches, by `address:port`. */
+  readonly podSockets: Map<string, string>;
   stop(): Promise<void>;
 }
 
@@ -62,7 +64,8 @@ export async function startProxiedCluster(name: string): Promise<ProxiedCluster>
   const kubelet = await KubeletServer.start({
     serving: new CertificateAuthority().issue({ commonName: name, use: 'server' }),
   });
-  const { server, serverFlags } = await startNodeTunnel(folder, NODE_ADDRESS, kubelet.port);
+  const podSockets = new Map<string, string>();
+  const { server, serverFlags } = await startNodeTunnel(folder, NODE_ADDRESS, kubelet.port, podSockets);
   let plane: ControlPlane | undefined;
   const stop = async (): Promise<void> => {
     await plane?.stop();
@@ -73,7 +76,7 @@ export async function startProxiedCluster(name: string): Promise<ProxiedCluster>
   try {
     plane = await ControlPlane.start([], serverFlags);
     await registerNode(plane.api, name, kubelet);
-    return { plane, kubelet, stop };
+    return { plane, kubelet, podSockets, stop };
   } catch (error) {
     await stop();
     throw error;

@@ -165,13 +165,14 @@ it.runIf(IS_LONG)(
       const [restoring] = await moveTo('restore', 'nodeqos-restore');
       console.log(JSON.stringify(restoring.status.initContainerStatuses));
       expect(await allValues()).toEqual(original);
-      expect(await ask('nodeqos-restore', 'status')).not.toContain('reset');
+      expect(await ask('nodeqos-restore', 'status')).not.toContain('Left over');
 
       await moveTo('db', 'nodeqos-db');
       await untilValues(node, recommended);
       await moveTo('none', 'nodeqos');
       expect(await valuesOf(node)).toEqual(recommended);
-      for (const command of ['status', 'doctor']) expect(await ask('nodeqos', command)).toContain('reset');
+      for (const command of ['status', 'doctor'])
+        expect(await ask('nodeqos', command)).toMatch(/Left over: \d+ values.*reset/s);
       await moveTo('restore', 'nodeqos-restore');
       expect(await allValues()).toEqual(original);
     };
