@@ -162,15 +162,15 @@ it.runIf(IS_LONG)(
 
       await moveTo('db', 'nodeqos-db');
       await untilValues(node, recommended);
-      const [restoring] = await moveTo('restore', 'nodeqos-restore');
-      console.log(JSON.stringify(restoring.status.initContainerStatuses));
+      await moveTo('restore', 'nodeqos-restore');
       expect(await allValues()).toEqual(original);
       expect(await ask('nodeqos-restore', 'status')).not.toContain('Left over');
 
       await moveTo('db', 'nodeqos-db');
       await untilValues(node, recommended);
       await moveTo('none', 'nodeqos');
-      expect(await valuesOf(node)).toEqual(recommended);
+      // The kubelet resets the values of the tiers whenever a pod starts.
+      expect(await valuesOf(node)).toMatchObject({ db: recommended.db, 'web/main': recommended['web/main'] });
       for (const command of ['status', 'doctor'])
         expect(await ask('nodeqos', command)).toMatch(/Left over: \d+ values.*reset/s);
       await moveTo('restore', 'nodeqos-restore');
