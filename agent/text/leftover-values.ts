@@ -4,7 +4,7 @@ import type { LeftoverValues } from '#cgroup/write/leftovers.ts';
 import { counted } from './human.ts';
 
 export const LEFTOVER_REMEDY =
-  "stop the service and run nodeqos reset; with Helm, set reset: true in this node's pool, or at the top level for every node";
+  "set the chart's reset: true in this node's pool, or at the top level for every node; with systemd, stop the service and run nodeqos reset";
 
 /** The finding; undefined if nothing is left over. */
 export function leftoverText(leftover: LeftoverValues): string | undefined {

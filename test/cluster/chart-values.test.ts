@@ -254,6 +254,22 @@ describe.skipIf(lacksHelm())('the Helm chart', () => {
     await expect(template('nodeqos.enabeld=true')).rejects.toThrow("'enabeld' not allowed");
   });
 
+  it('renders, or names the remedy, whichever top-level key is left empty', async () => {
+    const keys = Object.keys(parse(readFileSync(`${CHART}/values.yaml`, 'utf8')));
+    const refused = [];
+    for (const key of keys)
+      await rendered(`mode=enforce,conditions=true,poolLabel=pool,pools.a.mode=enforce,${key}=null`).then(
+        ({ text }) => {
+          expect(text, key).not.toMatch(/<nil>|<no value>/);
+        },
+        ({ stderr }) => {
+          expect(stderr, key).toMatch(/cannot be empty|needs poolLabel/);
+          refused.push(key);
+        },
+      );
+    expect(refused).toEqual(['poolLabel', 'image', 'kubeletRoot', 'heapMib']);
+  });
+
   it('documents every value in its README', () => {
     const { properties } = parse(readFileSync(`${CHART}/values.schema.json`, 'utf8')) as {
       properties: Record<string, { properties?: object }>;

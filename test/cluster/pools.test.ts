@@ -177,9 +177,9 @@ describe.skipIf(lacksHelm())('pools in the chart', () => {
     const notes = await deploy({ poolLabel: 'pool', pools }, '--dry-run=client');
 
     expect(notes).toMatch(
-      /Outside the pools, .* in dry-run.*pool a, .* acts:.*Evictions +left to.*pool b, .*Evictions +before.*pool c, each node restores.*daemonset\/nodeqos-c\n/s,
+      /Outside the pools, .* in dry-run.*pool a, .* acts:.*Evictions +left to.*pool b, .*Evictions +before.*pool c, each node restores.*daemonset\/nodeqos-c\n.*get daemonsets/s,
     );
-    expect(notes.match(/The recommended values|outlive the release/g)).toHaveLength(2);
+    expect(notes.match(/The recommended values|To restore the originals/g)).toHaveLength(2);
   });
 
   it("run the hook in just the upgrades after which a node's agent may be unable to remove a taint", async () => {

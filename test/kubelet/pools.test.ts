@@ -164,6 +164,8 @@ it.runIf(IS_LONG)(
       await untilValues(node, recommended);
       await moveTo('restore', 'nodeqos-restore');
       expect(await allValues()).toEqual(original);
+      const log = await plane.kubectl('logs', '-n', 'nodeqos', 'daemonset/nodeqos-restore', '-c', 'reset');
+      expect(log.stdout).toMatch(/^[1-9]\d* values restored/m);
       expect(await ask('nodeqos-restore', 'status')).not.toContain('Left over');
 
       await moveTo('db', 'nodeqos-db');

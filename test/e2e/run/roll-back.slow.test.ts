@@ -54,7 +54,7 @@ it('fleet shows a failing node first, and after a roll back status and doctor na
   const found = `Left over: ${count} values that nodeqos wrote before this dry run are still in effect`;
   for (const command of ['status', 'doctor']) {
     const text = await node.ask(command);
-    expect(text).toMatch(new RegExp(`${found}.* nodeqos reset; with Helm, set reset: true`));
+    expect(text).toMatch(new RegExp(`${found}.* reset: true .* run nodeqos reset`));
     expect(text).toContain(NO_BENEFIT);
     expect(text).not.toContain('Protected:');
   }

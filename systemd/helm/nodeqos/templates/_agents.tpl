@@ -1,7 +1,8 @@
 {{/* A value that 0.2.0 lacked is nil after helm upgrade --reuse-values, so none of those is read without a default. */}}
 
 {{/*
-The agents of the release, one for each DaemonSet, as a JSON list. The first runs on the nodes that no other selects.
+The agents of the release, one for each DaemonSet, as a JSON list. The first runs on the nodes that no other selects. Fails on
+values that cannot work.
 
   name         the name of its DaemonSet and its service account
   pool         its key in pools; absent for an agent that is no pool's
@@ -13,14 +14,19 @@ To use an agent as the context of a template, add the rest to it: merge . (omit 
 */}}
 {{- define "nodeqos.agents" }}
   {{- $on := .Values.enforceOn | default dict }}
-  {{- $others := dict "name" "nodeqos" "enforces" (eq .Values.mode "enforce") "Values" (omit .Values "pools") }}
+  {{- /* A key with nothing below it is null, for which Helm removes the default. */}}
+  {{- $top := omit .Values "pools" }}
+  {{- range list "config" "evict" "image" }}{{ $_ := set $top . (get $top . | default dict) }}{{ end }}
+  {{- $others := dict "name" "nodeqos" "enforces" (eq .Values.mode "enforce") "Values" $top }}
+  {{- with include "nodeqos.mistake" $top }}{{ fail . }}{{ end }}
   {{- $selected := list }}
   {{- if .Values.pools }}
     {{- include "nodeqos.rejectPoolMistakes" . }}
     {{- $_ := set $others "enforces" (and $others.enforces (not .Values.reset)) }}
     {{- range $pool, $stated := .Values.pools }}
-      {{- $values := toJson $others.Values | fromJson }}
+      {{- $values := toJson $top | fromJson }}
       {{- include "nodeqos.overlay" (list $values (omit $stated "values")) }}
+      {{- with include "nodeqos.mistake" $values }}{{ fail (printf "pools.%s: %s" $pool .) }}{{ end }}
       {{- $_ := set $values "reset" (or $.Values.reset $values.reset) }}
       {{- $enforces := and (eq $values.mode "enforce") (not $values.reset) }}
       {{- $requirement := dict "key" $.Values.poolLabel "operator" "In" "values" (toStrings ($stated.values | default (list $pool))) }}
@@ -30,7 +36,7 @@ To use an agent as the context of a template, add the rest to it: merge . (omit 
     {{- include "nodeqos.rejectEnforceOnMistakes" $on }}
     {{- if and $on.values (not $others.enforces) (not .Values.reset) }}
       {{- $requirement := dict "key" $on.label "operator" "In" "values" (toStrings $on.values) }}
-      {{- $selected = list (dict "name" "nodeqos-enforce" "requirement" $requirement "enforces" true "Values" $others.Values) }}
+      {{- $selected = list (dict "name" "nodeqos-enforce" "requirement" $requirement "enforces" true "Values" $top) }}
     {{- end }}
   {{- end }}
   {{- $taken := list }}

@@ -36,16 +36,18 @@ reads them from an annotation of the DaemonSet.
   {{- mulf (trimSuffix $unit (toString .) | float64) (get $units $unit | default 0) }}
 {{- end }}
 
-{{/* Why an agent cannot work with its values; empty if it can. */}}
+{{/* Takes an agent's values, and says why it cannot work with them; empty if it can. */}}
 {{- define "nodeqos.mistake" }}
-  {{- $config := .Values.config | default dict }}
+  {{- $config := .config }}
   {{- $evictor := ($config.eviction | default dict).evictor | default "dry" }}
-  {{- $surge := ((.Values.updateStrategy | default dict).rollingUpdate | default dict).maxSurge | default 0 }}
-  {{- $resources := .Values.resources | default dict }}
+  {{- $surge := ((.updateStrategy | default dict).rollingUpdate | default dict).maxSurge | default 0 }}
+  {{- $resources := .resources | default dict }}
   {{- $limit := ($resources.limits | default dict).memory }}
   {{- $request := ($resources.requests | default dict).memory }}
   {{- $limitBytes := include "nodeqos.bytes" $limit | float64 }}
-  {{- if hasKey $config "mode" -}}
+  {{- if not (and .image.repository .heapMib .kubeletRoot) -}}
+    image.repository, heapMib and kubeletRoot cannot be empty; give the empty key a value, or remove it to get the default
+  {{- else if hasKey $config "mode" -}}
     set mode instead of config.mode: it also decides the roles and whether cgroups are writable
   {{- else if hasKey $config "profile" -}}
     set profile instead of config.profile
@@ -53,11 +55,11 @@ reads them from an annotation of the DaemonSet.
     remove config.listen: the probes need port 9477 on every address of the pod; networkPolicy=true closes that port to other pods
   {{- else if not (hasPrefix "/var/lib/nodeqos/" (printf "%v/" ($config.stateDir | default "/var/lib/nodeqos"))) -}}
     remove config.stateDir: the agent can write only in /var/lib/nodeqos
-  {{- else if regexMatch "://|:[^/]*$" .Values.image.repository -}}
+  {{- else if regexMatch "://|:[^/]*$" .image.repository -}}
     image.repository takes no scheme, tag or digest: write registry.example/nodeqos, and set image.tag or image.digest
   {{- else if not (has (toString $surge) (list "0" "0%")) -}}
     remove updateStrategy.rollingUpdate.maxSurge: a new agent cannot start before the node's old one has stopped
-  {{- else if and .Values.evict.trial (ne $evictor "dry") -}}
+  {{- else if and .evict.trial (ne $evictor "dry") -}}
     evict.trial only logs evictions, but config.eviction.evictor: {{ $evictor }} would carry them out; remove one of them
   {{- else if and (gt $limitBytes 0.0) (lt $limitBytes 1e8) -}}
     resources.limits.memory is {{ $limit }}, but the agent uses about 100 MB and would be OOM-killed; set it to 256Mi or more

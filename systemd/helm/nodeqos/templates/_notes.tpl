@@ -76,9 +76,9 @@ The kubelet's own evictions ignore PodDisruptionBudgets, and evict.overrideBudge
 an enforcing nodeqos do the same, so that it acts in time. That also needs the right to delete
 pods, which the chart then grants. A short peak can then leave a workload below its budget.
 {{- end }}
-{{- if .enforces }}
+{{- if or .enforces .Release.IsUpgrade }}
 
-{{ if and $qos.throttlingFactor (or $protect (eq $layout "safe")) }}An agent that stops lifts its memory.high. The other limits{{ else }}Limits{{ end }} outlive the release:
-upgrade with reset=true before you uninstall.
+Values that an enforcing agent has written outlive a return to dry-run, and the release.
+To restore the originals, upgrade with reset=true, in one pool or at the top level.
 {{- end }}
 {{- end }}

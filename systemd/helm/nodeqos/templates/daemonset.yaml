@@ -21,11 +21,8 @@
               readOnly: true
             {{- end }}
 {{- end }}
-{{- range $agent := include "nodeqos.agents" . | fromJsonArray }}
+{{- range include "nodeqos.agents" . | fromJsonArray }}
 {{- with merge . (omit $ "Values") }}
-{{- with include "nodeqos.mistake" . }}
-{{- fail (ternary . (printf "pools.%s: %s" $agent.pool .) (empty $agent.pool)) }}
-{{- end }}
 {{- $image := include "nodeqos.image" . }}
 {{- $kubelet := include "nodeqos.kubeletPaths" . | fromJson }}
 {{- $strategy := .Values.updateStrategy | default dict }}
@@ -52,7 +49,7 @@ spec:
     {{- else }}
     type: RollingUpdate
     rollingUpdate:
-      maxUnavailable: {{ ternary "100%" ($rolling.maxUnavailable | default "10%") .Values.reset }}
+      maxUnavailable: {{ if .Values.reset }}100%{{ else }}{{ $rolling.maxUnavailable | default "10%" }}{{ end }}
       maxSurge: 0
     {{- end }}
   template:

@@ -1,11 +1,12 @@
-{{- if .Values.monitoring.podMonitor }}
+{{- $monitoring := .Values.monitoring | default dict }}
+{{- if $monitoring.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: nodeqos
   namespace: {{ .Release.Namespace | quote }}
-  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") .Values.monitoring.labels) }}
+  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") $monitoring.labels) }}
 spec:
   selector:
     {{- include "nodeqos.agentSelector" . | nindent 4 }}
@@ -28,18 +29,18 @@ spec:
           regex: nodeqos_container_.+;(.+)
           targetLabel: container
 {{- end }}
-{{- if .Values.monitoring.alerts }}
+{{- if $monitoring.alerts }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: nodeqos
   namespace: {{ .Release.Namespace | quote }}
-  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") .Values.monitoring.labels) }}
+  {{- include "nodeqos.labels" (list . (dict "app.kubernetes.io/name" "nodeqos") $monitoring.labels) }}
 spec:
   groups:
     - name: nodeqos
-      {{- $disabled := .Values.monitoring.disabledAlerts | default dict }}
+      {{- $disabled := $monitoring.disabledAlerts | default dict }}
       {{- $rules := list }}
       {{- range (first (.Files.Get "files/alerts.yaml" | fromYaml).spec.groups).rules }}
       {{- if not (get $disabled .alert) }}
