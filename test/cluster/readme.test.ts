@@ -54,8 +54,14 @@ describe.skipIf(lacksHelm())('the documented Helm commands', () => {
     expect(await agentsAfter(scripts['enforce on a few'], 'nodeqos-first')).toBe(
       'enforce, observe with evictor dry',
     );
+    const { spec } = await get('daemonset', 'nodeqos-first');
     expect(await agentsAfter(scripts['enforce everywhere'])).toBe('enforce, observe with evictor dry');
+    // The pool's agents keep running.
+    expect((await get('daemonset', 'nodeqos-first')).spec).toEqual(spec);
     expect(await agentsAfter(scripts['trial of evictions'])).toBe('enforce, act with evictor dry');
+    const inPoolOnly = scripts['trial of evictions'].replace('first: {}', 'first: {evict: {trial: false}}');
+    expect(await agentsAfter(inPoolOnly, 'nodeqos-first')).toBe('enforce, act with evictor auto');
+    expect(await agentsAfter('')).toBe('enforce, act with evictor dry');
     expect(await agentsAfter(scripts['evictions on'])).toBe('enforce, act with evictor auto');
     expect(await agentsAfter(scripts['evictions off'])).toBe('enforce, observe with evictor dry');
     expect(await agentsAfter(scripts['restore a pool'], 'nodeqos-first')).toBe(

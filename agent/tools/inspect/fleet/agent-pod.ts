@@ -1,5 +1,5 @@
 import { isAgentPod, podName } from '#agent/decide/pods/pod.ts';
-import { Failure } from '#agent/exit.ts';
+import { Failure, orFailure } from '#agent/exit.ts';
 import type { ClusterAccess, LoadContext } from '#agent/inputs/params.ts';
 import type { AgentReport } from '#agent/model/agent-report.ts';
 import { AGENT_STATE } from '#agent/model/agent-state.ts';
@@ -26,10 +26,7 @@ export async function askAgentPod(
 }
 
 async function reportOf(pod: Pod, access: ClusterAccess, context: LoadContext): Promise<AgentReport> {
-  const answer = await fetchAgentState(pod, access, context).catch((error: unknown) => {
-    if (error instanceof Failure) return error;
-    throw error;
-  });
+  const answer = await orFailure(() => fetchAgentState(pod, access, context));
   if (answer instanceof Failure) return { state: 'no-answer', message: answer.message };
   const state = parseAs(AGENT_STATE, answer.text);
   if (state === undefined)

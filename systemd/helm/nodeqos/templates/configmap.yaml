@@ -1,3 +1,4 @@
+{{- $pods := dict }}
 {{- range include "nodeqos.agents" . | fromJsonArray }}
 {{- with merge . (omit $ "Values") }}
 ---
@@ -11,7 +12,8 @@ data:
   {{- include "nodeqos.dropIns" . }}
 {{- /* Under OnDelete, pods outlive an upgrade. Helm would delete their ConfigMaps, so those stay in the release while mounted. */}}
 {{- if eq (toString (.Values.updateStrategy | default dict).type) "OnDelete" }}
-{{- range include "nodeqos.formerConfigMaps" . | fromJsonArray }}
+{{- if not $pods }}{{ $pods = lookup "v1" "Pod" .Release.Namespace "" }}{{ end }}
+{{- range include "nodeqos.formerConfigMaps" (list . $pods) | fromJsonArray }}
 {{- with lookup "v1" "ConfigMap" $.Release.Namespace . }}
 ---
 apiVersion: v1
